@@ -98,7 +98,7 @@ class _Bank(BaseHTTPRequestHandler):
         pass
 
 
-def test_a_paid_order_is_captured_and_emailed_once(monkeypatch):
+def test_the_paid_orders_example_captures_and_emails_once_with_each_postgres_driver(monkeypatch):
     bank = ThreadingHTTPServer(("127.0.0.1", 0), _Bank)
     threading.Thread(target=bank.serve_forever, daemon=True).start()
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", "whsec_test_0123456789abcdef")

@@ -97,12 +97,12 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 SLOW = (
-    "tests/both_databases/aggregates/test_typed_layer.py::test_the_aggregate_model_test_detects_an_injected_bug",
+    "tests/both_databases/aggregates/test_typed_layer.py::test_comparing_aggregates_with_plain_python_objects_detects_an_injected_bug",
     "tests/both_databases/database/test_dashboard_queries.py",
     "tests/both_databases/database/test_engines.py",
     "tests/both_databases/database/test_outages.py",
     "tests/both_databases/database/test_schema_sql.py",
-    "tests/both_databases/database/test_statements.py::test_finding_an_events_messages_does_not_scan_unrelated_ones",
+    "tests/both_databases/database/test_statements.py::test_the_housekeeping_query_for_the_outbox_messages_caused_by_an_event_uses_an_index",
     "tests/both_databases/database/test_statements.py::test_periodic_queries_never_scan_finished_rows",
     "tests/both_databases/django_app/test_django.py::test_the_cases_pass[postgres-psycopg2]",
     "tests/both_databases/django_app/test_django.py::test_the_cases_pass[sqlite]",
@@ -121,7 +121,7 @@ SLOW = (
     "tests/both_databases/webhooks/test_receive_command.py",
     "tests/both_databases/webhooks/test_receiving_crashes.py",
     "tests/both_databases/webhooks/test_receiving_fuzz.py",
-    "tests/both_databases/webhooks/test_resolutions.py::test_every_stuck_state_is_listed",
+    "tests/both_databases/webhooks/test_resolutions.py::test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it",
     "tests/both_databases/webhooks/test_worker_crashes.py",
     "tests/both_databases/worker/test_shared_limits.py",
     "tests/both_databases/worker/test_turns.py",

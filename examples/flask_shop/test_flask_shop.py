@@ -58,7 +58,7 @@ def test_a_retried_order_is_placed_once_and_paid(app):
     assert states(app) == ["paid"]
 
 
-def test_a_double_click_places_one_order(app):
+def test_double_clicking_the_submit_button_of_a_django_form_places_one_order(app):
     client = app.test_client()
     form = dict(re.findall(r'name="(\w+)" value="(.+?)"', client.get("/", headers=ADA).text))
     for _ in range(2):

@@ -243,7 +243,9 @@ async def test_the_retention_model_test_detects_an_injected_bug(
 # --- Jobs and effects that have only a marker
 
 
-async def test_a_job_deleted_by_retention_can_be_inspected_and_stays_cancelled(app_db):
+async def test_a_job_deleted_by_retention_still_reports_its_state_and_cannot_be_enqueued_again(
+    app_db,
+):
     async with opened(app_db) as shop:
         later, week = shop.export.later, timedelta(days=7)
         shop.enqueue(later, "done")
@@ -264,7 +266,7 @@ async def test_a_job_deleted_by_retention_can_be_inspected_and_stays_cancelled(a
         assert not shop.enqueue(shop.export.reschedule, "done", after=week)
 
 
-async def test_an_effect_deleted_by_retention_is_replaced_at_most_once(app_db):
+async def test_a_rejected_effect_deleted_by_retention_accepts_only_one_replacement_effect(app_db):
     async with opened(app_db) as shop:
         later = shop.pay.later
         for key in ("bad", "ok1"):
@@ -294,7 +296,9 @@ def request(db, key, **options):
     return records.request(db, worker_lives.intent(key, **options))
 
 
-def test_a_version_deleted_by_retention_still_supersedes_older_ones_and_cannot_be_reused(app_db):
+def test_an_effect_version_deleted_by_retention_still_supersedes_older_ones_and_cannot_be_reused(
+    app_db,
+):
     def enqueue(conn, key, version):
         order = records.Ordered(domain="d", key="k", version=version, policy=OrderPolicy.STRICT)
         return request(app_db.on(conn), key, order=order).effect_id
@@ -337,7 +341,9 @@ def store(db, id="e", **options):
     return db.transact(lambda conn: receipts.store_receipts(db.on(conn), [arrival]))[0]
 
 
-def test_an_ignored_event_deleted_by_retention_is_accepted_if_redelivered_with_a_handler(app_db):
+def test_an_ignored_event_deleted_by_retention_is_accepted_on_redelivery_once_it_has_a_handler(
+    app_db,
+):
     store(app_db, disposition=TYPE_IGNORED)
     expire(app_db, days=2)
     assert event_ids(app_db) == []
@@ -351,7 +357,9 @@ def test_an_ignored_event_deleted_by_retention_is_accepted_if_redelivered_with_a
         assert (count(conn, all_tasks), count(conn, tables.receipts)) == (1, 1)
 
 
-def test_an_open_replay_keeps_its_events_from_deletion_and_cannot_start_beyond_retention(app_db):
+def test_retention_keeps_an_unfinished_replays_events_and_a_replay_of_deleted_events_is_rejected(
+    app_db,
+):
     def create(since_us):
         selection = {"since_us": since_us, "until_us": since_us + 1}
         plan = plans.ReplayPlan(
@@ -435,7 +443,9 @@ def test_a_duplicate_that_races_with_retention_deleting_the_original_is_not_stor
 
 
 @pytest.mark.parametrize(("options", "erased"), [({}, 1), ({"response_ttl": timedelta.max}, 0)])
-def test_requests_erase_expired_responses_without_a_worker(app_db, monkeypatch, options, erased):
+def test_idempotent_requests_erase_expired_stored_responses_when_no_worker_runs(
+    app_db, monkeypatch, options, erased
+):
     monkeypatch.setattr("landed.idempotency.key_store.ERASE_EVERY", 3)
     # Above READ COMMITTED, the erasure runs in a savepoint.
     level = {"isolation_level": "REPEATABLE READ"} if app_db.is_postgres and erased else {}

@@ -37,13 +37,17 @@ def check(database: str, start: int, seeds: int) -> None:
 
 
 @pytest.mark.parametrize(("database", "start", "seeds"), [("sqlite", 0, 18), ("postgres", 24, 4)])
-def test_generated_applications_keep_the_invariants(database: str, start: int, seeds: int) -> None:
+def test_randomly_generated_applications_and_faults_violate_no_invariant(
+    database: str, start: int, seeds: int
+) -> None:
     check(database, start, seeds)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(("database", "seeds"), [("sqlite", 1000), ("postgres", 100)])
-def test_many_generated_applications_keep_the_invariants(database: str, seeds: int) -> None:
+def test_a_long_run_of_randomly_generated_applications_and_faults_violates_no_invariant(
+    database: str, seeds: int
+) -> None:
     check(database, 100, seeds)
 
 
@@ -121,16 +125,20 @@ FOUND = {
 
 
 @pytest.mark.parametrize("name", FOUND)
-def test_regression_scenarios_keep_the_invariants(name: str) -> None:
+def test_saved_failing_scenarios_from_random_testing_no_longer_violate_an_invariant(
+    name: str,
+) -> None:
     with open_database("sqlite") as database:
         assert run(FOUND[name], database).violations == []
 
 
-def test_a_restored_effect_that_waits_behind_an_incident_is_not_polled() -> None:
+def test_after_a_restore_the_worker_does_not_keep_polling_an_effect_blocked_by_an_incident() -> (
+    None
+):
     check("sqlite", 1198, 1)
 
 
-def test_a_model_test_failure_is_shrunk_to_a_script_that_reproduces_it() -> None:
+def test_a_failing_random_scenario_is_shrunk_to_a_script_that_reproduces_the_failure() -> None:
     app = App((Function("e1", api="bank"), Function("j2")), {"bank": {"idempotency_ttl": 3600}})
     steps = (Deliver(101), Fail("bank", "lose"), Wait(1), Enqueue("e1", item=2))
     with fresh_key.broken():

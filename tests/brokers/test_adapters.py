@@ -181,7 +181,9 @@ def from_raw(kind: str, raw: Raw) -> CloudEvent:
     return nats_binding.from_http_event(nats_binding.HTTPMessage(dict(raw.headers), raw.body))
 
 
-async def test_messages_are_exchanged_with_the_cloudevents_sdk(broker, name, tmp_path):
+async def test_inbox_and_outbox_messages_interoperate_with_the_cloudevents_sdk(
+    broker, name, tmp_path
+):
     data = {"text": "Grüße", "nanoseconds": 1_790_000_000_123_456_789}
     time = datetime(2026, 1, 2, tzinfo=UTC)
 

@@ -89,7 +89,7 @@ def test_the_activity_list_refreshes_itself_and_a_job_can_be_retried_by_keyboard
 
 
 @pytest.mark.slow
-def test_bulk_cancel_reports_an_effect_that_was_sent_after_its_selection(
+def test_dashboard_bulk_cancel_skips_and_reports_an_effect_sent_after_the_operator_selected_it(
     shop: Bookshop, visit: Visit
 ) -> None:
     """The first response is lost too, so the page repeats the request."""

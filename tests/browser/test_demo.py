@@ -60,7 +60,7 @@ def test_a_lost_response_duplicates_a_demo_deposit_without_landed_but_not_with_l
     check_open_to_all(page)
 
 
-def test_a_card_is_charged_once_and_an_unknown_outcome_goes_to_an_operator(
+def test_the_demo_payments_page_charges_once_and_lets_an_operator_resolve_an_unknown_outcome(
     demo: str, visit: Visit
 ) -> None:
     """Guards against a page of payments that only draws them: the bank's own books are shown."""
@@ -79,7 +79,7 @@ def test_a_card_is_charged_once_and_an_unknown_outcome_goes_to_an_operator(
     expect(page.locator("#verdict")).to_contain_text("The card was charged once.")
 
 
-def test_no_transfer_is_lost_or_duplicated_while_replicas_and_their_log_are_killed(
+def test_the_demo_applies_each_money_transfer_once_when_a_replica_and_the_log_server_are_killed(
     demo: str, visit: Visit
 ) -> None:
     """Guards against a demo whose money is right only as long as nothing happens."""
@@ -95,7 +95,7 @@ def test_no_transfer_is_lost_or_duplicated_while_replicas_and_their_log_are_kill
     check_open_to_all(page)
 
 
-def test_two_offline_phones_write_one_list_and_each_item_commits_once(
+def test_the_demos_two_phones_show_the_same_list_after_the_offline_one_reconnects(
     demo: str, visit: Visit
 ) -> None:
     """Guards against a demo whose offline phones are only drawn."""

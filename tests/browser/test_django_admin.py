@@ -79,7 +79,9 @@ def test_a_read_only_admin_user_sees_manage_py_commands_and_no_action_buttons(
     expect(page.locator("#items input")).to_have_count(0)
 
 
-def test_staff_resolve_an_incident_in_the_admin(admin_url: str, visit: Visit) -> None:
+def test_a_staff_user_can_resolve_an_incident_in_the_django_admin(
+    admin_url: str, visit: Visit
+) -> None:
     log_in(page := visit(admin_url), "ann")
     incident = page.frame_locator("iframe").get_by_role("article").filter(has_text="order/7")
     resolve = incident.get_by_role("button", name=re.compile("happened|succeeded"))

@@ -58,7 +58,9 @@ def server(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
             process.kill()
 
 
-def test_a_double_click_places_one_order(server: subprocess.Popen[bytes], visit: Visit) -> None:
+def test_double_clicking_the_submit_button_of_a_django_form_places_one_order(
+    server: subprocess.Popen[bytes], visit: Visit
+) -> None:
     page = visit(f"http://127.0.0.1:{int(server.stdout.readline())}/")
     page.get_by_label("Username").fill("ann")
     page.get_by_label("Password").fill("secret")

@@ -146,7 +146,7 @@ def cases() -> list[object]:
 
 
 @pytest.mark.parametrize(("maker", "settings", "requirement"), cases())
-async def test_a_storage_engine_meets_each_conformance_requirement(
+async def test_each_log_storage_engine_passes_each_conformance_check(
     maker: Maker,
     settings: dict[str, int],
     requirement: Requirement,

@@ -72,7 +72,7 @@ async def test_the_webhooks_example_runs(shop):
         assert running.sent(capture) == [{"order": 7, "payment": "pi_1"}]
 
 
-async def test_the_examples_of_ordered_webhooks_and_a_custom_route_run(shop):
+async def test_the_examples_of_ordered_webhooks_and_of_a_hand_written_webhook_route_run(shop):
     page = Page("docs/guides/webhooks.md", **shop.names, app=FastAPI())
     for alternative in page.source('order_by="{customer}"').splitlines():
         page.names["landed"] = landed = Landed("shop", shop.sessions)
@@ -86,7 +86,7 @@ async def test_the_examples_of_ordered_webhooks_and_a_custom_route_run(shop):
     assert (signed.status_code, forged.status_code) == (200, 401)
 
 
-async def test_the_providers_example_runs(shop, monkeypatch):
+async def test_the_square_provider_example_receives_and_handles_a_webhook(shop, monkeypatch):
     monkeypatch.setenv("SQUARE_URL", "https://shop.example/landed/square")
     page = Page("docs/guides/providers.md", **shop.names)
     page.placeholders[": ..."] = ": db.add(Order(id=event.object['id']))"
@@ -125,7 +125,7 @@ async def test_the_job_options_example_runs():
     engine.dispose()
 
 
-async def test_the_debounce_and_later_many_examples_run():
+async def test_the_examples_of_debouncing_a_job_and_of_enqueuing_jobs_in_bulk_run():
     engine = create_engine("sqlite:///shop.sqlite")
     landed = Landed("shop", sessions := sessionmaker(engine))
     page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed)
@@ -170,7 +170,7 @@ async def test_the_effects_example_runs(shop):
     ]
 
 
-async def test_the_example_of_an_effect_with_a_token_request_runs(shop):
+async def test_the_example_effect_that_fetches_an_oauth_token_before_its_api_call_succeeds(shop):
     page = Page("docs/guides/effects.md", **shop.names, BANK="https://bank.example", LOGIN={})
     await page.run("async def pay_out")
     async with shop.harness() as running:
@@ -191,7 +191,7 @@ async def test_the_vendor_sdk_examples_run(shop):
     assert [one.url.path for one in sent if one.headers["idempotency-key"]] == ["/v1/refunds"]
 
 
-async def test_the_examples_of_sdks_with_their_own_connections_run(shop):
+async def test_the_example_effects_that_call_an_sdk_directly_succeed_with_one_call_each(shop):
     """The SDKs are replaced here. The tests of effects run the real ones."""
     sdks = Mock(**{"capture.return_value": {}, "mail.return_value": 1})
     stripe = Mock(PaymentIntent=sdks, CardError=LookupError)
@@ -219,14 +219,14 @@ async def change_plan(shop, set_plan, *outcomes):
         return sent, [(await set_plan.get(f"7/{revision}")).state for revision in (1, 2)]
 
 
-async def test_the_ordering_example_runs(shop):
+async def test_the_ordered_effects_example_retries_the_first_effect_before_sending_the_second(shop):
     page = Page("docs/guides/ordering.md", **shop.names)
     await page.run("idempotency_ttl=")
     sent, _ = await change_plan(shop, page["set_plan"], httpx.ConnectError("refused"))
     assert [json.loads(one.content)["plan"] for one in sent] == ["pro", "pro", "free"]
 
 
-async def test_the_example_of_ordering_with_a_fence_runs(shop):
+async def test_the_ordered_effects_example_with_a_fence_sends_increasing_fence_headers(shop):
     page = Page("docs/guides/ordering.md", **shop.names)
     await page.run("fence=Fence()")
     sent, _ = await change_plan(shop, page["set_plan"])
@@ -241,7 +241,9 @@ def register_set_plan(shop, **options):
     return set_plan
 
 
-async def test_the_example_of_ordering_with_a_tombstone_runs(shop):
+async def test_the_tombstone_example_blocks_a_timed_out_effect_so_that_the_next_effect_succeeds(
+    shop,
+):
     set_plan = register_set_plan(shop, order_by="{user}", version="{revision}")
     page = Page("docs/guides/ordering.md", **shop.names, set_plan=set_plan)
     await page.run("@set_plan.tombstone")
@@ -333,7 +335,7 @@ async def test_the_connection_pooler_example_runs(postgres_cluster, postgres_url
     page["engine"].dispose()
 
 
-def test_the_example_of_idempotency_keys_in_a_caller_managed_transaction_runs():
+def test_the_example_of_idempotency_keys_in_an_applications_own_transaction_writes_once():
     engine = create_engine("sqlite://")
     with engine.begin() as conn:
         Base.metadata.create_all(conn)
@@ -351,7 +353,7 @@ def test_the_example_of_idempotency_keys_in_a_caller_managed_transaction_runs():
     engine.dispose()
 
 
-def test_the_faulty_api_example_runs():
+def test_the_testing_guides_example_of_a_fake_api_with_injected_faults_runs():
     def call_bank(bank):
         with pytest.raises(httpx.TransportError):
             httpx.post(bank.url, json={}, headers={"Idempotency-Key": "1"}, timeout=0.2)

@@ -181,7 +181,7 @@ async def stock_page(log) -> Page:
     return page
 
 
-async def test_the_example_of_commands_on_the_log_runs():
+async def test_the_example_of_running_a_command_directly_on_the_event_log_stores_its_event():
     async with await landed.connect("memory:") as log:
         assert (await stock_page(log))["outcome"].result == 3
         assert await stored_values(log) == [b"3"]
@@ -214,7 +214,7 @@ def test_the_example_of_a_projection_into_application_tables_runs():
 
 
 @pytest.mark.real_loop
-async def test_the_example_of_queuing_watching_and_trimming_a_typed_aggregates_events_runs(capsys):
+async def test_the_examples_of_queuing_watching_and_trimming_an_aggregates_events_run(capsys):
     page = Page("docs/guides/aggregate-streams.md")
     page.placeholders["landed://log.example:10000"] = "sqlite:///log.sqlite"
     await page.run("class Meter(")
@@ -242,7 +242,7 @@ def test_the_offline_queue_example_runs():
         assert not queue.pending()
 
 
-async def test_the_continuous_sync_example_runs():
+async def test_the_example_of_syncing_an_offline_queue_continuously_delivers_a_queued_event():
     page = Page("docs/guides/offline.md", asyncio=asyncio)
     async with (
         await landed.connect("memory:") as log,
@@ -256,7 +256,7 @@ async def test_the_continuous_sync_example_runs():
         await asyncio.wait([page["syncing"]])
 
 
-async def test_the_sequence_source_examples_run():
+async def test_the_offline_guides_examples_of_choosing_a_client_sequence_run():
     class Row(dict):
         id = 4
 

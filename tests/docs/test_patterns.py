@@ -101,7 +101,9 @@ async def test_the_saga_example_completes_after_a_crash_at_every_crash_point(tmp
             await engine.dispose()
 
 
-async def test_webhooks_to_customers_are_signed_and_only_a_410_deactivates_an_endpoint(shop):
+async def test_the_outgoing_webhooks_example_signs_requests_and_deactivates_an_endpoint_only_on_410(
+    shop,
+):
     class Own(DeclarativeBase):
         pass
 

@@ -73,7 +73,9 @@ async def test_the_examples_for_other_webhook_providers_run(shop):
     await shop.engine.dispose()
 
 
-async def test_the_broker_tombstone_example_runs(shop):
+async def test_the_example_handler_for_a_brokers_deletion_message_deletes_only_the_matching_row(
+    shop,
+):
     orders = shop.landed.inbox("orders")
     page = Page("docs/guides/brokers.md", **shop.names, orders=orders)
     await page.run("async def removed")

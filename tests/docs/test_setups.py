@@ -58,7 +58,9 @@ def test_the_readme_aggregate_example_runs_without_extra_imports():
     assert second.json()["code"] == "invalid_amount"
 
 
-def test_the_examples_of_a_lifespan_engine_and_a_test_database_run(tmp_path, monkeypatch):
+def test_the_examples_of_binding_a_database_at_app_startup_and_of_a_database_per_test_run(
+    tmp_path, monkeypatch
+):
     page = Page(SETUPS, **IMPORTS, **NAMES)
     page.run_sync("async def lifespan")
     page.placeholders["@pytest.fixture"] = "@contextmanager"

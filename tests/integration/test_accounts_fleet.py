@@ -96,7 +96,9 @@ async def test_a_deposit_retried_after_the_client_disconnected_commits_once(flee
         assert [event["eventId"] for event in seen["events"]] == [key]
 
 
-async def test_a_body_far_too_large_is_413_and_the_connection_stays_usable(fleet):
+async def test_the_accounts_service_returns_413_for_a_1_mb_body_and_serves_the_clients_next_request(
+    fleet,
+):
     account = uuid4()
     async with httpx.AsyncClient() as http:
         url = f"{fleet.replicas[0].url}/api/accounts/{account}/deposit"
@@ -106,7 +108,7 @@ async def test_a_body_far_too_large_is_413_and_the_connection_stays_usable(fleet
         assert (await deposit(http, fleet.replicas[0], account, 5, "k")).status_code == 200
 
 
-async def test_endless_headers_are_rejected_and_not_buffered(fleet):
+async def test_the_accounts_service_returns_400_for_an_unterminated_1_mb_header(fleet):
     reader, writer = await asyncio.open_connection("127.0.0.1", fleet.replicas[0].port)
     writer.write(b"GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\nX: " + b"x" * 1_000_000)
     assert (await reader.readline()).startswith(b"HTTP/1.1 400 ")
@@ -193,7 +195,7 @@ def test_the_accounts_service_prints_a_one_line_error_when_its_port_is_in_use(ca
     assert output.count("\n") == 1
 
 
-def test_a_non_loopback_address_is_served_only_with_caller_authentication():
+def test_the_accounts_service_on_a_public_address_rejects_requests_without_the_caller_header():
     with Process(
         *("accounts", "--listen", "0.0.0.0:0", "--log", "memory:", "--client-id", CLIENT_ID),
         *("--caller-header", "X-Caller"),

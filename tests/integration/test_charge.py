@@ -113,7 +113,7 @@ def problem(response):
     return response.status_code, response.json()["code"]
 
 
-def test_a_declined_payment_is_stored_for_retries_and_a_second_card_can_pay_the_order(shop):
+def test_a_retried_declined_payment_gets_the_same_402_and_a_second_card_can_pay_the_order(shop):
     order, first, second = next(shop.orders), uuid4().hex, uuid4().hex
     assert problem(shop.pay(order, None, "good")) == (400, "idempotency_key_invalid")
     assert problem(shop.pay(order, first, "declined")) == (402, "card_declined")
@@ -137,7 +137,7 @@ def test_a_payment_that_times_out_returns_409_pending_and_blocks_paying_with_a_s
     assert shop.outcome(order) == ("paid", [1])
 
 
-def test_concurrent_retries_share_one_charge(shop):
+def test_concurrent_payment_requests_with_one_key_get_the_same_response_and_charge_once(shop):
     order, key = next(shop.orders), uuid4().hex
     with ThreadPoolExecutor(8) as pool:
         responses = list(pool.map(lambda _: shop.pay(order, key, "good"), range(8)))

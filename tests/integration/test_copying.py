@@ -260,7 +260,7 @@ def test_a_resumed_log_copy_drops_events_trimmed_from_the_source_since_the_inter
     assert sum(len(list(pack.entries())) for pack in packs) == len(kept["feed"])
 
 
-def test_a_log_copy_that_differs_from_its_source_reports_the_positions_and_creates_no_log(
+def test_log_copy_reports_entries_that_differ_from_the_source_and_leaves_no_destination_file(
     new_log, capsys, monkeypatch
 ):
     source, target = new_log("sqlite"), new_log("sqlite")
@@ -288,7 +288,9 @@ def test_a_log_copy_that_differs_from_its_source_reports_the_positions_and_creat
     assert not path_of(target).exists()
 
 
-def test_copying_never_overwrites_a_log_or_another_logs_copy(new_log, capsys):
+def test_log_copy_refuses_to_overwrite_an_existing_log_or_an_incomplete_copy_of_another_log(
+    new_log, capsys
+):
     one, two = new_log("sqlite"), new_log("sqlite")
     there, here = new_log("postgres"), new_log("postgres")
     asyncio.run(filled(one))

@@ -30,7 +30,7 @@ sys.exit(len(sys.argv))
 
 @pytest.mark.parametrize("is_alone", [True, False])
 @pytest.mark.parametrize("how", [["-m", "look"], ["look.py"], ["-c", LOOK]], ids=lambda how: how[0])
-def test_a_forked_process_has_the_same_environment_as_a_spawned_one(
+def test_the_forking_test_helper_gives_a_child_the_same_environment_as_subprocess_popen(
     tmp_path: Path, how: list[str], is_alone: bool
 ) -> None:
     """Guards against tests of processes that are none: whose files, session or parent are another's."""
@@ -52,7 +52,7 @@ def test_a_forked_process_has_the_same_environment_as_a_spawned_one(
     assert saw[1][1]["parent"] == os.getpid()
 
 
-def test_a_forked_process_can_be_killed_like_a_subprocess() -> None:
+def test_a_child_of_the_forking_test_helper_can_be_killed_like_a_subprocess() -> None:
     sleeping = forked.Popen([sys.executable, "-c", "import time; time.sleep(600)"])
     assert psutil.Process(sleeping.pid).ppid() == os.getpid()
     sleeping.kill()

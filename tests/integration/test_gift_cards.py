@@ -57,7 +57,7 @@ def gift_cards(
     monkeypatch.delitem(sys.modules, "gift_cards")
 
 
-def test_gift_cards_are_issued_redeemed_and_moved_once(
+def test_the_gift_card_example_applies_each_request_once_on_every_log_storage_engine(
     gift_cards: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a log on which a key gets another response than on the others."""

@@ -207,7 +207,9 @@ async def test_a_wrong_database_password_raises_an_error_that_omits_the_password
             query_server(postgres_place.url(), "SELECT pg_reload_conf()")
 
 
-async def test_the_error_names_the_privilege_that_a_role_lacks(postgres_place: LogDatabase) -> None:
+async def test_connecting_to_a_postgres_log_without_a_required_privilege_raises_permission_denied(
+    postgres_place: LogDatabase,
+) -> None:
     with (
         role(postgres_place, "guest", "DROP SCHEMA landed") as url,
         pytest.raises(
@@ -289,7 +291,7 @@ async def test_connecting_to_postgres_with_fsync_off_requires_accept_data_loss(
         assert "no durability" in dict(facts)["engine.opened"]["acknowledged"]
 
 
-async def test_a_roles_weak_synchronous_commit_setting_is_overridden_or_rejected(
+async def test_the_postgres_log_upgrades_synchronous_commit_local_to_on_and_rejects_off_by_default(
     postgres_place: LogDatabase,
 ) -> None:
     used = "SELECT current_setting('synchronous_commit')"
@@ -310,7 +312,7 @@ async def test_a_roles_weak_synchronous_commit_setting_is_overridden_or_rejected
         await (await landed.connect(f"{url}&accept_data_loss=true")).close()
 
 
-def test_the_durability_description_reflects_the_fsync_and_standby_settings() -> None:
+def test_the_postgres_logs_durability_message_depends_on_the_fsync_and_standby_settings() -> None:
     alone = checks.ServerSettings(16, False, "on", "on", "on", "")
     assert "not a disk failure" in sessions.describe_durability(alone)
     paired = alone._replace(standby_names="ANY 1 (a, b)")
@@ -369,7 +371,7 @@ async def test_a_commit_whose_wait_for_a_standby_is_cancelled_has_an_unknown_out
 
 
 @pytest.mark.parametrize("is_applied", [False, True])
-async def test_a_silent_connection_blocks_neither_later_commits_nor_reads(
+async def test_the_postgres_log_keeps_writing_and_reading_after_a_connection_stops_responding(
     postgres_place: LogDatabase, is_applied: bool
 ) -> None:
     def cut(link: Link) -> None:
@@ -424,7 +426,7 @@ async def test_a_group_commit_takes_two_round_trips_regardless_of_its_size(
         ("23514", "rejected the statement: made to fail"),
     ],
 )
-async def test_a_write_that_postgres_rejects_is_not_applied_and_the_next_commits(
+async def test_a_log_write_that_fails_with_a_postgres_error_stores_nothing_and_its_retry_commits(
     postgres_place: LogDatabase, state: str, reported: str | None, at_commit: bool
 ) -> None:
     """Serialization failure, deadlock, statement timeout: busy. Full disk, a constraint of the user's own:
@@ -477,7 +479,9 @@ async def test_an_advisory_lock_held_by_another_session_blocks_only_writes_to_it
         assert not engine._committer._stuck
 
 
-async def test_a_terminated_session_is_replaced_transparently(postgres_place: LogDatabase) -> None:
+async def test_the_postgres_log_reconnects_without_an_error_after_its_sessions_are_terminated(
+    postgres_place: LogDatabase,
+) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine:
         await submit_all(engine, [write(key(), 1), Read(key())])
@@ -490,7 +494,7 @@ async def test_a_terminated_session_is_replaced_transparently(postgres_place: Lo
         assert expect(Details, await submit_request(engine, GetDetails(key()))).version == 2
 
 
-async def test_a_session_that_ends_while_it_commits_leaves_the_outcome_unknown(
+async def test_a_log_write_has_an_unknown_outcome_if_its_postgres_session_is_terminated_during_commit(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()
@@ -575,7 +579,7 @@ async def test_the_log_engine_closes_although_its_postgres_sessions_are_frozen(
                 os.kill(pid, signal.SIGCONT)
 
 
-async def test_a_session_frozen_before_a_commit_is_abandoned_and_replaced(
+async def test_a_log_write_commits_on_a_new_postgres_session_if_the_existing_sessions_are_frozen(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()
@@ -655,7 +659,7 @@ async def test_closing_continues_when_its_caller_is_cancelled(postgres_place: Lo
 
 
 @pytest.mark.parametrize("is_one_write", [False, True])
-async def test_a_transaction_takes_a_few_hundred_advisory_locks_at_most(
+async def test_the_postgres_log_holds_at_most_300_advisory_locks_while_writing_600_aggregates(
     postgres_place: LogDatabase, is_one_write: bool
 ) -> None:
     url = postgres_place.new_log()

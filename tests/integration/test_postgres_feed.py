@@ -123,7 +123,9 @@ async def test_an_unrelated_open_transaction_delays_the_feed_and_loses_nothing(
         assert len(expect(FeedPage, await waiting).entries) == 1
 
 
-async def test_an_idle_period_does_not_stall_the_feed(postgres_place: LogDatabase) -> None:
+async def test_a_waiting_feed_read_gets_another_writers_commit_after_many_empty_reads(
+    postgres_place: LogDatabase,
+) -> None:
     url = postgres_place.new_log()
     async with opened(url) as engine, opened(url) as watcher:
         for seq in (1, 2):
@@ -187,7 +189,7 @@ def dump(source: Cluster, url: str, target: Cluster) -> str:
     return url.replace(str(source.sockets), str(target.sockets))
 
 
-async def test_a_log_restored_into_a_newer_cluster_keeps_its_order_and_reports_the_restore(
+async def test_a_log_restored_into_a_fresh_postgres_cluster_keeps_its_feed_order_and_records_the_restore(
     postgres_place: LogDatabase,
 ) -> None:
     url = postgres_place.new_log()

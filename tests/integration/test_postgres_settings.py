@@ -24,7 +24,9 @@ COMPILED_FROM = 100_000
 """The default value of ``jit_above_cost``."""
 
 
-async def test_a_commit_never_triggers_jit_compilation(postgres_place: LogDatabase) -> None:
+async def test_a_postgres_log_write_runs_with_jit_compilation_turned_off(
+    postgres_place: LogDatabase,
+) -> None:
     """Settings of the planner that make a cheap statement look dear to a server that compiles those."""
     url = postgres_place.new_log()
     async with opened(url) as engine:
@@ -90,7 +92,7 @@ async def test_landed_never_uses_same_named_functions_or_tables_planted_in_the_p
             assert query_server(url, f"SELECT pg_catalog.count(*) FROM public.{table}") == 0
 
 
-async def test_a_missing_privilege_fails_at_startup_and_names_the_grant(
+async def test_opening_a_postgres_log_without_a_table_privilege_raises_with_the_grant_statement_to_run(
     postgres_place: LogDatabase,
 ) -> None:
     """Guards against reporting a permanent rejection as temporary, so that callers wait indefinitely."""

@@ -130,7 +130,7 @@ async def test_parallel_writes_are_stored_exactly_when_they_are_acknowledged(
 
 
 @pytest.mark.parametrize("rounds", [10, pytest.param(200, marks=pytest.mark.long)])
-async def test_opposite_transfers_from_several_processes_never_deadlock(
+async def test_concurrent_two_aggregate_writes_from_several_processes_never_deadlock_on_postgres(
     postgres_place: LogDatabase, rounds: int
 ) -> None:
     url = postgres_place.new_log()

@@ -72,7 +72,9 @@ async def test_a_write_is_invisible_to_readers_until_it_is_durable(tmp_path):
             assert isinstance(await reader.ask(GetDetails(key(1))), Details)
 
 
-async def test_a_failed_disk_flush_fails_all_dependent_writes_and_stores_none_of_them(tmp_path):
+async def test_a_failed_log_server_disk_flush_fails_its_write_and_the_one_behind_it_and_stores_neither(
+    tmp_path,
+):
     path = tmp_path / "log.db"
     with slow(path, 250) as (serving, fail_file):
         async with dial(serving.port) as peer, dial(serving.port) as other:

@@ -125,7 +125,7 @@ async def test_retrying_a_write_after_a_dropped_connection_stores_exactly_one_ev
         assert list(range(1, 31)) == [batch.events[0].client_seq for batch in page.batches]
 
 
-async def test_a_write_across_shards_is_rejected_entirely():
+async def test_the_log_server_rejects_a_whole_write_whose_aggregates_are_in_different_partitions():
     async with running(Limits(num_shards=4)) as scene, dial(scene.port) as peer:
 
         def pair(a, b):
@@ -192,7 +192,9 @@ async def test_starting_the_log_server_on_a_port_in_use_raises_a_one_line_error(
 
 
 @pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
-async def test_the_server_survives_half_closes_resets_and_garbage_on_real_sockets(loop):
+async def test_the_log_server_keeps_serving_after_half_closed_connections_resets_and_garbage_input(
+    loop,
+):
     with Serving("memory:", "--loop", loop) as serving:
         async with dial(serving.port) as peer:
             await peer.send(write(1), Read(key(1)), write(1))

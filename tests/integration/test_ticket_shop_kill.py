@@ -153,7 +153,7 @@ def end_reservations(file: Path) -> None:
 @pytest.mark.parametrize(
     ("buyers", "kills"), [(24, 2), pytest.param(100, 30, marks=pytest.mark.long)]
 )
-async def test_no_seat_ticket_or_refund_is_duplicated_despite_kills(
+async def test_the_ticket_shop_example_duplicates_no_seat_ticket_or_refund_when_repeatedly_killed(
     tmp_path: Path, buyers: int, kills: int
 ) -> None:
     """Guards against a life that does again, or forgets, what the one before had begun."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from benchmarks.report import GENERATED, HERE, PUBLISHED, Results, Row, Sample
 
 
-def test_the_table_and_the_chart_are_generated_from_the_published_results() -> None:
+def test_the_benchmark_readmes_table_and_chart_match_the_published_results() -> None:
     """To fix: python -m benchmarks --load benchmarks/published.json --publish."""
     results = Results.load(PUBLISHED)
     assert [results.markdown()] == GENERATED.findall((HERE / "README.md").read_text("utf-8"))

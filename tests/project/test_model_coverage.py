@@ -108,13 +108,17 @@ def options_of(kind: str) -> set[str]:
 
 
 @pytest.mark.parametrize("kind", REGISTRATIONS)
-def test_the_model_test_generates_every_option_or_lists_a_reason(kind: str) -> None:
+def test_the_random_application_generator_uses_every_public_option_not_explicitly_exempted(
+    kind: str,
+) -> None:
     missing = options_of(kind) - generated()[kind] - ALWAYS_PASSED.get(kind, set())
     excused = {name.partition(".")[2] for name in NOT_GENERATED if name.startswith(f"{kind}.")}
     assert missing == excused
 
 
-def test_the_model_test_generates_every_keyword_option_of_effect_later() -> None:
+def test_the_random_application_generator_uses_every_keyword_option_for_enqueuing_an_effect() -> (
+    None
+):
     overloads = [inspect.signature(one) for one in get_overloads(Effect.later)]
     options = {
         p.name for one in overloads for p in one.parameters.values() if p.kind == p.KEYWORD_ONLY
@@ -123,29 +127,35 @@ def test_the_model_test_generates_every_keyword_option_of_effect_later() -> None
     assert options <= generated()["later"]
 
 
-def test_the_model_test_generates_altered_missed_and_garbled_event_deliveries() -> None:
+def test_the_random_scenario_generator_produces_altered_missed_and_garbled_event_deliveries() -> (
+    None
+):
     assert generated()["deliveries"] >= {
         *(f"{sender} altered" for sender in ("webhooks", "notices", "stripe", "broker")),
         *("stripe missed", "broker garbled"),
     }
 
 
-def test_the_model_test_generates_every_kind_of_step() -> None:
+def test_the_random_scenario_generator_produces_every_step_type_that_it_defines() -> None:
     steps = {kind.__name__ for kind in Data.__subclasses__()} - {"App", "Function", "Scenario"}
     assert steps == generated()["steps"]
 
 
-def test_the_model_covers_every_operator_action() -> None:
+def test_the_random_scenario_generator_lists_every_operator_action() -> None:
     assert set(ACTIONS) == {*PAST_TENSE, *get_args(Verb)}
 
 
-def test_the_model_test_runs_every_operator_command_or_lists_a_reason() -> None:
+def test_the_random_scenario_runner_calls_every_operator_cli_command_not_explicitly_exempted() -> (
+    None
+):
     source = (ROOT / "tests/simulation/shop/run.py").read_text()
     missing = {name for name in COMMANDS["Operate"] if f'command("{name}"' not in source}
     assert missing == set(COMMANDS_NOT_RUN) & set(COMMANDS["Operate"])
 
 
-def test_every_model_test_invariant_catches_an_injected_bug_and_is_documented() -> None:
+def test_each_invariant_of_the_random_application_test_has_an_injected_bug_and_is_documented() -> (
+    None
+):
     assert {one.caught_by for one in MUTATIONS if one.ground is SHOP} == set(INVARIANTS)
     page = (ROOT / "docs/development/model.md").read_text()
     assert [name for name in INVARIANTS if f"`{name}`" not in page] == []

@@ -70,7 +70,7 @@ def test_every_use_of_a_third_party_private_api_is_documented() -> None:
     assert find_foreign_names() - read_listed_names() == set()
 
 
-def test_every_listed_private_api_is_still_used() -> None:
+def test_every_third_party_private_api_listed_in_the_docs_is_still_used() -> None:
     assert [] == [
         (file, name)
         for file, name in read_listed_names()

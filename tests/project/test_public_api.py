@@ -149,7 +149,9 @@ def metrics() -> Iterator[str]:
         yield f"{metric.name}({', '.join(metric.labels)})"
 
 
-def test_the_public_surface_matches_the_snapshot(tmp_path: Path) -> None:
+def test_public_names_commands_error_codes_tables_metrics_and_env_vars_match_the_checked_in_list(
+    tmp_path: Path,
+) -> None:
     sources = [path.read_text() for path in Path(landed.__file__).parent.rglob("*.py")]
     text = "\n".join(sources)
     sections = {

@@ -46,7 +46,9 @@ def test_every_public_name_has_a_docstring(module: ModuleType, name: str) -> Non
 
 
 @pytest.mark.parametrize("kind", [landed.ReceivedEvent, landed.Result, Enqueued])
-def test_help_documents_every_attribute_of_handler_arguments(kind: type) -> None:
+def test_the_docstrings_of_received_event_result_and_enqueued_describe_every_field(
+    kind: type,
+) -> None:
     """Guards against a result whose ``succeeded`` has to be guessed."""
     reported = (inspect.getdoc(kind) or "").partition("Attributes:")[2]
     assert [] == [f.name for f in dataclasses.fields(kind) if f"\n    {f.name}: " not in reported]

@@ -75,7 +75,9 @@ def test_the_effect_state_diagram_shows_exactly_the_transitions_that_the_worker_
     assert {edge[:3] for edge in diagrams.edges()} == possible
 
 
-def test_every_requirement_names_a_public_api_and_a_test_that_exist() -> None:
+def test_each_entry_on_the_requirements_page_names_an_existing_public_api_and_an_existing_test() -> (
+    None
+):
     page = ROOT / "docs/reference/requirements.md"
     public = {re.match(r"[\w.]+", line)[0] for line in snapshot("Python names")}
     public |= {path for path, _ in reference.walk_commands()}

@@ -95,7 +95,7 @@ def commit_watched(path: Path) -> tuple[Statements, DiskImage]:
     return images[: ends[0] + 1], after
 
 
-def test_a_group_commit_is_atomic_with_a_crash_at_any_statement(
+def test_a_sqlite_log_crash_at_any_statement_before_commit_stores_none_of_the_batched_writes(
     tmp_path: Path,
 ) -> None:
     images, after = commit_watched(tmp_path / "log.db")

@@ -110,7 +110,7 @@ def _is_noticed() -> bool:
     return any(simulate(seed, FUNCTIONS, check=is_covered, draw=DRAW).wrong for seed in HUNTED)
 
 
-def test_the_simulator_detects_an_idempotency_record_written_without_an_expected_version(
+def test_the_simulator_detects_an_idempotency_key_stored_without_an_expected_version(
     monkeypatch,
 ):
     record_part = deciding.record_part

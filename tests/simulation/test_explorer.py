@@ -31,22 +31,22 @@ def clean(seeds: Iterable[int], **options) -> Counter[str]:
     return marks
 
 
-def test_simulations_with_two_replicas_keep_the_invariants_and_reach_every_coverage_point():
+def test_two_replica_simulations_violate_no_invariant_and_reach_every_tracked_edge_case():
     marks = clean([*range(SEEDS), *RARE])
     if set(ALL_MARKS) != set(marks):  # the runs have changed: they are searched for
         marks += clean(range(SEEDS, 10 * SEEDS))
     assert set(ALL_MARKS) == set(marks)
 
 
-def test_five_replicas_keep_the_invariants():
+def test_simulations_with_five_replicas_violate_no_invariant():
     clean(range(1000, 1010), replicas=5)
 
 
-def test_one_replica_keeps_the_invariants():
+def test_simulations_with_one_replica_violate_no_invariant():
     clean(range(2000, 2010), replicas=1)
 
 
-def test_the_sqlite_engine_keeps_the_invariants():
+def test_simulations_on_a_sqlite_log_violate_no_invariant():
     clean(range(3000, 3010), engine="sqlite")
 
 

@@ -70,7 +70,7 @@ async def versions(engine):
     return len(page.batches)
 
 
-async def test_a_command_finds_a_duplicate_that_committed_while_it_waited_for_the_log_id():
+async def test_a_command_returns_the_response_of_a_duplicate_that_commits_during_its_log_info_request():
     engine = await opened()
     log = Wrapped(engine)
     own, theirs = replica(log), replica(EmbeddedLog(engine))
@@ -95,7 +95,7 @@ async def test_a_command_finds_a_duplicate_that_committed_while_it_waited_for_th
     await engine.close()
 
 
-async def test_a_duplicate_that_commits_during_the_log_scan_gets_the_up_to_date_balance():
+async def test_a_command_whose_duplicate_commits_while_it_searches_the_log_returns_the_current_balance():
     engine = await opened()
     log = Wrapped(engine)
     own, theirs = replica(log, SCANNING), replica(EmbeddedLog(engine))
@@ -113,7 +113,7 @@ async def test_a_duplicate_that_commits_during_the_log_scan_gets_the_up_to_date_
     await engine.close()
 
 
-async def test_a_replica_finds_its_own_write_by_a_log_scan_after_the_stored_response_expires():
+async def test_a_retry_after_its_stored_response_expired_is_found_in_the_log_and_not_written_again():
     engine = await opened()
     own = replica(EmbeddedLog(engine), SCANNING)
     assert isinstance(await own.execute(deposit(50, ID)), Done)
@@ -193,7 +193,7 @@ async def test_a_retry_on_a_host_paused_beyond_the_idempotency_window_executes_a
     assert ResponseSource.FRESH is await retried_on_a_paused_host(window_s * 2)
 
 
-async def test_a_log_scan_finds_a_request_written_under_the_services_previous_client_id():
+async def test_a_late_retry_finds_its_event_in_the_log_after_the_service_changed_its_client_id():
     log = EmbeddedLog(await open_memory(limits=Limits(), clock=testing.sim_loop().clock()))
     await replica(log, SCANNING).execute(deposit(50, ID))
     await asyncio.sleep(600)

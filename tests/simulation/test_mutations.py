@@ -43,7 +43,9 @@ def _sound(ground: Ground, seed: int) -> tuple[ReportLine, ...]:
 
 @pytest.mark.long
 @each
-def test_an_injected_bug_is_detected_when_searching_from_the_first_seed(mutation: Mutation):
+def test_the_simulator_detects_each_injected_bug_without_being_given_a_known_failing_seed(
+    mutation: Mutation,
+):
     assert hunt(mutation).seed is not None
 
 
@@ -55,7 +57,7 @@ def test_every_mutation_has_a_unique_name_and_seed():
     assert halves[Half.HANDLING] >= 16
 
 
-def test_a_mutation_is_reverted_after_its_run():
+def test_an_injected_bugs_patches_are_reverted_when_its_context_manager_exits():
     class Owner:
         word = "sound"
 
@@ -79,7 +81,7 @@ def test_the_mutation_runner_fails_and_reports_an_injected_bug_that_goes_undetec
     assert "UNCAUGHT in 1000 runs" in capsys.readouterr().out
 
 
-def test_the_mutation_table_and_timelines_are_printed_and_saved(
+def test_the_mutation_runner_prints_json_results_and_saves_each_failure_trace_as_markdown(
     monkeypatch, capsys, tmp_path: Path
 ):
     reported = ReportLine("that", "this is wrong")
@@ -99,14 +101,16 @@ def test_the_mutation_table_and_timelines_are_printed_and_saved(
     ]
 
 
-def test_parallel_and_serial_runs_detect_the_same_mutations(monkeypatch):
+def test_the_mutation_runner_gives_the_same_results_with_one_and_with_two_processes(monkeypatch):
     monkeypatch.setattr(table, "MUTATIONS", MUTATIONS[:1])
     alone = [one._replace(took_s=0) for one in hunt_all(jobs=1, is_reported=False)]
     together = [one._replace(took_s=0) for one in hunt_all(jobs=2, is_reported=False)]
     assert alone == together
 
 
-def test_a_failure_timeline_is_short_and_names_the_violation(monkeypatch):
+def test_the_simulator_shrinks_a_failure_to_under_40_lines_that_name_the_violated_invariant(
+    monkeypatch,
+):
     monkeypatch.setattr(hunt_in_fleets, "_RUNS_MAX", 15)
     monkeypatch.setattr(hunt_in_fleets, "_LAST_PICK", 3)
     name = pool_sends_again.caught_by

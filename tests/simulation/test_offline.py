@@ -56,13 +56,13 @@ def test_a_device_restored_from_a_backup_loses_and_duplicates_nothing():
 
 @pytest.mark.long
 @pytest.mark.real_loop
-def test_a_thousand_restored_devices_lose_nothing():
+def test_a_thousand_simulations_of_a_device_restored_from_a_backup_lose_no_event():
     lossless(range(600_000, 601_000))
 
 
 @pytest.mark.long
 @pytest.mark.real_loop
-def test_thousands_of_offline_runs_keep_the_invariants():
+def test_thousands_of_simulations_of_offline_devices_violate_no_invariant():
     clean(range(100_000, 100_000 + MANY))
 
 

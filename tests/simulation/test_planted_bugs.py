@@ -128,7 +128,9 @@ def test_the_simulator_detects_a_log_writer_that_acknowledges_rolled_back_writes
     assert is_found("at_the_moment", runs=10)
 
 
-def test_a_store_that_persists_half_a_transfer_is_detected(monkeypatch):
+def test_the_simulator_detects_a_log_store_that_persists_only_one_account_of_a_money_transfer(
+    monkeypatch,
+):
     commit = MemoryStore.commit
 
     def half(self, group):
@@ -138,7 +140,9 @@ def test_a_store_that_persists_half_a_transfer_is_detected(monkeypatch):
     assert is_found("a_transfer_is_atomic", start=10, runs=10)
 
 
-def test_a_store_that_splits_a_group_commit_is_detected(monkeypatch):
+def test_the_simulator_detects_a_log_store_that_splits_a_group_commit_into_separate_appends(
+    monkeypatch,
+):
     append = Appender.append
 
     def one_by_one(self, group):
@@ -165,5 +169,5 @@ def test_the_simulator_detects_a_log_writer_that_reuses_log_positions_after_a_re
     assert is_found("at_the_moment", runs=20)
 
 
-def test_no_violation_is_reported_without_an_injected_bug():
+def test_the_simulator_reports_no_violation_without_an_injected_bug():
     assert not any(report.violations for report in explore(range(5)))

@@ -39,7 +39,7 @@ STATES_MAX = 10_000
 """Nearest to the beginning, among which a broken rule must show."""
 
 
-def test_every_invariant_holds_in_every_state_of_the_small_model():
+def test_the_model_checker_finds_no_violation_with_two_requests_one_retry_each_and_one_fault():
     searched = search(SMALL)
     assert searched.broken is None, [searched.sentence, *searched.way]
     # Fewer would mean that something cannot happen any more that could.
@@ -49,7 +49,7 @@ def test_every_invariant_holds_in_every_state_of_the_small_model():
 
 
 @pytest.mark.long
-def test_every_invariant_holds_in_every_state_of_the_full_model():
+def test_the_model_checker_finds_no_violation_in_over_100000_states_at_its_default_bounds():
     searched = search(Size())
     assert searched.broken is None, [searched.sentence, *searched.way]
     assert searched.states > 100_000

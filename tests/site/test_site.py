@@ -33,7 +33,7 @@ def pages() -> list[Path]:
     return found
 
 
-def test_every_link_leads_to_a_file_and_an_anchor_that_exist() -> None:
+def test_every_internal_link_on_the_docs_site_leads_to_an_existing_file_and_anchor() -> None:
     links = {
         (page.parent, page.name * link.startswith("#") + unescape(link))
         for page in pages()
@@ -50,7 +50,7 @@ def test_every_link_leads_to_a_file_and_an_anchor_that_exist() -> None:
     assert [] == broken
 
 
-def test_every_public_name_and_command_is_documented() -> None:
+def test_the_docs_site_documents_every_public_python_name_and_cli_command() -> None:
     documented = set().union(*map(anchors, (SITE / "reference/api").glob("*.html")))
     names = [
         line.partition("(")[0] for line in snapshot("Python names") if " = landed." not in line
@@ -63,7 +63,7 @@ def test_every_public_name_and_command_is_documented() -> None:
     assert [] == [command for command in commands if command.replace(" ", "-") not in cli]
 
 
-def test_no_markup_is_left_unrendered() -> None:
+def test_the_built_docs_site_contains_no_unrendered_markup() -> None:
     left = re.compile(r"``|:(?:class|meth|func|doc|param)\b:?`|\{py:|<!-- (?:generated|include):")
     assert [] == [
         f"{page.relative_to(SITE)}: {found}"
@@ -101,7 +101,9 @@ def tab(browser):
     ("query", "page"),
     [("tombstone", "guides/ordering.html"), ("idempotency_key_reused", "reference/errors.html")],
 )
-def test_search_works_offline(tab, query: str, page: str) -> None:
+def test_docs_site_search_works_when_the_site_is_opened_from_local_files(
+    tab, query: str, page: str
+) -> None:
     tab.goto((SITE / "index.html").as_uri())
     tab.get_by_placeholder("Search").fill(query)
     tab.keyboard.press("Enter")

@@ -29,14 +29,16 @@ def run_as_on_windows(script, *arguments, cwd, **environ):
     return ran
 
 
-def test_the_core_features_run_on_sqlite_under_simulated_windows(tmp_path):
+def test_webhooks_jobs_effects_outbox_and_cli_run_on_sqlite_under_simulated_windows(tmp_path):
     ran = run_as_on_windows(HERE / "core.py", cwd=tmp_path)
     assert ran.returncode == 0, ran.stderr
     assert "茶 🍵" in ran.stdout
 
 
 @pytest.mark.slow
-def test_the_core_features_run_on_async_psycopg_under_simulated_windows(tmp_path, postgres_url):
+def test_webhooks_jobs_effects_outbox_and_cli_run_on_async_psycopg_under_simulated_windows(
+    tmp_path, postgres_url
+):
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)
     ran = run_as_on_windows(HERE / "core.py", cwd=tmp_path, DATABASE_URL=url)
     assert ran.returncode == 0, ran.stderr

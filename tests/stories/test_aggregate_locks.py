@@ -38,7 +38,7 @@ async def test_concurrent_transfers_in_opposite_directions_do_not_deadlock() -> 
 
 
 @in_memory
-async def test_a_cancelled_command_releases_its_lock() -> None:
+async def test_a_cancelled_command_releases_its_aggregate_lock_to_the_next_command() -> None:
     """Guards against a caller that hangs up and leaves an aggregate locked, at work or in the queue."""
     async with fleet(1, policy=HURRIED) as it:
         (a,) = it.replicas
@@ -72,7 +72,9 @@ async def test_a_command_waiting_for_an_aggregate_lock_returns_unavailable_at_it
         done(await a.deposit(X, 1, key("K1")))
 
 
-async def test_a_lock_granted_during_cancellation_passes_to_the_next_waiter() -> None:
+async def test_an_aggregate_lock_is_released_if_its_waiter_is_cancelled_just_as_it_is_granted() -> (
+    None
+):
     """Guards against an aggregate that stays locked when a caller hangs up at the very moment."""
     locks, key_of_x = AggregateLocks(), account_key(X)
     held = await locks.acquire([key_of_x], timeout_s=1.0)

@@ -11,7 +11,9 @@ from tests.stories.fleet import X, done, fleet, key, until
 PATIENT = RetryPolicy(attempts_max=9)
 
 
-async def test_a_write_whose_response_is_lost_is_found_and_not_written_again() -> None:
+async def test_a_command_whose_write_response_is_lost_finds_its_event_in_the_log_and_does_not_resend() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_write(LoseResponse())
@@ -61,7 +63,9 @@ async def test_a_retry_on_another_replica_finds_the_write_of_a_replica_that_cras
         assert await it.count(key("K1")) == 1
 
 
-async def test_three_lost_writes_are_reported_as_unknown_and_never_as_a_conflict() -> None:
+async def test_a_command_whose_three_write_attempts_are_all_lost_returns_an_unknown_outcome() -> (
+    None
+):
     async with fleet(1, policy=RetryPolicy(attempts_max=3)) as it:
         (a,) = it.replicas
         a.log.on_write(LoseRequest(), LoseRequest(), LoseRequest())
@@ -74,7 +78,9 @@ async def test_three_lost_writes_are_reported_as_unknown_and_never_as_a_conflict
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_command_checks_the_log_once_more_after_its_last_attempt() -> None:
+async def test_a_command_whose_last_attempt_loses_its_response_finds_its_event_in_the_log_and_succeeds() -> (
+    None
+):
     async with fleet(1, policy=RetryPolicy(attempts_max=1)) as it:
         (a,) = it.replicas
         a.log.on_write(LoseResponse())
@@ -82,7 +88,9 @@ async def test_a_command_checks_the_log_once_more_after_its_last_attempt() -> No
         assert outcome.source is ResponseSource.ORIGINAL
 
 
-async def test_a_write_of_unknown_outcome_that_becomes_visible_later_is_found() -> None:
+async def test_a_command_succeeds_with_one_event_if_its_timed_out_write_commits_after_a_delay() -> (
+    None
+):
     async with fleet(1, policy=PATIENT) as it:
         (a,) = it.replicas
         await a.loop.read_state(a.key_of(X))

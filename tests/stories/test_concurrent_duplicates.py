@@ -69,7 +69,7 @@ async def test_a_command_returns_the_original_response_if_its_duplicate_commits_
         assert len(a.log.writes) == 1, "its write met a conflict"
 
 
-async def test_a_duplicate_request_is_recognized_if_the_projection_advances_during_the_log_id_query() -> (
+async def test_a_duplicate_command_is_recognized_if_the_projection_advances_during_a_log_info_request() -> (
     None
 ):
     async with fleet(2) as it:

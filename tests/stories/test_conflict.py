@@ -36,7 +36,9 @@ async def test_concurrent_deposits_on_two_replicas_each_commit_exactly_once() ->
         assert await it.count(key("K1")) == await it.count(key("K2")) == 1
 
 
-async def test_ten_deposits_at_once_commit_once_or_are_proven_not_applied() -> None:
+async def test_each_of_ten_concurrent_deposits_commits_once_or_returns_a_conflict_and_writes_nothing() -> (
+    None
+):
     async with fleet(2) as it:
         outcomes = await asyncio.gather(
             *[it.replicas[n % 2].deposit(X, 1 + n, key(f"K{n}")) for n in range(10)]
@@ -156,7 +158,9 @@ async def test_a_command_returns_unknown_instead_of_a_rejection_while_its_earlie
         assert again.source is ResponseSource.ORIGINAL
 
 
-async def test_an_aggregate_whose_version_decreased_fails_the_command() -> None:
+async def test_a_command_fails_if_its_aggregate_is_recreated_at_a_lower_version_before_its_write() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         for name in ("K1", "K2"):
@@ -174,7 +178,7 @@ async def test_an_aggregate_whose_version_decreased_fails_the_command() -> None:
 
 
 @pytest.mark.parametrize("is_visible", [True, False])
-async def test_a_conflict_at_version_0_caused_by_a_delete_is_reported_as_a_closed_account(
+async def test_a_command_reports_a_closed_account_if_a_concurrent_delete_causes_its_version_conflict(
     is_visible: bool,
 ) -> None:
     """An expected race must not be reported as a fault of the log. Some servers return "version 0"."""

@@ -45,7 +45,9 @@ async def test_five_replicas_and_500_requests_with_duplicates_keep_balances_corr
         assert sum(isinstance(call.outcome, Done) for call in it.calls) > 250
 
 
-async def test_another_services_event_with_the_same_id_is_not_a_duplicate() -> None:
+async def test_a_command_executes_although_another_service_wrote_a_different_event_with_the_same_id() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         await it.write_foreign(X, 7, event_id=key("K1"))

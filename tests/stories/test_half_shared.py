@@ -70,7 +70,7 @@ async def _story_on_half_shared_projections() -> None:
         assert await it.count(key("K1")) == 2
 
 
-async def test_the_audit_detects_a_double_deposit_if_replicas_share_cursors_but_not_stored_responses() -> (
+async def test_a_retry_is_written_twice_if_replicas_share_a_projection_position_but_not_stored_responses() -> (
     None
 ):
     with pytest.raises(AssertionError, match="is written twice"):
@@ -85,5 +85,5 @@ async def test_replicas_with_separate_projections_replay_a_retry_sent_to_the_oth
         assert done(it.last).source is ResponseSource.ORIGINAL
 
 
-def test_the_memory_projection_constructor_accepts_no_separate_cursor_or_result_store() -> None:
+def test_the_memory_projection_constructor_accepts_only_a_size_limit_and_a_clock() -> None:
     assert set(inspect.signature(MemoryProjection).parameters) == {"aggregates_max", "clock"}

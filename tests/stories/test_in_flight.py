@@ -30,7 +30,7 @@ async def test_a_command_returns_the_original_response_once_its_in_flight_duplic
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_write_is_resent_with_the_same_client_sequence_if_the_in_flight_write_rolls_back() -> (
+async def test_a_command_resends_its_client_sequence_if_the_uncommitted_write_holding_it_rolls_back() -> (
     None
 ):
     async with fleet(1) as it:

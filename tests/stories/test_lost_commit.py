@@ -43,7 +43,7 @@ async def deposit(engine, cents: int, key: UUID):
 
 
 @pytest.mark.parametrize("is_written", [True, False], ids=["committed", "not committed"])
-async def test_a_commit_whose_response_is_lost_is_resolved_by_a_retry(
+async def test_a_command_whose_sqlite_commit_has_an_unknown_outcome_applies_once_when_retried(
     tmp_path, monkeypatch, is_written: bool
 ):
     path = tmp_path / "log.sqlite"

@@ -149,5 +149,7 @@ async def test_account_balances_stay_correct_under_random_requests_and_faults(se
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(100, 110))
-async def test_ten_thousand_random_steps_keep_balances_correct(seed: int) -> None:
+async def test_account_balances_stay_correct_over_ten_thousand_random_requests_and_faults(
+    seed: int,
+) -> None:
     await _play(seed, 10_000, replicas=3)

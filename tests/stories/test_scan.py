@@ -11,7 +11,7 @@ HOUR = RetryPolicy(scan_horizon_s=3600.0)
 
 
 @pytest.mark.parametrize("step_ms", [0, 86_400_000, -86_400_000])
-async def test_a_log_scan_recognizes_a_retry_after_its_stored_response_has_expired(
+async def test_a_retry_after_its_stored_response_expired_gets_a_response_rebuilt_from_the_log(
     step_ms: int,
 ) -> None:
     async with fleet(1, policy=HOUR) as it:
@@ -28,7 +28,9 @@ async def test_a_log_scan_recognizes_a_retry_after_its_stored_response_has_expir
         assert (kept.source, kept.results) == (ResponseSource.REBUILT, again.results)
 
 
-async def test_a_log_scan_finds_an_event_at_the_limit_of_its_lookback_period() -> None:
+async def test_a_late_retry_finds_its_event_at_the_oldest_edge_of_the_period_searched_in_the_log() -> (
+    None
+):
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.loop.read_state(a.key_of(X))
@@ -45,7 +47,9 @@ async def test_a_log_scan_finds_an_event_at_the_limit_of_its_lookback_period() -
         assert a.log.writes == []
 
 
-async def test_a_log_scan_detects_an_idempotency_key_reused_with_a_different_amount() -> None:
+async def test_a_late_retry_with_a_different_amount_is_reported_as_key_reuse_after_a_search_of_the_log() -> (
+    None
+):
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.deposit(X, 50, key("K1"))
@@ -53,7 +57,9 @@ async def test_a_log_scan_detects_an_idempotency_key_reused_with_a_different_amo
         assert isinstance(await a.deposit(X, 51, key("K1")), KeyReused)
 
 
-async def test_a_late_retry_of_a_transfer_is_found_by_a_log_scan_and_not_written_again() -> None:
+async def test_a_late_retry_of_a_money_transfer_finds_its_events_in_the_log_and_writes_nothing() -> (
+    None
+):
     async with fleet(1, policy=HOUR) as it:
         (a,) = it.replicas
         await a.transfer(X, Y, 30, key("K1"))
@@ -64,7 +70,7 @@ async def test_a_late_retry_of_a_transfer_is_found_by_a_log_scan_and_not_written
         assert len(a.log.writes) == 1
 
 
-async def test_a_log_scan_that_finds_a_duplicate_newer_than_the_projection_returns_the_original_response() -> (
+async def test_a_command_searching_the_log_for_its_key_finds_a_duplicate_that_the_projection_lacks() -> (
     None
 ):
     async with fleet(2, policy=HOUR) as it:
@@ -79,7 +85,7 @@ async def test_a_log_scan_that_finds_a_duplicate_newer_than_the_projection_retur
         assert a.log.writes == []
 
 
-async def test_a_replica_finds_its_own_expired_request_by_a_log_scan_on_an_account_that_it_created() -> (
+async def test_a_late_retry_of_an_accounts_first_deposit_finds_its_event_in_the_log_and_commits_once() -> (
     None
 ):
     async with fleet(1, policy=HOUR) as it:
@@ -90,7 +96,7 @@ async def test_a_replica_finds_its_own_expired_request_by_a_log_scan_on_an_accou
         assert await it.count(key("K1"), Y) == 1
 
 
-async def test_a_new_request_costs_one_log_scan_on_an_existing_account_and_none_on_a_new_account() -> (
+async def test_a_command_searches_the_log_for_its_key_once_on_an_existing_account_and_not_on_a_new_one() -> (
     None
 ):
     async with fleet(1, policy=HOUR) as it:

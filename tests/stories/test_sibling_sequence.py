@@ -76,7 +76,7 @@ async def test_a_command_succeeds_if_its_client_sequence_was_taken_by_a_duplicat
         assert len(a.log.writes) == 1
 
 
-async def test_the_sequence_owner_lookup_ignores_another_services_event_with_the_same_client_sequence() -> (
+async def test_a_command_ignores_another_services_event_when_checking_who_used_its_client_sequence() -> (
     None
 ):
     async with fleet(2) as it:
@@ -87,7 +87,7 @@ async def test_the_sequence_owner_lookup_ignores_another_services_event_with_the
         assert a.owner_queries() == ["held by this request"]
 
 
-async def test_a_taken_client_sequence_is_an_unknown_outcome_if_only_another_services_event_has_it() -> (
+async def test_a_command_returns_unknown_if_its_used_client_sequence_is_only_on_another_services_event() -> (
     None
 ):
     async with fleet(1) as it:
@@ -102,7 +102,7 @@ async def test_a_taken_client_sequence_is_an_unknown_outcome_if_only_another_ser
         assert (owner_read.min_client_seq, owner_read.max_client_seq) == (2, 2)
 
 
-async def test_a_client_sequence_taken_by_the_same_key_with_another_amount_is_reported_as_key_reuse() -> (
+async def test_a_command_reports_key_reuse_if_its_key_and_client_sequence_were_used_for_another_amount() -> (
     None
 ):
     async with fleet(2) as it:
@@ -116,7 +116,7 @@ async def test_a_client_sequence_taken_by_the_same_key_with_another_amount_is_re
         assert isinstance(await request, KeyReused)
 
 
-async def test_a_taken_client_sequence_whose_event_is_not_yet_readable_is_unknown_until_a_retry() -> (
+async def test_a_command_returns_unknown_if_the_event_that_used_its_client_sequence_is_not_yet_readable() -> (
     None
 ):
     async with fleet(2) as it:
@@ -132,7 +132,9 @@ async def test_a_taken_client_sequence_whose_event_is_not_yet_readable_is_unknow
         assert await it.count(key("K1")) == 1
 
 
-async def test_a_failed_sequence_owner_lookup_is_retried_without_resending_the_write() -> None:
+async def test_a_command_retries_a_failed_read_of_who_used_its_client_sequence_without_writing_again() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.log.on_read(Pass(), Respond(ReadTimeoutError()), Respond(ReadTimeoutError()))
@@ -142,7 +144,7 @@ async def test_a_failed_sequence_owner_lookup_is_retried_without_resending_the_w
         assert len(a.log.writes) == 1
 
 
-async def test_a_command_returns_an_unknown_outcome_if_the_sequence_owner_lookup_keeps_failing() -> (
+async def test_a_command_returns_unknown_if_reading_who_used_its_client_sequence_keeps_failing() -> (
     None
 ):
     async with fleet(2) as it:
@@ -152,7 +154,9 @@ async def test_a_command_returns_an_unknown_outcome_if_the_sequence_owner_lookup
         assert isinstance(it.last, Unresolved), it.last
 
 
-async def test_a_committed_write_that_cannot_be_read_back_is_reported_as_applied() -> None:
+async def test_a_command_whose_duplicate_committed_is_reported_as_applied_even_if_later_reads_fail() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         a.forget()
@@ -163,7 +167,9 @@ async def test_a_committed_write_that_cannot_be_read_back_is_reported_as_applied
         assert it.last.is_retryable
 
 
-async def test_a_taken_client_sequence_on_a_deleted_aggregate_is_an_unknown_outcome() -> None:
+async def test_a_command_returns_unknown_if_its_client_sequence_is_used_and_its_aggregate_was_deleted() -> (
+    None
+):
     async with fleet(1) as it:
         (a,) = it.replicas
         a.log.on_write(Respond(TAKEN))

@@ -51,7 +51,7 @@ async def test_a_transfer_whose_response_is_lost_is_not_sent_again() -> None:
         assert len(a.log.writes) == 1
 
 
-async def test_a_retried_transfer_is_rebuilt_without_a_write_if_one_accounts_stored_response_expired() -> (
+async def test_a_retried_transfer_gets_a_rebuilt_response_if_one_accounts_stored_response_expired() -> (
     None
 ):
     async with fleet(2) as it:
@@ -86,7 +86,7 @@ async def test_a_transfer_whose_duplicate_commits_between_its_two_account_reads_
         assert a.log.writes == []
 
 
-async def test_finding_a_transfers_event_on_one_account_proves_that_the_whole_transfer_committed() -> (
+async def test_a_transfer_returns_the_original_response_if_its_duplicate_is_found_on_only_one_account() -> (
     None
 ):
     async with fleet(2) as it:
@@ -123,7 +123,7 @@ async def test_a_transfer_is_retried_if_another_request_took_its_client_sequence
         assert [part.events[0].client_seq for part in a.log.writes[-1].parts] == [3, 1]
 
 
-async def test_a_transfer_with_a_taken_client_sequence_and_no_readable_event_is_an_unknown_outcome() -> (
+async def test_a_transfer_returns_unknown_if_its_client_sequence_is_used_but_no_event_with_it_is_found() -> (
     None
 ):
     async with fleet(1) as it:
@@ -161,7 +161,9 @@ async def test_reusing_a_deposits_idempotency_key_for_a_transfer_from_that_accou
         assert await it.history(Y) == []
 
 
-async def test_a_transfer_across_two_shards_fails_immediately() -> None:
+async def test_a_transfer_between_accounts_in_different_log_partitions_is_rejected_without_a_retry() -> (
+    None
+):
     async with fleet(1, limits=Limits(num_shards=64)) as it:
         (a,) = it.replicas
         outcome = await a.transfer(X, Y, 30, key("K1"))
@@ -196,7 +198,9 @@ async def test_a_transfer_to_the_same_account_is_rejected_without_accessing_the_
         assert (a.log.reads, a.log.writes) == ([], [])
 
 
-async def test_a_conflict_on_one_account_of_a_transfer_reloads_both() -> None:
+async def test_a_transfer_is_validated_again_and_rejected_after_a_concurrent_withdrawal_from_its_source() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         pause = a.log.pause("before_send")

@@ -18,7 +18,7 @@ async def _six_versions(it: Fleet, *replicas: Replica) -> None:
         await replica.loop.read_state(replica.key_of(X))
 
 
-async def test_the_sequence_owner_lookup_on_a_trimmed_account_restarts_at_the_first_remaining_version() -> (
+async def test_a_command_finds_the_duplicate_that_used_its_client_sequence_on_a_trimmed_account() -> (
     None
 ):
     async with fleet(2) as it:
@@ -39,7 +39,7 @@ async def test_the_sequence_owner_lookup_on_a_trimmed_account_restarts_at_the_fi
         assert a.owner_queries() == ["held by this request"]
 
 
-async def test_a_taken_client_sequence_whose_event_was_trimmed_is_unknown_and_the_retry_commits() -> (
+async def test_a_command_returns_unknown_if_a_trimmed_event_used_its_client_sequence_and_a_retry_commits() -> (
     None
 ):
     async with fleet(1, domain=SnapshotAccounts()) as it:
@@ -165,7 +165,7 @@ async def test_a_command_on_a_deleted_and_recreated_account_fails_with_a_version
         assert len(await it.history(X)) == 1
 
 
-async def test_a_write_that_commits_at_an_unexpected_version_is_reported_as_an_applied_regression() -> (
+async def test_a_command_whose_write_commits_at_an_unexpected_version_returns_an_error_marked_as_applied() -> (
     None
 ):
     async with fleet(1) as it:

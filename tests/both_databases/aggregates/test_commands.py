@@ -65,7 +65,9 @@ def build_tenants() -> Tenants:
     return Tenants(current=lambda: None, activate=activate)
 
 
-async def test_racing_orders_neither_deadlock_nor_oversell(postgres_url):
+async def test_concurrent_commands_loading_aggregates_in_different_orders_neither_deadlock_nor_oversell(
+    postgres_url,
+):
     """Each order loads its items one by one, in its own order, on one of two replicas."""
     replicas = [Landed("shop", postgres_url, caller="anonymous") for _ in range(2)]
 
@@ -296,7 +298,9 @@ def get_upload(file: UploadFile):
 
 
 @pytest.mark.parametrize("framework", ["fastapi", "flask"])
-def test_a_rerun_command_reads_the_upload_again(landed, framework):
+def test_a_command_that_landed_runs_a_second_time_reads_the_whole_uploaded_file_again(
+    landed, framework
+):
     """A command that records no event runs twice, like one that loses a race."""
     runs, headers = [], {"Idempotency-Key": "1"}
     if framework == "fastapi":
@@ -414,7 +418,7 @@ def build_services() -> Service:
     return first
 
 
-def test_a_command_takes_dependencies_that_refer_to_each_other(landed):
+def test_a_command_route_accepts_an_injected_dependency_that_has_circular_references(landed):
     landed.install(app := FastAPI())
 
     @app.post("/{stock}")
@@ -457,7 +461,7 @@ class Team(Aggregate):
         self.plan["rights"].append(right)
 
 
-def test_a_replay_does_not_change_a_constant_that_an_event_assigned(tmp_path):
+def test_applying_events_does_not_mutate_a_shared_constant_that_an_event_method_assigned(tmp_path):
     def change_team(team: Team, right: str | None) -> None:
         team.opened() if right is None else team.granted(right)
 
@@ -524,7 +528,9 @@ def get_token(authorization: Annotated[str, Header()]) -> str:
     return authorization.removeprefix("Bearer ")
 
 
-def test_a_command_raises_if_its_caller_function_returns_a_bearer_token(landed):
+def test_a_command_raises_if_the_caller_is_identified_by_a_bearer_token_instead_of_a_user_id(
+    landed,
+):
     landed.install(app := FastAPI())
     app.post("/{stock}")(landed.once(caller=get_token)(change))
     headers = {"Idempotency-Key": "1", "Authorization": "Bearer 0123456789:abcdef"}
@@ -583,7 +589,7 @@ class Repository:
     ],
     ids=["add", "delete", "change", "only reads"],
 )
-def test_a_command_raises_if_it_changes_sql_rows_that_a_dependency_would_commit(
+def test_a_command_that_changes_sql_rows_raises_and_a_fastapi_dependency_cannot_commit_them(
     landed, tmp_path, write
 ):
     engine = create_engine(f"sqlite:///{tmp_path}/rows")
@@ -631,7 +637,9 @@ async def test_a_sql_write_in_a_command_through_an_async_session_raises(landed, 
     await engine.dispose()
 
 
-async def test_a_handler_runs_as_the_events_tenant_and_continues_its_correlation(tmp_path):
+async def test_a_handler_runs_as_the_events_tenant_and_can_pass_its_correlation_id_to_a_command(
+    tmp_path,
+):
     engine = create_engine(f"sqlite:///{tmp_path}/rows")
     landed, seen = Landed("shop", engine, log="memory:", tenants=build_tenants()), []
 
@@ -658,7 +666,9 @@ async def test_a_handler_runs_as_the_events_tenant_and_continues_its_correlation
     engine.dispose()
 
 
-def test_tenants_are_erased_separately_and_removing_tenancy_is_detected(tmp_path):
+def test_erasing_an_aggregate_spares_other_tenants_and_loading_it_with_tenancy_turned_off_raises(
+    tmp_path,
+):
     url = f"sqlite:///{tmp_path}/log"
     landed = Landed("shop", url, tenants=build_tenants())
     for tenant in ("acme", "globex"):

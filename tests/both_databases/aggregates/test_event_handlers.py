@@ -169,7 +169,9 @@ async def test_a_handled_aggregate_event_creates_one_receipt_and_one_effect(app_
     "app_db", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True
 )
 @pytest.mark.parametrize("point", [1, 7, 8, 13, 14, 15, 16, 18, 19, 20])
-async def test_an_event_causes_one_effect_and_one_result_although_the_worker_dies(app_db, point):
+async def test_an_aggregate_event_causes_one_effect_and_one_done_call_although_the_worker_crashes(
+    app_db, point
+):
     async with with_receipt_effect(app_db) as cards:
         await cards.do(redeem, "c", 5)
         cards.kill_at(f"crash-{point}")
@@ -268,7 +270,9 @@ class Issued(BaseModel):
     cents: int = Field(gt=0)
 
 
-async def test_async_handlers_get_typed_events_in_order_across_handlers_and_failures(app_db):
+async def test_async_handlers_get_an_aggregates_events_typed_and_in_order_even_if_one_handler_fails_once(
+    app_db,
+):
     cards = Cards(app_db, "postgresql+psycopg" if app_db.is_postgres else "sqlite+aiosqlite")
     failures, done = [RuntimeError("once")], asyncio.Event()
 
@@ -292,7 +296,9 @@ async def test_async_handlers_get_typed_events_in_order_across_handlers_and_fail
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_several_workers_and_releases_handle_each_event_once_in_order(app_db, monkeypatch):
+async def test_workers_of_an_old_and_a_new_release_handle_each_aggregate_event_once_in_order(
+    app_db, monkeypatch
+):
     monkeypatch.setattr(aggregate_events, "PAGE", 4)
     new = Cards(app_db)
     new.record(Card.redeemed)

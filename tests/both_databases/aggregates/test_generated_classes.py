@@ -273,7 +273,7 @@ def sqlite_url(tmp_path) -> str:
 
 
 @pytest.mark.parametrize("name", FEATURES)
-async def test_each_kind_of_aggregate_attribute_equals_its_replayed_value(
+async def test_each_kind_of_aggregate_attribute_has_the_same_value_in_a_response_as_when_rebuilt_from_events(
     sqlite_url, snapshots_used, name
 ):
     await check_application(sqlite_url, 1, [name])
@@ -283,7 +283,9 @@ async def test_each_kind_of_aggregate_attribute_equals_its_replayed_value(
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
 @pytest.mark.parametrize("seeds", [2, pytest.param(150, marks=pytest.mark.long)])
-async def test_each_command_response_equals_the_replayed_state(request, database, seeds):
+async def test_each_response_of_random_commands_equals_the_aggregate_state_rebuilt_from_the_stored_events(
+    request, database, seeds
+):
     url = request.getfixturevalue(f"{database}_url")
     for seed in range(seeds):
         await check_application(url, seed)
@@ -311,7 +313,7 @@ def _trust_the_function(_before: Aggregate, decided: Aggregate) -> Aggregate:
     ],
     ids=["no replay check", "sharing lost", "lossy snapshot", "snapshot of other code"],
 )
-async def test_the_replay_check_detects_an_injected_bug(
+async def test_comparing_command_responses_with_state_rebuilt_from_events_detects_an_injected_bug(
     sqlite_url, monkeypatch, module, name, broken, feature
 ):
     monkeypatch.setattr(module, name, broken)

@@ -203,7 +203,7 @@ async def test_a_projection_applies_each_event_of_an_aggregate_subclass_once(app
 
 
 @on_all_drivers
-async def test_projected_tables_match_the_commands_after_failures_races_and_rebuilds(
+async def test_projection_tables_match_the_events_after_random_errors_concurrent_workers_and_rebuilds(
     app_db, driver, monkeypatch
 ):
     rng, expected = random.Random(f"{app_db.dialect}{driver}"), []
@@ -439,7 +439,9 @@ async def test_a_new_projection_whose_tables_already_have_rows_requires_a_rebuil
 
 
 @on_sqlite
-async def test_a_projection_without_a_worker_has_lag_and_an_incident(app_db, capsys):
+async def test_a_projection_that_no_worker_updates_for_a_minute_reports_lag_and_opens_an_incident(
+    app_db, capsys
+):
     def lag_s() -> float:
         assert run(["projection", "list", "--database", app_db.url, "--json"]) == 0
         return json.loads(capsys.readouterr().out)[0]["lag_s"]
@@ -554,7 +556,9 @@ async def test_a_projection_applies_raw_log_events_that_have_no_aggregate_class(
 
 
 @on_sqlite
-async def test_a_browser_cannot_reorder_events_by_reusing_the_id_of_a_command(app_db):
+async def test_a_projection_keeps_the_event_order_if_a_browser_event_reuses_the_event_id_of_a_command(
+    app_db,
+):
     release = Release(app_db)
     release.landed.browser_sync(key=lambda _user, name: Purse(name))
     transport = httpx.ASGITransport(release.landed.asgi())
@@ -593,7 +597,9 @@ async def test_the_rebuild_command_shows_a_preview_and_progress(app_db, monkeypa
 
 
 @on_sqlite
-async def test_waiting_for_a_projection_runs_it_in_the_test_harness(app_db):
+async def test_in_the_test_harness_waiting_for_a_projection_applies_its_pending_events_without_a_worker(
+    app_db,
+):
     release = Release(app_db)
     with release.sessions.kw["bind"].connect() as conn:
         async with harness(release.landed, conn):
@@ -613,7 +619,7 @@ def test_django_and_flask_models_are_projected_and_rebuilt(app_db, framework):
 
 
 @on_sqlite
-async def test_projection_mistakes_raise_errors_that_show_the_fix(app_db):
+async def test_misusing_the_projection_api_raises_a_configuration_error_that_shows_the_fix(app_db):
     release = Release(app_db)
     landed, projection = release.landed, release.projection
 

@@ -117,7 +117,9 @@ async def test_loading_an_event_with_a_renamed_argument_raises_until_an_upcast_i
             await landed.run(change, key=3, card="c", cents=-100)  # the previous release
 
 
-async def test_an_upcast_that_changes_current_events_is_rejected(url):
+async def test_a_command_raises_and_stores_nothing_if_an_upcast_function_would_alter_its_new_event(
+    url,
+):
     class Doubling(Aggregate, name="Card"):
         cents: int = 0
 
@@ -182,7 +184,9 @@ async def test_loading_an_event_with_an_unknown_field_nested_in_an_argument_rais
         "max(ONE, FEE, TWO)",
     ],
 )
-def test_the_snapshot_code_digest_changes_with_a_constant_that_an_event_method_uses(expression):
+def test_the_code_hash_that_validates_snapshots_changes_with_a_constant_that_an_event_method_uses(
+    expression,
+):
     source = f"""
 class Settings:
     FEE = FEE

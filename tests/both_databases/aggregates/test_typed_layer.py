@@ -37,7 +37,9 @@ def sqlite_url(tmp_path) -> str:
         ],
     ],
 )
-def test_aggregates_behave_like_plain_python_objects(request, framework, database, seeds):
+def test_randomly_generated_aggregates_behave_like_the_same_classes_run_as_plain_python_objects(
+    request, framework, database, seeds
+):
     url = request.getfixturevalue(f"{database}_url")
     if framework == "django":
         command = [sys.executable, "-m", typed_layer.__name__, url, str(seeds)]
@@ -102,7 +104,9 @@ MUTATIONS = {
 
 
 @pytest.mark.parametrize("mutation", MUTATIONS)
-def test_the_aggregate_model_test_detects_an_injected_bug(sqlite_url, monkeypatch, mutation):
+def test_comparing_aggregates_with_plain_python_objects_detects_an_injected_bug(
+    sqlite_url, monkeypatch, mutation
+):
     monkeypatch.setattr(*MUTATIONS[mutation])
     with pytest.raises(AssertionError):
         [check_application("flask", sqlite_url, seed) for seed in range(4)]

@@ -37,7 +37,9 @@ def count_scanned_rows(steps: list[Step], db: AppConnection) -> int:
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
 @pytest.mark.parametrize("steps", [[among], [each], [among, each]], ids=["among", "each", "both"])
-def test_a_query_plan_is_cached_only_if_it_must_use_an_index(empty_postgres, driver, steps):
+def test_postgres_caches_the_plan_of_a_query_only_if_landed_forces_the_query_to_use_an_index(
+    empty_postgres, driver, steps
+):
     create = create_async_engine if driver == "asyncpg" else create_engine
     source = create(async_url(empty_postgres, f"postgresql+{driver}"), pool_size=1, max_overflow=0)
     database = Database(derive_engine(source, is_dedicated=True))

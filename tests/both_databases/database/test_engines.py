@@ -251,7 +251,7 @@ async def test_startup_fails_if_the_database_certificate_is_not_trusted(
         await shop.landed.start()
 
 
-async def test_the_worker_engine_option_sets_the_settings_and_size_of_the_pool(
+async def test_the_worker_uses_the_connection_settings_and_pool_size_of_the_engine_given_as_worker_engine(
     hosted: Hosted,
 ) -> None:
     settings = {**hosted.settings("psycopg"), "application_name": "worker"}
@@ -342,7 +342,7 @@ def test_an_asyncpg_application_works_without_psycopg_installed(empty_postgres: 
     assert (ended.stdout, ended.stderr) == ("True\n", "")
 
 
-def test_a_connection_creator_bound_to_one_event_loop_works_on_successive_loops(
+def test_an_engines_async_creator_is_called_on_the_current_event_loop_across_two_asyncio_runs(
     empty_postgres: str,
 ) -> None:
     """The first enqueue creates the tables from inside a session, which must not block the loop."""

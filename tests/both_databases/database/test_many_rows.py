@@ -30,7 +30,7 @@ def stored(db, rows):
 
 
 @pytest.mark.parametrize("rows", [[NOTHING, EMPTY], [NOTHING, EMPTY, ODD, LIKE_JSON]])
-def test_bulk_statements_round_trip_every_value(app_db, rows):
+def test_values_written_by_a_multi_row_sql_statement_are_read_back_unchanged(app_db, rows):
     assert stored(app_db, rows) == rows
 
 

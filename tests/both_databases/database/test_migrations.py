@@ -180,7 +180,9 @@ def test_startup_fails_if_the_database_belongs_to_another_application_name(app_d
         meta.prepare(app_db.engine, AppContext("renamed", app_db.app_context.digest_key))
 
 
-def test_startup_fails_if_the_digest_key_differs_from_the_databases(app_db):
+def test_startup_fails_if_the_secret_hashing_key_is_not_the_one_the_database_was_set_up_with(
+    app_db,
+):
     with pytest.raises(ConfigurationError, match="digest key"):
         meta.prepare(app_db.engine, AppContext("tests", b"lost and made anew"))
 

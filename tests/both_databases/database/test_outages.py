@@ -492,7 +492,7 @@ async def test_a_busy_pool_is_not_mistaken_for_an_unresponsive_database(
     ("fault", "runs_max"),
     [("own_cause", 1), ("overdue", 1), ("late_statement", 1), ("second_session", 11 * 5)],
 )
-async def test_a_failure_of_the_job_itself_opens_an_incident(
+async def test_a_job_that_fails_by_its_own_timeout_or_sql_error_rather_than_an_outage_opens_an_incident(
     postgres_cluster, tmp_path, monkeypatch, fault, runs_max
 ):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", str(TIMEOUT_S))

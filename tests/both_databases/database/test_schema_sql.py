@@ -348,7 +348,9 @@ else:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_offline", [False, True])
-def test_the_guides_alembic_revision_creates_what_migrate_creates(databases, is_offline, tmp_path):
+def test_the_alembic_revision_in_the_schema_guide_creates_the_same_schema_as_the_migrate_command(
+    databases, is_offline, tmp_path
+):
     page = Page("docs/guides/schema.md")
     revision = page.source("def upgrade")
     if databases.cluster is None:
@@ -390,7 +392,7 @@ def load_frozen(databases, version, *kinds):
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_saved_schema_version_with_rows_in_every_state_migrates_to_the_current_schema(
+def test_a_sql_dump_of_each_schema_version_with_rows_in_every_state_migrates_to_the_current_schema(
     databases, version
 ):
     url = load_frozen(databases, version, ".synthetic")
@@ -425,7 +427,7 @@ async def test_migrating_a_saved_database_finishes_its_pending_work_and_repeats_
         await shop.close()
 
 
-async def test_a_release_candidate_schema_is_rejected_untouched_and_the_suggested_fix_works(
+async def test_startup_rejects_a_release_candidates_schema_without_changing_it_and_suggests_a_working_fix(
     databases, capsys
 ):
     url = databases.create()

@@ -198,7 +198,7 @@ def _attempt(c):
     c.path("lookup that finds nothing", lookup("g", Absent()))
 
 
-def test_a_successful_effect_writes_three_row_versions(app_db):
+def test_a_successful_effect_inserts_or_updates_its_database_row_three_times_in_total(app_db):
     with worker_lives.statements(app_db.engine) as ran:
         app_db.transact(lambda conn: worker_lives.confirmed(app_db.on(conn), "k"))
     writes = [
@@ -432,7 +432,7 @@ def test_periodic_queries_do_not_visit_every_row_of_an_index(app_db, has_statist
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("name", ["begin", "supersede"])
-def test_the_query_for_older_effect_versions_uses_the_index_of_open_effects(app_db, name):
+def test_the_query_for_older_effect_versions_uses_the_index_of_unfinished_effects(app_db, name):
     walks(app_db, 10)
     found = "\n".join(plans(app_db, _TIMED[name](app_db.app_context)))
     assert "effects_open_order" in found, found
@@ -450,7 +450,7 @@ def test_effects_are_found_by_index_despite_stale_statistics(app_db):
     ] == []
 
 
-def test_finding_an_events_messages_does_not_scan_unrelated_ones(app_db):
+def test_the_housekeeping_query_for_the_outbox_messages_caused_by_an_event_uses_an_index(app_db):
     """Guards against a housekeeper that holds SQLite's one writer's place while it walks through them."""
     fill(app_db, 5_000)
     with app_db.engine.begin() as conn:
@@ -508,7 +508,9 @@ def _until(conn, setting, value):
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("weak", ["off", "local"])
-def test_synchronous_commit_is_forced_only_for_landeds_transactions(app_db, weak):
+def test_landed_turns_synchronous_commit_on_for_its_own_transactions_but_not_for_other_ones(
+    app_db, weak
+):
     name = app_db.engine.url.database
     with app_db.engine.begin() as conn:
         conn.exec_driver_sql(f"ALTER DATABASE {name} SET synchronous_commit = {weak}")

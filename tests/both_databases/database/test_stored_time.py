@@ -103,7 +103,7 @@ def test_delayed_work_becomes_due_on_time_when_the_clock_is_set_back(tmp_path: P
 
 
 @pytest.mark.parametrize("by", ["receipt", "housekeeping"])
-def test_after_a_clock_setback_time_resumes_from_the_newest_record_and_the_gap_is_logged(
+def test_after_the_host_clock_is_set_back_landed_continues_from_its_last_stored_time_and_logs_the_gap(
     tmp_path: Path, by: str
 ):
     with life(tmp_path, Host()) as first:
@@ -139,7 +139,7 @@ def test_a_correct_host_clock_logs_no_clock_behind_warning(tmp_path: Path):
     assert [name for name, _ in reported if name == "app.clock_behind"] == []
 
 
-async def test_a_signed_timestamp_is_checked_against_the_hosts_unadjusted_clock(
+async def test_a_webhook_signatures_timestamp_is_checked_against_the_host_clock_not_landeds_stored_time(
     tmp_path: Path,
 ):
     """Otherwise every later delivery would be rejected as stale."""

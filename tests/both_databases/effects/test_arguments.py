@@ -171,7 +171,7 @@ async def test_a_datetime_argument_in_the_repeated_daylight_saving_hour_keeps_it
     assert arrived["key"].isoformat() == "2026-10-25T02:30:00+01:00"
 
 
-async def test_large_integer_arguments_that_round_to_the_same_float_are_a_payload_mismatch(
+async def test_reusing_a_key_with_another_large_integer_raises_even_if_both_round_to_the_same_float(
     app_db: AppDb,
 ) -> None:
     app = SampleApp(app_db)

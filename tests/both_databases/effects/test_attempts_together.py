@@ -36,7 +36,7 @@ def seen(acme, ids):
     return [acme.see(effect_id) for effect_id in ids]
 
 
-async def test_batched_attempts_use_the_same_statements_as_a_single_attempt(app_db):
+async def test_a_batch_of_effect_attempts_runs_a_small_fixed_number_of_sql_statements(app_db):
     async def send(call):
         return call.response("200", result=b"ok")
 
@@ -152,7 +152,7 @@ class Away:
         monkeypatch.setattr(attempt, "_END_PAUSE_S", 0.0)
 
 
-async def test_a_success_confirms_the_effect_after_crash_recovery_and_a_failed_batch_write(
+async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_and_the_batch_write_failed(
     app_db, monkeypatch
 ):
     """Guards against mistaking the recovery's end of the attempt for this response."""
@@ -174,7 +174,9 @@ async def test_a_success_confirms_the_effect_after_crash_recovery_and_a_failed_b
         assert acme.attempts(ids[0])[0].late_outcome == "success"
 
 
-async def test_pending_outcomes_survive_a_database_outage(app_db, monkeypatch):
+async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_and_stores_them_afterwards(
+    app_db, monkeypatch
+):
     """Without a lookup, a discarded response would leave the outcome permanently unknown."""
     with fake_apis() as far:
         async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:

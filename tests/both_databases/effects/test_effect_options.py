@@ -169,7 +169,9 @@ async def test_an_unknown_outcome_blocks_other_effect_functions_with_the_same_or
         assert (crm.plans, await states(close, "7")) == (["closed 8"], ["pending"])
 
 
-async def test_a_fence_rejects_a_delayed_request_and_an_old_version(app_db: AppDb) -> None:
+async def test_an_api_with_a_fence_rejects_a_delayed_request_and_an_old_version_after_a_newer_effect(
+    app_db: AppDb,
+) -> None:
     sample_app, crm = (
         SampleApp(app_db),
         Crm("delay", contract=Contract(fence=Fence(), expiry=Expiry())),
@@ -374,7 +376,9 @@ async def test_an_effect_is_cancelled_at_its_deadline(app_db: AppDb) -> None:
     assert crm.plans == ["in time"]
 
 
-async def test_now_sync_and_get_sync_work_without_an_event_loop(app_db: AppDb) -> None:
+async def test_an_effects_now_sync_and_get_sync_methods_work_in_a_thread_without_an_event_loop(
+    app_db: AppDb,
+) -> None:
     sample_app, crm = SampleApp(app_db), Crm()
     set_plan = declare(sample_app, crm, order_by="{user}")
     async with sample_app, sample_app.landed.lifespan():

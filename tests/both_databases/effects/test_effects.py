@@ -177,7 +177,9 @@ def test_effects_with_the_same_order_key_are_ordered_separately_for_each_api(app
         assert ordering.newer_confirmed_us(conn, worker_lives.seen(conn, older)) is None
 
 
-def test_latest_wins_cancels_unstarted_older_versions_and_reconciles_unknown_ones(app_db):
+def test_the_latest_wins_option_cancels_unsent_older_effects_and_reconciles_those_with_unknown_outcome(
+    app_db,
+):
     app_context = app_db.app_context
     requested = [
         enqueue(app_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)

@@ -59,7 +59,9 @@ async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
         (ValueError("\0\ud800"), EffectState.UNKNOWN),
     ],
 )
-async def test_a_response_with_unstorable_characters_is_still_stored(app_db, result, state):
+async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that_the_database_rejects(
+    app_db, result, state
+):
     async def send(_call):
         if isinstance(result, ValueError):
             raise result
@@ -228,7 +230,9 @@ async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app
         assert acme.see(effect_id).state is EffectState.CONFIRMED
 
 
-async def test_an_attempt_cancelled_by_shutdown_stays_open_for_recovery(app_db):
+async def test_an_attempt_cancelled_during_its_send_stays_unfinished_and_its_effect_stays_in_state_sending(
+    app_db,
+):
     sending = asyncio.Event()
 
     async def send(_call):
@@ -389,7 +393,7 @@ def _sending(db) -> int:
         return conn.execute(query).scalar_one()
 
 
-async def test_an_unavailable_api_is_paused_and_drained_when_it_recovers(app_db):
+async def test_effects_for_an_unavailable_api_are_paused_and_all_sent_once_the_api_recovers(app_db):
     clock = workers.Turned()
     is_down = True
     sent: list[str] = []

@@ -147,7 +147,7 @@ async def test_replaying_an_event_repeats_no_job_or_message_after_retention_dele
     ],
 )
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_default_retries_continue_for_three_days_after_the_incident(
+async def test_by_default_a_failing_task_is_retried_for_three_more_days_after_its_incident_opens(
     app_db: AppDb, kind: str, options: dict[str, Any], outage: timedelta, has_run: bool
 ):
     """With a backoff of 6 hours, the tenth failure comes after 54 to 68 hours."""

@@ -222,7 +222,7 @@ async def test_a_worker_starting_an_attempt_does_not_block_an_enqueue_with_the_s
 
 
 @sqlite_only
-async def test_an_effect_enqueued_with_latest_wins_unblocks_its_successor_after_the_option_is_removed(
+async def test_a_latest_wins_effect_unblocks_the_next_ordered_effect_after_a_release_removes_that_option(
     app_db,
 ):
     old, new = (Shop(app_db, contract=Contract(fence=Fence())) for _ in range(2))
@@ -258,7 +258,9 @@ async def test_cancelling_in_a_repeatable_read_transaction_still_wakes_the_next_
         assert (await charge.get("7/2")).succeeded
 
 
-async def test_done_functions_keep_their_order_when_the_queue_is_rebuilt(app_db):
+async def test_done_functions_run_in_order_when_a_later_effect_is_cancelled_before_an_earlier_one_ends(
+    app_db,
+):
     shop = Shop(app_db)
     charge, shop.statuses["/charge/7/1"] = shop.effect(**IN_ORDER, retries=0, has_done=True), 401
     async with shop:

@@ -73,7 +73,9 @@ class Shop(SampleApp):
         self.db.transact(lambda c: c.execute(update(effects).where(has_one).values(not_after=1)))
 
 
-async def test_an_incident_group_stays_retryable_when_its_oldest_effect_has_expired(app_db):
+async def test_retrying_an_incident_shared_by_two_effects_resends_the_newer_one_if_the_older_has_expired(
+    app_db,
+):
     shop = Shop(app_db)
     charge = shop.effect()
     shop.statuses = {"/charge/1/0": 402, "/charge/2/0": 402}
@@ -117,7 +119,9 @@ async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release
 @sqlite_only
 @pytest.mark.parametrize("caller", ["returns it", "times out", "is cancelled"])
 @pytest.mark.real_loop
-async def test_a_rejection_that_no_waiting_caller_received_opens_an_incident(app_db, caller):
+async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting_caller_received_it(
+    app_db, caller
+):
     shop = Shop(app_db)
     charge = shop.effect()
     shop.statuses["/charge/7/0"] = 402
@@ -197,7 +201,9 @@ async def test_latest_wins_does_not_affect_effects_ordered_by_another_field(app_
 
 
 @sqlite_only
-async def test_options_that_would_silently_block_or_cancel_other_effects_are_rejected(app_db):
+async def test_delaying_an_ordered_effect_or_sharing_an_order_key_with_conflicting_options_raises(
+    app_db,
+):
     shop = Shop(app_db, contract=Contract(fence=Fence()))
     ship = shop.effect("ship", order_by="{order}")
     async with shop:

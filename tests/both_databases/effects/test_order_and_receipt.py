@@ -220,7 +220,7 @@ def test_an_effects_payload_and_key_cannot_be_changed(app_db):
         conn.execute(update(effect_rows).values(payload=None, effect_key=None))
 
 
-def test_stored_contracts_are_loaded_unchanged(app_db):
+def test_api_contracts_stored_in_the_database_are_loaded_back_unchanged(app_db):
     everything = [
         worker_lives.REPLAYS,
         worker_lives.FENCED,

@@ -110,7 +110,7 @@ async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(app_db):
 
 
 @ON_SQLITE
-async def test_async_publish_calls_keep_their_order_and_data_whether_or_when_they_are_awaited(
+async def test_async_outbox_publish_keeps_call_order_and_call_time_data_even_if_awaited_late_or_never(
     app_db,
 ):
     app, bus = SampleApp(app_db, "sqlite+aiosqlite"), Bus()

@@ -12,7 +12,7 @@ from tests.both_databases.sample_app import SampleApp
 pytestmark = pytest.mark.usefixtures("digest_key")
 
 
-async def test_an_effect_holds_its_concurrency_slot_until_its_outcome_is_stored_and_shutdown_stores_it(
+async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_is_stored_even_at_shutdown(
     app_db, monkeypatch
 ):
     monkeypatch.setattr(loops, "GROUP_WAIT_WRITES", 10**9)

@@ -64,7 +64,7 @@ def test_an_effect_that_cannot_send_its_idempotency_key_is_rejected_at_registrat
 
 
 @on_sqlite
-async def test_every_write_carries_the_effects_idempotency_key_and_a_token_request_carries_none(
+async def test_an_effects_requests_carry_its_idempotency_key_except_those_to_paths_declared_read_only(
     app: SampleApp,
 ) -> None:
     sent = []
@@ -92,7 +92,7 @@ async def test_every_write_carries_the_effects_idempotency_key_and_a_token_reque
 
 
 @on_sqlite
-async def test_a_write_to_another_host_is_blocked_if_the_provider_deduplicates(
+async def test_an_effects_post_to_a_host_other_than_its_deduplicating_apis_is_blocked_with_an_incident(
     app: SampleApp,
 ) -> None:
     sent: list[httpx.Request] = []
@@ -151,7 +151,7 @@ async def test_a_retry_after_a_lost_response_is_sent_only_to_the_same_endpoint(
 
 
 @on_sqlite
-async def test_an_sdk_does_not_repeat_an_earlier_attempts_write_at_another_host(
+async def test_a_retried_effect_cannot_send_an_earlier_attempts_post_to_another_host_through_an_sdk(
     app: SampleApp,
 ) -> None:
     sent: list[str] = []
@@ -214,7 +214,7 @@ async def test_effects_that_raise_before_any_request_share_one_incident_that_ret
 
 
 @on_sqlite
-async def test_errors_of_unrecorded_clients_are_retried_only_with_retry_on_and_grouped_by_type(
+async def test_errors_of_unmonitored_http_clients_open_one_incident_per_type_and_retry_only_with_retry_on(
     app: SampleApp,
 ) -> None:
     def call(api, order: int):
@@ -318,7 +318,7 @@ async def test_secrets_in_a_url_are_not_logged_or_stored(app: SampleApp, message
         ({"public_only": True}, 0, "retry"),
     ],
 )
-async def test_connections_are_reused_only_with_deduplication_and_private_addresses_can_be_blocked(
+async def test_effects_reuse_http_connections_only_if_the_api_deduplicates_and_can_block_private_addresses(
     app: SampleApp, is_async: bool, options: dict[str, Any], connections: int, state: str
 ) -> None:
     peers = set()

@@ -69,7 +69,7 @@ async def test_a_worker_paused_past_its_deadline_while_connecting_sends_no_reque
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_a_recorded_client_paused_past_its_deadline_while_connecting_sends_no_write(
+async def test_an_effects_sdk_client_sends_no_request_if_the_deadline_passes_while_it_connects(
     app_db, monkeypatch, kind
 ):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
@@ -98,7 +98,7 @@ async def test_a_recorded_client_paused_past_its_deadline_while_connecting_sends
 
 
 @pytest.mark.real_loop
-async def test_a_paused_publisher_sends_nothing_after_its_timeout():
+async def test_the_outbox_http_sink_sends_nothing_if_its_process_was_suspended_past_the_timeout():
     class SlowClock(SystemClock):
         reads = 0
 

@@ -200,7 +200,9 @@ def test_a_message_is_a_cloudevent_with_a_sequence_number_for_detecting_gaps(app
         assert [events[type].get("sequence") for type in "abc"] == ["1", "2", None]
 
 
-def test_a_retry_after_the_deduplication_window_is_logged(app_db: AppDb):
+def test_resending_an_outbox_message_after_its_destinations_deduplication_window_is_logged(
+    app_db: AppDb,
+):
     facts: list[str] = []
     with shop(app_db) as made:
         publish(made, ("a", None))
@@ -216,7 +218,7 @@ def test_a_retry_after_the_deduplication_window_is_logged(app_db: AppDb):
 # --- Order ---------------------------------------------------------------------------------------
 
 
-def test_a_message_claimed_by_a_stalled_publisher_is_sent_with_the_same_id(
+def test_an_outbox_message_claimed_by_a_stalled_worker_is_sent_by_another_with_the_same_id(
     app_db: AppDb,
 ):
     with shop(app_db) as made:
@@ -248,7 +250,9 @@ def test_a_message_claimed_by_a_stalled_publisher_is_sent_with_the_same_id(
         assert states(made) == {"r1": "done", "r2": "done"}
 
 
-def test_a_destination_configured_to_skip_records_the_skip_and_continues(app_db: AppDb):
+def test_with_on_failure_skip_a_failing_outbox_message_is_cancelled_and_the_next_one_is_sent(
+    app_db: AppDb,
+):
     bus = Bus(lambda message: NotDelivered("too large") if message.type == "r1" else None)
     with shop(app_db) as made:
         publish(made, ("r1", "k"), ("r2", "k"))
@@ -356,7 +360,9 @@ def test_no_message_is_lost_with_sixteen_concurrent_writers(app_db: AppDb):
 # --- Destinations that are gone, slow, or silent -------------------------------------------------
 
 
-def test_a_destination_that_is_gone_stops_its_queue_and_keeps_its_messages(app_db: AppDb):
+def test_an_outbox_destination_that_reports_410_gone_is_paused_and_its_messages_stay_queued(
+    app_db: AppDb,
+):
     bus = Bus(lambda _message: Gone("410"))
     with shop(app_db) as made:
         publish(made, ("a", None), ("b", None))
@@ -402,7 +408,9 @@ def test_retry_after_pauses_all_messages_to_a_destination(app_db: AppDb):
 
 
 @pytest.mark.parametrize("cause", ["retry after", "gone", "shutdown"])
-def test_claimed_messages_are_released_unsent_once_sending_must_stop(app_db: AppDb, cause: str):
+def test_claimed_outbox_messages_are_released_unsent_on_shutdown_retry_after_or_410_gone(
+    app_db: AppDb, cause: str
+):
     def respond(_message: OutgoingMessage) -> SendResult:
         loop.set_stopping(is_stopping=cause == "shutdown")
         return {"retry after": NotDelivered("busy", 60.0), "gone": Gone("410")}.get(
@@ -419,7 +427,9 @@ def test_claimed_messages_are_released_unsent_once_sending_must_stop(app_db: App
         assert pump(publisher(made, Bus())) == (0 if cause == "gone" else 2)
 
 
-def test_a_sink_may_return_an_exception_as_its_error(app_db: AppDb):
+def test_an_outbox_message_is_parked_if_its_undeliverable_result_holds_an_exception_instead_of_text(
+    app_db: AppDb,
+):
     bus = Bus(lambda message: Undeliverable(ValueError("big")) if message.type == "a" else None)
     with shop(app_db) as made:
         publish(made, ("a", None), ("b", None))
@@ -427,7 +437,9 @@ def test_a_sink_may_return_an_exception_as_its_error(app_db: AppDb):
         assert states(made) == {"a": "parked", "b": "done"}
 
 
-def test_messages_are_published_even_if_every_wakeup_is_lost(app_db: AppDb):
+def test_a_worker_that_gets_no_notification_of_a_new_outbox_message_publishes_it_by_polling(
+    app_db: AppDb,
+):
     with shop(app_db) as made:
 
         async def live() -> None:

@@ -242,7 +242,7 @@ async def test_a_lookup_result_with_unstorable_characters_is_still_stored(app_db
             assert len(acme.questions(effect_id)) == 1
 
 
-async def test_an_accepted_effect_is_confirmed_by_a_lookup(app_db):
+async def test_an_effect_answered_with_202_accepted_is_confirmed_by_a_lookup(app_db):
     with fake_apis(faults=deque(["act-status:202"])) as far:
         async with workers.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -253,7 +253,9 @@ async def test_an_accepted_effect_is_confirmed_by_a_lookup(app_db):
             assert len(far.requests) == far.effects == 1
 
 
-async def test_an_accepted_effect_without_a_result_eventually_opens_an_incident(app_db):
+async def test_an_effect_answered_with_202_accepted_opens_an_incident_if_no_result_comes_in_the_retry_window(
+    app_db,
+):
     with fake_apis(faults=deque(["status:202"])) as far:
         async with workers.acme(app_db, far) as acme:
             effect_id = acme.ask("k1")
@@ -327,7 +329,7 @@ async def test_an_unknown_outcome_is_retried_if_duplicates_are_tolerated(app_db)
             assert far.effects == 2
 
 
-async def test_after_a_not_found_based_on_quiescence_a_rejection_is_contractual_and_a_success_proven(
+async def test_after_a_not_found_trusted_only_by_elapsed_time_a_resends_success_is_proven_but_not_a_rejection(
     app_db,
 ):
     """Guards against a certainty that hides what the API only declared."""
@@ -347,7 +349,7 @@ async def test_after_a_not_found_based_on_quiescence_a_rejection_is_contractual_
 # --- Order ------------------------------------------------------------------------------------
 
 
-async def test_an_older_version_from_a_paused_worker_is_fenced_once_a_newer_one_is_confirmed(
+async def test_the_apis_fence_rejects_a_stalled_workers_older_effect_once_a_newer_version_is_confirmed(
     app_db,
 ):
     """crash-22."""

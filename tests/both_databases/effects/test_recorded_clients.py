@@ -54,7 +54,9 @@ def test_invalid_sdk_effect_options_fail_at_registration(app):
 
 
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_an_sdk_client_is_recorded_only_in_effects_that_name_it_with_via(app, kind):
+async def test_landed_monitors_an_sdk_clients_requests_only_in_effects_that_name_it_in_the_via_option(
+    app, kind
+):
     with serve(lambda _: 400) as (url, received):
         api = Api("sms", url)
         client, write = CLIENTS[kind](api, url)
@@ -72,7 +74,7 @@ async def test_an_sdk_client_is_recorded_only_in_effects_that_name_it_with_via(a
 
 
 @pytest.mark.parametrize("kind", CLIENTS)
-async def test_a_recorded_sdk_uses_the_apis_fake_transport_and_strict_mode_blocks_writes_outside_effects(
+async def test_a_monitored_sdk_client_uses_the_apis_fake_transport_and_if_strict_cannot_post_outside_effects(
     app, kind
 ):
     sent = []
@@ -157,7 +159,7 @@ async def test_a_failed_post_to_a_logging_host_does_not_block_the_effects_write(
 
 
 @pytest.mark.parametrize("reads", [False, True])
-async def test_an_async_sdk_effect_that_sends_no_write_is_unknown_unless_it_returns_found(
+async def test_an_async_sdk_effect_that_sends_no_post_has_an_unknown_outcome_unless_it_returns_a_found_object(
     app, reads
 ):
     api, sent, tasks = Api("chat"), [], []
@@ -183,7 +185,9 @@ async def test_an_async_sdk_effect_that_sends_no_write_is_unknown_unless_it_retu
     assert (states, "POST" in sent) == (["unknown", "unknown", "confirmed"], False)
 
 
-def test_a_function_that_uses_api_only_to_read_must_set_on_unknown(app):
+def test_registering_an_effect_that_only_reads_through_its_api_argument_raises_without_on_unknown(
+    app,
+):
     def log_in_and_read(api, order):
         api.post("/token", json={})
         requests.post(order, timeout=60)
@@ -231,7 +235,9 @@ async def test_an_effect_is_retried_after_a_failed_sdk_read_only_if_that_error_e
     assert states == [["retry"], ["retry"], ["unknown"]]
 
 
-async def test_an_unrecorded_write_is_not_repeated_in_at_most_once_mode(app):
+async def test_an_at_most_once_effect_that_posts_outside_its_api_ends_unknown_and_is_not_repeated(
+    app,
+):
     with serve(lambda _: 429) as (url, _), serve() as (other, received):
         api = Api("bank", url)
         http = api.record(requests.Session())
@@ -309,7 +315,9 @@ async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(app):
     assert len(sent) == 2
 
 
-def test_patching_the_requests_session_class_still_affects_a_recorded_session(app, monkeypatch):
+def test_patching_the_requests_session_class_still_affects_a_session_wrapped_by_api_record(
+    app, monkeypatch
+):
     http, double = Api("crm").record(requests.Session()), requests.adapters.HTTPAdapter(7)
     monkeypatch.setattr(requests.Session, "get_adapter", lambda self, url: double)
     assert http.get_adapter("http://crm.test").poolmanager is double.poolmanager
@@ -343,7 +351,9 @@ async def test_a_second_sdk_write_is_sent_only_in_at_least_once_mode(
     assert sum("idempotency-key" in one.headers for one in received) == 1
 
 
-async def test_a_lost_response_in_the_exception_chain_overrules_retry_on(app):
+async def test_an_error_listed_in_retry_on_leaves_the_effect_unknown_if_it_is_chained_to_a_lost_response(
+    app,
+):
     with serve() as (closed, _):
         pass
 

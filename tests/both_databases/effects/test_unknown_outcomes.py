@@ -258,7 +258,9 @@ def test_a_success_reported_for_a_rejected_effect_opens_an_incident_and_keeps_it
         assert sorted(conn.scalars(select(incidents.c.severity))) == ["critical", "warning"]
 
 
-def test_cancelling_an_unknown_effect_without_a_tombstone_names_the_alternatives(app_db):
+def test_cancelling_an_unknown_effect_whose_api_has_no_tombstones_raises_and_suggests_manual_resolution(
+    app_db,
+):
     effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="resolve the effect manually"):
         app_db.transact(lambda conn: effect_actions.cancel(app_db.on(conn), action(), case(effect)))
@@ -301,7 +303,9 @@ def test_exhausted_retries_park_the_effect_and_an_operator_resets_them(app_db):
     assert now(app_db, requested).state is EffectState.RETRY
 
 
-def test_an_operators_resolution_is_recorded_as_manual(app_db):
+def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_recorded_as_manual(
+    app_db,
+):
     effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
     with pytest.raises(ActionRejectedError, match="other than the actor"):
         app_db.transact(
@@ -368,7 +372,9 @@ def test_a_lookup_result_after_the_effect_ended_changes_nothing(app_db):
     assert now(app_db, effect) == before
 
 
-def test_an_expired_lease_is_taken_over_and_its_old_holder_finishes_nothing(app_db):
+def test_a_task_with_an_expired_lease_is_taken_over_and_its_old_worker_cannot_renew_or_finish_it(
+    app_db,
+):
     app_context = app_db.app_context
     enqueue(app_db)
 

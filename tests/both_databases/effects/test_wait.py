@@ -70,7 +70,7 @@ async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):
 @pytest.mark.parametrize(
     ("app_db", "is_remote"), [("sqlite", False), ("postgres", True)], indirect=["app_db"]
 )
-async def test_callers_waiting_for_effects_are_woken_and_share_their_queries(
+async def test_concurrent_waits_for_effects_share_one_database_query_and_return_without_polling(
     shop, monkeypatch, is_remote
 ):
     monkeypatch.setattr(waiters, "POLL_S", 3600)

@@ -156,7 +156,9 @@ def test_an_invalid_form_can_be_resubmitted_with_its_key_and_a_double_click_gets
     assert shop.rows() == ["tea"]
 
 
-def test_an_invalid_wtforms_form_can_be_corrected_and_resubmitted_under_a_derived_key(small_shop):
+def test_an_invalid_wtforms_form_can_be_corrected_and_resubmitted_with_a_key_derived_from_the_url(
+    small_shop,
+):
     class Address(wtforms.Form):
         email = wtforms.StringField(validators=[wtforms.validators.DataRequired()])
 
@@ -182,7 +184,7 @@ def test_an_invalid_wtforms_form_can_be_corrected_and_resubmitted_under_a_derive
         ("/basket", {"key": lambda: 7}, False),
     ],
 )
-def test_a_retry_is_replayed_instead_of_redirected_unless_the_redirect_may_deny_access(
+def test_a_retry_that_before_request_redirects_gets_its_stored_response_unless_access_may_be_denied(
     new_shop, target, options, is_replaced
 ):
     shop = new_shop("sqlite://", caller=lambda: "ada")
@@ -428,7 +430,9 @@ def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop, caller):
         assert client.post("/", headers=KEY).status_code == 401
 
 
-def test_a_derived_key_protects_a_view_and_a_function_that_the_view_calls(shop):
+def test_a_key_derived_from_arguments_deduplicates_both_a_method_view_and_a_function_called_by_a_view(
+    shop,
+):
     @shop.landed.once(key=lambda order: order)
     def ship(order: str) -> int:
         return shop.add(f"shipped {order}").id
@@ -546,7 +550,9 @@ def test_an_auth_decorator_below_once_is_rejected_because_a_retry_would_skip_it(
         (list, lambda: request.get_data(cache=False), "body was consumed"),
     ],
 )
-def test_a_request_that_cannot_be_replayed_saves_nothing(small_shop, view, before, message):
+def test_an_idempotent_view_raises_and_saves_nothing_if_its_request_or_response_cannot_be_replayed(
+    small_shop, view, before, message
+):
     shop = small_shop
     shop.blueprint.before_request(lambda: (before(), None)[1])
 
@@ -591,7 +597,9 @@ def test_overriding_a_once_view_method_without_the_once_decorator_raises(small_s
     assert shop.rows() == ["debit", "order"]
 
 
-def test_an_override_of_dispatch_request_is_rejected_before_it_writes(small_shop):
+def test_overriding_an_idempotent_dispatch_request_without_the_once_decorator_raises_and_saves_nothing(
+    small_shop,
+):
     class Orders(MethodView):
         @small_shop.landed.once
         def dispatch_request(self):
@@ -610,7 +618,9 @@ def test_an_override_of_dispatch_request_is_rejected_before_it_writes(small_shop
 
 
 @pytest.mark.parametrize("how", ["add", "flush", "statement", "text", "bulk", "caught"])
-def test_a_write_in_a_get_view_raises_unless_it_is_in_a_separate_keyed_once_function(shop, how):
+def test_an_idempotent_get_view_that_writes_raises_but_a_plain_one_may_call_an_idempotent_function(
+    shop, how
+):
     once, session = shop.landed.once(key=lambda payment: payment), shop.db.session
 
     def catching():
@@ -779,7 +789,7 @@ def test_a_rollback_discards_a_job_in_an_ordinary_view(shop):
     assert shop.rows() == ["kept", "thanked kept"]
 
 
-def test_a_job_is_enqueued_after_a_write_outside_of_a_request(shop):
+def test_a_job_can_be_enqueued_after_a_sql_write_in_a_flask_app_context_without_a_request(shop):
     thank = shop.add_route_with_job()
     with shop.create_app().app_context():
         shop.add("a")
@@ -826,7 +836,9 @@ async def test_the_test_harness_runs_flask_views_and_jobs_in_the_tests_transacti
 # --- Application factories and migrations -------------------------------------------------------
 
 
-def test_each_application_of_a_factory_has_its_own_keys_and_jobs(small_shop):
+def test_each_flask_app_created_by_one_app_factory_has_its_own_idempotency_keys_and_jobs(
+    small_shop,
+):
     shop = small_shop
     shop.add_route_with_job()
     apps = [shop.create_app() for _ in range(2)]
@@ -836,7 +848,9 @@ def test_each_application_of_a_factory_has_its_own_keys_and_jobs(small_shop):
     assert [shop.rows(app) for app in apps] == [["a", "thanked a"], ["a"]]
 
 
-def test_a_request_fails_while_another_app_with_a_different_database_is_serving_one(small_shop):
+def test_a_request_gets_500_while_another_flask_app_uses_the_same_landed_object_with_another_database(
+    small_shop,
+):
     shop, statuses = small_shop, []
     shop.add_route_with_job()
 

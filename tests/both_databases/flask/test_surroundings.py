@@ -21,7 +21,9 @@ def post_twice(app):
     return [(each.status_code, each.headers.get("Idempotent-Replayed")) for each in replies]
 
 
-def test_landed_commits_its_session_when_a_decorator_calls_the_view_again(tmp_path):
+def test_an_idempotent_view_commits_once_when_a_retry_decorator_calls_it_again_after_an_error(
+    tmp_path,
+):
     engine = create_engine(f"sqlite:///{tmp_path / 'shop.db'}")
     with engine.begin() as conn:
         conn.execute(text("CREATE TABLE orders (item TEXT)"))
@@ -173,7 +175,9 @@ def test_webhooks_and_health_probes_skip_before_request_and_after_request_hooks(
     assert seen == ["/other"]
 
 
-def test_a_decorator_may_not_call_the_view_again_after_its_commit(small_shop):
+def test_an_idempotent_view_raises_and_saves_nothing_if_a_decorator_calls_it_again_after_its_commit(
+    small_shop,
+):
     shop = small_shop
 
     def twice(view):

@@ -92,7 +92,7 @@ def test_fifty_concurrent_requests_with_one_key_make_one_change_and_get_equal_re
     assert sorted(op.replayed for op in ops) == [False] + [True] * 49
 
 
-def test_a_guarded_block_that_raises_stores_no_key_or_fence_and_the_retry_executes(db):
+def test_an_idempotent_with_block_that_raises_stores_no_key_or_fence_and_the_retry_executes(db):
     def fail():
         with (
             db.engine.begin() as conn,
@@ -108,7 +108,7 @@ def test_a_guarded_block_that_raises_stores_no_key_or_fence_and_the_retry_execut
     assert [count(db, table) for table in (charges, keys, fences)] == [1, 1, 1]
 
 
-def test_a_guarded_request_without_a_response_stores_nothing(db):
+def test_an_idempotent_with_block_that_sets_no_response_raises_and_stores_nothing(db):
     with (
         pytest.raises(ConfigurationError, match=r"op\.response"),
         db.engine.begin() as conn,
@@ -118,7 +118,7 @@ def test_a_guarded_request_without_a_response_stores_nothing(db):
     assert [count(db, table) for table in (charges, keys)] == [0, 0]
 
 
-def test_a_retry_gets_its_stored_response_after_newer_versions_were_accepted(db):
+def test_a_retry_gets_its_stored_response_even_after_requests_with_a_higher_fence_were_accepted(db):
     first = charged(db.engine, "k1", **fence(1))
     charged(db.engine, "k2", **fence(2))
     again = charged(db.engine, "k1", **fence(1))
@@ -219,7 +219,7 @@ def test_a_lookup_never_reports_a_request_in_progress_as_absent(db):
     assert state() is KeyState.COMPLETED
 
 
-def test_a_lookup_waits_or_reports_in_progress_until_the_guard_commits(db):
+def test_a_key_lookup_waits_or_reports_in_progress_until_the_request_with_that_key_commits(db):
     """The engine as it is: on SQLite the question waits for the writer, and then it knows."""
     entered, reported = threading.Event(), []
 
@@ -253,7 +253,7 @@ def test_waiting_for_a_key_in_use_times_out_with_409_and_leaves_the_transaction_
     assert count(db) == 2
 
 
-def test_the_idempotency_guard_runs_three_statements_regardless_of_the_number_of_keys(db):
+def test_checking_and_storing_an_idempotency_key_takes_three_sql_statements_and_no_table_scan(db):
     """Guards against safety that costs more than the change itself, or more with each key."""
     charged(db.engine, "before")
     requested = []
@@ -284,7 +284,7 @@ def test_a_reused_key_with_another_payload_is_rejected(db):
     assert rejection(db.engine, "").status == 400
 
 
-def test_an_expired_request_gets_408_even_if_its_key_has_a_stored_response(db):
+def test_a_request_past_its_expiry_time_gets_408_even_if_its_key_has_a_stored_response(db):
     charged(db.engine, "k", expires_us=2**60)
     for key in ("k", "new"):
         late = rejection(db.engine, key, expires_us=1)
@@ -305,7 +305,7 @@ def test_erasure_removes_the_stored_response_and_a_duplicate_request_still_does_
     assert count(db) == 1
 
 
-def test_the_idempotency_guard_rejects_a_connection_in_autocommit_mode(db):
+def test_an_idempotent_with_block_rejects_a_connection_in_autocommit_mode(db):
     engine = create_engine(db.engine.url)
     with (
         engine.connect().execution_options(isolation_level="AUTOCOMMIT") as conn,
@@ -317,7 +317,9 @@ def test_the_idempotency_guard_rejects_a_connection_in_autocommit_mode(db):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_the_guard_and_tombstones_turn_synchronous_commit_back_on(db):
+def test_storing_a_response_or_tombstone_turns_synchronous_commit_on_if_the_application_turned_it_off(
+    db,
+):
     """Guards against a stored response that survives a server crash while its change does not."""
 
     def kept(keep):
@@ -335,7 +337,7 @@ def test_the_guard_and_tombstones_turn_synchronous_commit_back_on(db):
     assert kept(lambda conn: tombstone(conn, scope=SCOPE, key="other")) == "on"
 
 
-def test_the_idempotency_guard_accepts_an_orm_session(db):
+def test_an_idempotent_with_block_on_an_orm_session_executes_once_per_key(db):
     for expected in (False, True):
         with Session(db.engine) as session, session.begin():
             with guard(session, scope=SCOPE, key="k", fingerprint=b"1") as op:
@@ -346,7 +348,7 @@ def test_the_idempotency_guard_accepts_an_orm_session(db):
     assert count(db) == 1
 
 
-async def test_async_connections_support_guards_tombstones_and_lookups(db):
+async def test_idempotent_with_blocks_tombstones_and_key_lookups_work_on_async_connections(db):
     url = db.url if db.is_postgres else db.url.replace("sqlite:", "sqlite+aiosqlite:")
     engine = create_async_engine(url)
 

@@ -94,7 +94,9 @@ async def published(api):
     return contract_from(document, source="its own document, read in a test")
 
 
-async def test_an_apis_responses_match_its_published_idempotency_capabilities(app_db):
+async def test_an_api_built_with_landed_responds_as_the_contract_that_it_publishes_describes(
+    app_db,
+):
     async with api(app_db) as bank:
         contract = await published(bank)
         assert check_contract(contract, api="bank") == ()
@@ -126,7 +128,9 @@ async def test_an_apis_responses_match_its_published_idempotency_capabilities(ap
         assert bank.count() == 1
 
 
-async def test_a_malformed_request_is_rejected_and_a_failure_stores_nothing(app_db):
+async def test_missing_or_malformed_idempotency_headers_get_400_and_a_500_response_stores_no_key(
+    app_db,
+):
     async with api(app_db) as bank:
         assert (await bank.charge()).status_code == 400
         assert (await bank.charge("k", Landed_Fence="newest")).status_code == 400
@@ -140,7 +144,9 @@ async def test_a_malformed_request_is_rejected_and_a_failure_stores_nothing(app_
         assert bank.count() == 1
 
 
-async def test_responses_report_the_accepted_fence_version_and_mark_replays(app_db):
+async def test_a_retrys_response_is_marked_as_replayed_and_a_fence_rejection_reports_the_current_version(
+    app_db,
+):
     async with api(app_db) as bank:
         for replayed in ("false", "true"):
             response = await bank.charge("k5", Landed_Fence="d/i/5")
@@ -149,7 +155,7 @@ async def test_responses_report_the_accepted_fence_version_and_mark_replays(app_
         assert rejected.json()["current_version"] == 5
 
 
-async def test_a_sender_resolves_an_unknown_outcome_by_lookup_and_tombstone(app_db):
+async def test_the_key_lookup_and_tombstone_endpoints_report_whether_a_request_was_executed(app_db):
     async with api(app_db) as bank:
         await bank.charge("k")
         found = await bank.client.get("/idempotency-keys/k")

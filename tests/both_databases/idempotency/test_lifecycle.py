@@ -26,7 +26,7 @@ pytestmark = pytest.mark.usefixtures("digest_key")
 
 @pytest.mark.parametrize("kind", ["sqlite", "postgres"])
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_route_can_enqueue_work_into_a_database_that_a_test_substitutes(
+async def test_a_route_can_enqueue_work_through_an_overridden_session_on_another_database_only_under_pytest(
     shop, request, monkeypatch, kind
 ):
     @shop.landed.job

@@ -99,7 +99,7 @@ async def test_waiting_for_an_effect_is_rejected_inside_a_middlewares_open_trans
             await client.post("/")
 
 
-def test_secret_arguments_are_fingerprinted_but_generated_defaults_are_not(shop):
+def test_key_reuse_detection_compares_secret_str_arguments_but_ignores_default_factory_values(shop):
     class Card(BaseModel):
         token: SecretStr
         reference: UUID = Field(default_factory=uuid4)

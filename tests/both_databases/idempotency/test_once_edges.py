@@ -45,7 +45,7 @@ async def replays(shop, path="/", **options):
 
 @ON_SQLITE
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_a_job_discarded_without_an_explicit_rollback_is_always_logged(
+async def test_landed_logs_every_enqueued_job_that_is_lost_because_its_session_closes_without_a_commit(
     shop, caplog, is_async
 ):
     """The oracle is the job table: a job that is missing without an explicit rollback must be logged."""
@@ -107,7 +107,7 @@ async def test_a_job_enqueued_in_a_dependencys_transaction_is_stored_without_a_s
 
 @ON_POSTGRES
 @pytest.mark.parametrize("changes_user", [False, True])
-async def test_a_login_session_may_flush_its_own_changes_but_not_those_made_by_the_route(
+async def test_an_auth_dependencys_session_may_flush_its_own_changes_but_not_those_made_by_the_route(
     shop, changes_user
 ):
     shop.sql("INSERT INTO notes VALUES ('ann')")
@@ -148,7 +148,9 @@ async def test_writing_through_a_second_async_session_in_an_idempotent_function_
         assert await made.rows() == []
 
 
-async def test_an_object_from_a_read_only_session_may_be_changed_and_merged(shop):
+async def test_an_idempotent_route_may_change_an_object_loaded_by_another_session_and_merge_it_into_its_own(
+    shop,
+):
     shop.sql("INSERT INTO notes VALUES ('ann')")
 
     def login():
@@ -203,7 +205,9 @@ async def test_an_asyncio_task_that_outlives_its_route_can_write_only_if_the_rou
 
 
 @ON_POSTGRES
-async def test_a_routes_asyncio_tasks_and_threads_may_read_and_a_dependencys_task_may_write(shop):
+async def test_other_sessions_may_read_in_a_routes_tasks_and_threads_and_write_in_a_dependencys_asyncio_task(
+    shop,
+):
     has_begun, has_responded, tasks = asyncio.Event(), asyncio.Event(), []
 
     async def read():
@@ -232,7 +236,9 @@ async def test_a_routes_asyncio_tasks_and_threads_may_read_and_a_dependencys_tas
     assert shop.notes() == ["order", "seen", "seen"]
 
 
-async def test_a_routing_session_writes_and_reads_its_own_writes_on_the_primary(shop):
+async def test_an_idempotent_route_uses_only_the_primary_even_if_its_session_routes_reads_to_a_read_replica(
+    shop,
+):
     replica = create_engine("sqlite://")  # it has no tables, so any use of it fails
 
     class Routing(Session):
@@ -391,7 +397,7 @@ async def test_openapi_lists_the_idempotency_key_header_and_its_error_responses(
         assert (await shop.post(path, None)).status_code == (400 if header["required"] else 200)
 
 
-def test_a_client_supplied_key_needs_a_caller_even_inside_a_composite_key():
+def test_run_sync_raises_for_a_client_supplied_key_without_a_caller_even_inside_a_tuple_key():
     def pay(db: Session) -> None: ...
 
     landed, key = Landed("shop", sessionmaker(create_engine("sqlite://"))), ClientKey("k")

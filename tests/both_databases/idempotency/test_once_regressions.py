@@ -123,7 +123,9 @@ def user(x_user: Annotated[str, Header()]):
 
 
 @ON_POSTGRES
-async def test_a_row_lock_of_a_dependency_lasts_until_the_commit(shop):
+async def test_a_row_lock_taken_by_a_fastapi_dependency_is_held_until_the_idempotent_route_commits(
+    shop,
+):
     shop.sql("CREATE TABLE accounts AS SELECT 100 AS cents")
 
     def balance(db: shop.Db):
@@ -187,7 +189,9 @@ async def test_a_database_error_that_a_route_catches_does_not_undo_its_earlier_c
     assert ((await shop.post(key=key)).status_code, shop.notes()) == (200, ["order"])
 
 
-async def test_a_middlewares_commit_covers_the_writes_and_the_stored_response_together(shop):
+async def test_a_middleware_that_owns_the_session_commits_a_routes_writes_and_stored_response_or_neither(
+    shop,
+):
     @shop.route("/{status}")
     @shop.once
     def transfer(status: int, db: shop.own_session_in_middleware()):
@@ -407,7 +411,7 @@ class Card(Aggregate):
 
 @pytest.mark.parametrize("caller", ["anonymous", user])
 @pytest.mark.parametrize("target", ["rows", "events"])
-async def test_a_retry_that_fails_a_check_gets_the_stored_response_except_for_401_403_and_429(
+async def test_a_retry_rejected_by_a_dependency_or_validator_gets_the_stored_response_except_for_401_403_429(
     make_shop, caller, target
 ):
     shop, rejection = make_shop(caller), []
@@ -550,7 +554,9 @@ async def test_a_key_derived_from_arguments_is_scoped_per_function_and_deduplica
 
 
 @ON_SQLITE
-async def test_the_request_fingerprint_changes_with_the_digest_key(make_shop, monkeypatch):
+async def test_the_stored_request_hash_changes_with_the_applications_secret_hashing_key(
+    make_shop, monkeypatch
+):
     def sign_up(email: str, password: str, db: Session): ...
 
     fingerprints = []
@@ -644,7 +650,9 @@ async def test_repeating_landed_run_returns_the_stored_result_or_raises_the_stor
 
 
 @ON_SQLITE
-async def test_a_rerun_aggregate_route_gets_fresh_arguments_and_one_background_task(shop):
+async def test_a_command_route_that_runs_again_gets_unmodified_arguments_and_runs_its_background_task_once(
+    shop,
+):
     statuses, ran = [200, 503, 503], []
 
     @shop.route("/{card}")

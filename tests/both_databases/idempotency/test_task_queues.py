@@ -73,7 +73,7 @@ async def test_idempotent_mcp_tools_run_once_and_omit_the_session_from_their_inp
     assert rows(app_db) == ["refunded a", "shipped a"]
 
 
-def test_tasks_in_a_django_project_write_once_through_the_orm_or_a_session(app_db):
+def test_celery_and_django_tasks_write_once_through_the_django_orm_or_a_sqlalchemy_session(app_db):
     Base.metadata.create_all(app_db.engine)
     url = app_db.engine.url.render_as_string(hide_password=False)
     script = str(Path(__file__).with_name("django_tasks_shop.py"))

@@ -38,7 +38,7 @@ def rules(tmp_path, capsys) -> Path:
     return path
 
 
-def test_each_alert_fires_once_for_its_problem_and_not_otherwise(rules):
+def test_the_prometheus_alert_rules_are_valid_and_pass_their_promtool_unit_tests(rules):
     promtool("check", "rules", rules)
     promtool("test", "rules", shutil.copy(CASES, rules.parent))
 
@@ -63,7 +63,7 @@ def test_promtool_accepts_the_configuration_and_queries_in_the_monitoring_guide(
 @on_sqlite
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("digest_key")
-async def test_a_scrape_follows_the_conventions_of_prometheus(app_db):
+async def test_the_rendered_prometheus_metrics_pass_promtool_check_metrics(app_db):
     landed = Shop(sessions_for(app_db.url)).landed
     scraped = metrics.render(landed.runtime)
     await landed.close()

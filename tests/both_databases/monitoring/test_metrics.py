@@ -80,7 +80,9 @@ async def serving(landed: Landed, app: FastAPI | None = None) -> AsyncIterator[h
         await landed.close()
 
 
-async def test_every_metric_matches_the_work_that_was_done(app_db):
+async def test_every_prometheus_metric_has_the_expected_value_after_sample_requests_webhooks_and_tasks(
+    app_db,
+):
     shop, app = Shop(sessions_for(app_db.url)), FastAPI()
 
     @app.post("/orders/{order}")
@@ -193,7 +195,7 @@ async def test_an_attempt_that_misses_its_deadline_is_counted_once_as_unknown(ap
     assert nonzero(scraped["landed_attempt_duration_seconds_count"]) == {}
 
 
-def test_the_documents_and_the_rules_name_only_metrics_that_are_served():
+def test_the_documentation_and_the_alert_rules_name_only_metrics_that_landed_exports():
     served = {metric.name for metric in (*metrics.CATALOG, *server_metrics.CATALOG)}
     guides = [ROOT / "docs/guides/monitoring.md", ROOT / "src/landed/ops/alert_rules.yml"]
     named = {name for path in guides for name in re.findall(r"\blanded_\w+", path.read_text())}
@@ -321,7 +323,7 @@ async def test_a_process_is_not_ready_while_its_connections_are_read_only(app_db
 
 
 @on_sqlite
-async def test_probes_do_not_wait_for_the_event_loops_thread_pool(app_db):
+async def test_health_probes_respond_while_the_event_loops_default_thread_pool_is_exhausted(app_db):
     """During an outage, the application's own calls may occupy all of its threads."""
     shop, released, loop = (
         Shop(sessions_for(app_db.url)),
@@ -379,7 +381,9 @@ async def test_the_unknown_effects_metric_still_counts_an_effect_while_it_is_res
 
 
 @on_sqlite
-async def test_the_broker_down_metric_is_set_for_an_inbox_that_no_worker_has_read(app_db):
+async def test_the_broker_down_metric_is_1_for_a_broker_subscription_that_no_worker_has_read_yet(
+    app_db,
+):
     landed = Landed("tests", sessions_for(app_db.url))
     landed.inbox("sales", SimpleNamespace(read=lambda _group: None))
     async with serving(landed) as client:
@@ -439,7 +443,7 @@ async def test_a_worker_serves_metrics_on_its_own_port_and_reports_not_ready_dur
 
 @pytest.mark.slow
 @on_postgres
-def test_every_gunicorn_worker_reports_the_totals_of_all_processes(app_db):
+def test_every_gunicorn_worker_serves_metrics_summed_over_all_processes(app_db):
     pytest.importorskip("gunicorn")
     module = "tests.both_databases.monitoring.shop"
     env = {**os.environ, "SHOP_DATABASE": app_db.url}

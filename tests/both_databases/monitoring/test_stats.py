@@ -34,7 +34,9 @@ def run(app_db: AppDb, work):
     return app_db.transact(lambda conn: work(app_db.on(conn)))
 
 
-def test_activity_statistics_equal_a_count_of_the_attempts(app_db):
+def test_activity_statistics_from_several_processes_match_the_recorded_attempts_per_time_bucket(
+    app_db,
+):
     rng = random.Random(1)
     attempts = [
         (
@@ -87,7 +89,7 @@ def test_statistics_cleanup_deletes_old_minute_and_hour_buckets_and_keeps_the_to
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("is_committed", [False, True])
-def test_a_failed_counter_flush_is_retried_unless_it_may_have_committed(
+def test_a_failed_write_of_statistics_counters_is_retried_unless_it_may_have_committed(
     app_db, monkeypatch, is_committed
 ):
     transact, failed = Database.transact_sync, threading.Event()

@@ -173,7 +173,7 @@ async def test_no_traceparent_is_stored_without_a_tracer_provider(app_db: AppDb)
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("is_async", [False, True])
-async def test_only_the_applications_queries_are_traced_in_a_worker(
+async def test_a_worker_traces_a_jobs_sql_queries_but_not_its_own_polling_queries(
     app_db: AppDb, spans: InMemorySpanExporter, is_async: bool
 ) -> None:
     driver = "postgresql+asyncpg" if app_db.is_postgres else "sqlite+aiosqlite"

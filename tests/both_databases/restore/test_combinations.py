@@ -200,7 +200,9 @@ async def test_restoring_a_backup_older_than_retention_repeats_no_charge_for_any
 
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"], indirect=True)
-async def test_a_test_suite_may_reset_the_database_of_a_running_application(database, provider):
+async def test_resetting_the_database_between_tests_does_not_pause_a_running_applications_effects(
+    database, provider
+):
     async with Shop(database.url, provider) as shop:
         template = database.back_up()
         for sale in ("a", "b"):

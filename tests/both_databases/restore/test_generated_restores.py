@@ -104,7 +104,7 @@ async def test_random_restores_never_repeat_an_effect_or_give_it_another_effects
     ],
     ids=["keys are kept", "unstable keys are resent", "causes are ignored"],
 )
-async def test_the_restore_model_test_detects_an_injected_bug(
+async def test_the_random_restore_test_fails_when_a_bug_is_injected(
     database, provider, monkeypatch, owner, name, broken, symptom
 ):
     monkeypatch.setattr(owner, name, broken)

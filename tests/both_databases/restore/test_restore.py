@@ -86,7 +86,9 @@ async def test_the_restore_command_finishes_although_a_worker_conflicts_with_eve
 
 
 @ON_SQLITE
-async def test_an_id_reused_after_each_restore_gets_a_new_idempotency_key(database, provider):
+async def test_an_effect_for_a_row_id_reused_after_a_restore_does_not_get_the_lost_rows_result(
+    database, provider
+):
     backup = await lose(database, provider)
     for sale in ("b", "c"):
         database.restore(backup)
@@ -251,7 +253,7 @@ async def test_after_a_restore_an_effect_that_may_have_run_cannot_be_cancelled_r
 
 
 @ON_SQLITE
-async def test_after_a_restore_only_effects_with_a_reproducible_key_are_looked_up(
+async def test_after_a_restore_only_effects_whose_original_idempotency_key_is_known_are_looked_up(
     database, provider
 ):
     await lose(database, provider, lambda shop: shop.deliver("a", now()))
@@ -271,7 +273,7 @@ async def test_after_a_restore_only_effects_with_a_reproducible_key_are_looked_u
 
 
 @ON_SQLITE
-async def test_the_suspect_for_option_stops_a_request_retried_after_a_restore_from_repeating_effects(
+async def test_restore_with_suspect_for_marks_effects_of_requests_retried_in_that_period_as_unknown(
     database, provider
 ):
     async with Shop(database.url, provider) as shop:
@@ -476,7 +478,7 @@ async def test_a_dashboard_started_before_a_restore_cannot_cancel_work_that_may_
     [GitHub(SECRET), StandardWebhooks(WEBHOOK_SECRET, name="crm")],
     ids=["no time", "signed again"],
 )
-async def test_after_a_restore_effects_of_undated_events_are_held_until_lost_events_are_acknowledged(
+async def test_after_a_restore_effects_of_undated_webhooks_wait_until_an_operator_acknowledges_lost_events(
     database, provider, sender
 ):
     shop = Shop(database.url, provider)

@@ -45,7 +45,7 @@ async def test_messages_published_around_a_worker_kill_are_all_delivered_with_th
 
 
 @SQLITE_FIRST
-async def test_a_lookup_is_repeated_after_a_kill_before_its_result_is_stored(
+async def test_an_effect_lookup_is_repeated_if_the_worker_is_killed_before_storing_its_result(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     bank.next("lose")

@@ -103,7 +103,7 @@ CHANGES = [
 
 @ON_SQLITE
 @pytest.mark.parametrize(("change", "waiting", "fix"), CHANGES)
-async def test_doctor_and_startup_reject_the_same_deploys(
+async def test_the_doctor_command_and_startup_report_the_same_error_for_an_incompatible_release(
     app_db, monkeypatch, capsys, change, waiting, fix
 ):
     async with Release(app_db) as old:
@@ -135,7 +135,7 @@ async def test_removing_a_function_and_adding_another_in_a_later_release_is_not_
 @ON_SQLITE
 @pytest.mark.parametrize("is_withdrawn", [True, False])
 @pytest.mark.parametrize("guarantee", ["on_unknown", "idempotency_ttl"])
-async def test_a_release_that_withdraws_retry_safety_stops_resends_of_already_enqueued_effects(
+async def test_an_enqueued_effect_is_not_resent_if_the_new_release_no_longer_declares_resends_safe(
     app_db, guarantee, is_withdrawn
 ):
     def options() -> dict[str, Any]:

@@ -56,7 +56,7 @@ async def is_done_once(service: Billing) -> None:
     service.check()
 
 
-async def test_concurrent_and_later_duplicates_cause_one_receipt_and_one_charge(
+async def test_concurrent_and_later_duplicates_of_a_webhook_cause_one_receipt_and_one_charge(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     async with billing(app_db, bank, bus) as service:
@@ -84,7 +84,7 @@ CRASHES = {
 
 
 @pytest.mark.parametrize("when", CRASHES)
-async def test_a_crash_anywhere_loses_nothing_and_charges_once(
+async def test_a_webhook_causes_exactly_one_charge_after_a_crash_at_each_main_processing_step(
     app_db: AppDb, bank: FaultyApi, bus: Path, when: str
 ):
     await crash_and_recover(CRASHES[when], app_db, bank, bus)
@@ -92,7 +92,7 @@ async def test_a_crash_anywhere_loses_nothing_and_charges_once(
 
 @SQLITE_FIRST
 @pytest.mark.parametrize("point", [f"crash-{n}" for n in (7, 8, 9, 13, 14, 15, 16, 17, 19, 20)])
-async def test_a_kill_at_each_remaining_crash_point_results_in_exactly_one_charge(
+async def test_a_webhook_causes_exactly_one_charge_after_a_crash_at_each_secondary_crash_point(
     app_db: AppDb, bank: FaultyApi, bus: Path, point: str
 ):
     await crash_and_recover(point, app_db, bank, bus)
@@ -111,7 +111,7 @@ async def crash_and_recover(point: str, db: AppDb, bank: FaultyApi, bus: Path) -
         await is_done_once(service)
 
 
-async def test_the_apis_fence_rejects_the_effect_of_an_old_event_that_follows_a_newer_event(
+async def test_the_apis_fence_rejects_the_effect_of_an_older_event_that_arrives_after_a_newer_one(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     async with billing(app_db, bank, bus) as service:
@@ -171,7 +171,7 @@ async def test_a_charge_whose_request_was_dropped_is_resent_with_the_same_idempo
         assert bank.requests[0] == bank.requests[1], "the same key and the same bytes"
 
 
-async def test_a_replayed_event_is_a_duplicate_within_retention_and_rejected_beyond_it(
+async def test_a_redelivered_webhook_is_a_duplicate_within_max_event_age_and_gets_400_beyond_it(
     app_db: AppDb, bank: FaultyApi, bus: Path, monkeypatch: pytest.MonkeyPatch
 ):
     day, wall_ms = timedelta(days=1), SystemClock.wall_ms

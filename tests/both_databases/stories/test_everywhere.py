@@ -47,7 +47,7 @@ class Shop:
 
 @pytest.mark.long
 @pytest.mark.parametrize("driver", ["sqlite+aiosqlite", "postgresql+asyncpg"])
-async def test_an_application_that_enqueues_effects_survives_every_crash(
+async def test_a_webhook_handler_and_its_effect_apply_once_when_crashed_at_every_commit_and_await(
     tmp_path: Path, driver: str, request, monkeypatch
 ):
     monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())

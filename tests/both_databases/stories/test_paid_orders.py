@@ -11,7 +11,7 @@ from tests.support.async_drivers import async_url
 
 
 @pytest.mark.parametrize("driver", ["postgresql+asyncpg", "postgresql+psycopg"])
-def test_a_paid_order_is_captured_and_emailed_once(
+def test_the_paid_orders_example_captures_and_emails_once_with_each_postgres_driver(
     empty_postgres: str, driver: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against records that only one driver can write in the application's own session."""
@@ -22,6 +22,8 @@ def test_a_paid_order_is_captured_and_emailed_once(
     monkeypatch.setattr(test_examples._Bank, "keys", [])
     sys.modules.pop("paid_orders", None)
     try:
-        test_examples.test_a_paid_order_is_captured_and_emailed_once(monkeypatch)
+        test_examples.test_the_paid_orders_example_captures_and_emails_once_with_each_postgres_driver(
+            monkeypatch
+        )
     finally:
         del sys.modules["paid_orders"]  # other tests import it for another database

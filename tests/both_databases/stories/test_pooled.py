@@ -31,15 +31,15 @@ def behind(app_db: AppDb) -> Iterator[AppDb]:
         assert proxy.hops >= 3, "connections got other servers in between"
 
 
-async def test_duplicate_events_are_handled_once_behind_a_pooler(
+async def test_duplicate_webhooks_are_handled_once_behind_a_connection_pooler(
     behind, bank: FaultyApi, bus: Path
 ):
-    await essential.test_concurrent_and_later_duplicates_cause_one_receipt_and_one_charge(
+    await essential.test_concurrent_and_later_duplicates_of_a_webhook_cause_one_receipt_and_one_charge(
         behind, bank, bus
     )
 
 
-async def test_a_crash_after_publishing_is_recovered_behind_a_pooler(
+async def test_a_message_is_published_again_after_a_worker_crash_behind_a_connection_pooler(
     behind, bank: FaultyApi, bus: Path
 ):
     async with billing(behind, bank, bus, on_event=crash_at("crash-10", kill=False)) as service:
@@ -52,17 +52,17 @@ async def test_a_crash_after_publishing_is_recovered_behind_a_pooler(
         assert len(service.published()) == 2, "again, under the same id"
 
 
-async def test_a_lost_response_is_recovered_behind_a_pooler(behind, bank: FaultyApi, bus: Path):
+async def test_a_charge_whose_response_was_lost_is_resolved_by_a_lookup_behind_a_connection_pooler(
+    behind, bank: FaultyApi, bus: Path
+):
     await essential.test_a_charge_with_an_unknown_outcome_is_resolved_by_a_lookup_and_not_resent(
         behind, bank, bus, "lose"
     )
 
 
-async def test_an_older_event_after_a_newer_one_is_rejected_behind_a_pooler(
+async def test_the_apis_fence_rejects_the_effect_of_an_outdated_event_behind_a_connection_pooler(
     behind, bank: FaultyApi, bus: Path
 ):
-    await (
-        essential.test_the_apis_fence_rejects_the_effect_of_an_old_event_that_follows_a_newer_event(
-            behind, bank, bus
-        )
+    await essential.test_the_apis_fence_rejects_the_effect_of_an_older_event_that_arrives_after_a_newer_one(
+        behind, bank, bus
     )

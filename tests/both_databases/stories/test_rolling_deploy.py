@@ -253,7 +253,7 @@ async def test_nothing_is_lost_or_run_twice_in_a_rolling_deploy(app_db, driver, 
 @pytest.mark.parametrize("seed", range(1, 4))
 @pytest.mark.parametrize("plan", PLANS)
 @pytest.mark.parametrize(("app_db", "driver"), SETUPS, indirect=["app_db"])
-async def test_every_rolling_deploy_plan_runs_all_work_once_with_each_database_driver(
+async def test_every_rolling_deploy_scenario_runs_all_work_once_with_each_database_driver(
     app_db, driver, plan, seed
 ):
     await roll_out(app_db, driver, plan, seed)

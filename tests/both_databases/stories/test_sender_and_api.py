@@ -177,7 +177,7 @@ async def test_a_delayed_old_request_is_rejected_by_a_tombstone(shop: Shop, crm:
 
 
 @pytest.mark.parametrize("control", ["lookup", "tombstone"])
-async def test_a_lost_response_is_recovered_through_the_apis_lookup_endpoint(
+async def test_an_effect_whose_response_was_lost_is_confirmed_by_a_lookup_and_not_resent(
     shop: Shop, crm: Crm, control: str
 ):
     async with shop.running(control):

@@ -181,7 +181,7 @@ def test_an_invalid_tenant_configuration_raises_a_configuration_error(app):
 
 
 @on_sqlite
-async def test_a_route_whose_session_would_lack_the_tenant_fails_at_startup(app):
+async def test_startup_fails_if_an_idempotent_routes_session_would_not_select_the_tenant(app):
     api = FastAPI()
     app.landed.install(api)
 
@@ -242,7 +242,9 @@ async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
 
 
 @on_sqlite
-def test_comparing_a_replay_manifest_counts_a_tenants_event_as_received(app, app_db):
+def test_a_replays_missing_events_report_counts_an_event_stored_under_a_tenant_as_received(
+    app, app_db
+):
     app.source("{tenant}")
     app.deliver({"tenant": "acme"})
     with app_db.engine.begin() as conn:
@@ -309,7 +311,7 @@ async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
     assert app.ran == [("globex", "evt_1")] * 2
 
 
-async def test_a_failing_tenant_activation_hook_opens_an_incident_that_is_retried_per_tenant(
+async def test_jobs_whose_tenant_activation_fails_share_one_incident_and_can_be_retried_per_tenant(
     app, cli
 ):
     ship, app.broken = app.job(), set(PAIR)
@@ -383,7 +385,9 @@ async def test_resolving_a_grouped_incident_by_an_event_id_that_two_tenants_shar
     assert "several tenants" in await cli("incidents", "resolve", "evt_1", "retry")
 
 
-async def test_fences_versions_and_replacements_are_per_tenant(app):
+async def test_one_tenants_effect_version_or_replacement_does_not_affect_another_tenants_effect(
+    app,
+):
     api = Api("bank", "https://bank.test", contract=Contract(fence=Fence()))
     charge = app.effect(api, order_by="stock", version="{order}")
     await app.landed.start()
@@ -399,7 +403,9 @@ async def test_fences_versions_and_replacements_are_per_tenant(app):
 
 
 @pytest.mark.parametrize("style", ["rls", "translate", "permanent"])
-async def test_the_harness_separates_tenants_in_its_one_transaction(empty_postgres, style):
+async def test_the_test_harness_keeps_tenants_separate_although_they_share_one_transaction(
+    empty_postgres, style
+):
     create_tables(empty_postgres)
     shop = Shop(empty_postgres, style, None)
     with shop.engine.connect() as conn, conn.begin():
@@ -445,7 +451,7 @@ async def test_a_job_that_times_out_does_not_leak_its_tenant_to_later_jobs(empty
     assert set(shop.probes) == {(*CLEAN, None, None)}
 
 
-async def test_the_guides_tenant_schedule_source_and_credentials_examples_run(
+async def test_the_tenant_guides_cron_webhook_and_api_credentials_examples_work(
     empty_postgres, monkeypatch
 ):
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", SECRET)
@@ -476,7 +482,7 @@ async def test_the_guides_tenant_schedule_source_and_credentials_examples_run(
 
 
 @pytest.mark.slow
-async def test_flask_carries_the_tenant_in_its_g_object(empty_postgres):
+async def test_flask_routes_jobs_and_effects_run_under_the_tenant_stored_in_flask_g(empty_postgres):
     create_tables(empty_postgres)
     app, db, select_tenant = flask.Flask(__name__), SQLAlchemy(), selector("rls")
     app.config["SQLALCHEMY_DATABASE_URI"] = empty_postgres

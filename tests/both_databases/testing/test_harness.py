@@ -155,7 +155,7 @@ async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publ
 @pytest.mark.real_loop
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("client", ["urllib", "httpx", "open connection", "allowed"])
-async def test_an_effect_that_uses_the_network_fails_the_test_and_sends_nothing(app_db, client):
+async def test_the_test_harness_blocks_an_effects_network_access_and_fails_the_test(app_db, client):
     """The effect swallows the error, as an SDK with its own retries might."""
     sample_app = SampleApp(app_db)
     with socket.create_server(("127.0.0.1", 0)) as server, socket.socket() as pooled:

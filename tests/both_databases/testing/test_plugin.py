@@ -282,7 +282,7 @@ def test_it(crash_test, tmp_path):
     ],
     ids=["acts", "commits", "keyless", "ends", "calls", "fails", "writes"],
 )
-def test_the_first_failing_crash_point_is_reported_in_five_lines(
+def test_the_pytest_plugin_reports_the_first_failing_crash_point_without_a_traceback(
     pytester: pytest.Pytester, test: str, expected: list[str], webhook: bool
 ):
     result = run(pytester, test, webhook=webhook)

@@ -295,7 +295,7 @@ async def test_bulk_retry_and_cancel_reject_work_that_may_have_been_executed(app
 
 
 @ON_SQLITE
-async def test_the_dashboard_cannot_cancel_or_retry_a_failed_effect_later_reported_as_executed(
+async def test_the_dashboard_cannot_cancel_or_retry_a_parked_effect_that_the_api_reports_as_executed(
     app_db: AppDb,
 ) -> None:
     async with busy_shop(app_db) as shop:
@@ -335,7 +335,9 @@ async def test_bulk_retry_runs_each_item_once(app_db: AppDb, is_exhausted: bool)
         }
 
 
-async def test_bulk_cancel_needs_a_reason_and_notifies_the_application(app_db: AppDb) -> None:
+async def test_bulk_cancel_requires_a_reason_and_runs_the_done_functions_of_cancelled_effects(
+    app_db: AppDb,
+) -> None:
     async with busy_shop(app_db) as shop:
         await shop.exhaust_retries()
         with shop.sessions.begin() as db:
@@ -459,7 +461,9 @@ async def test_the_activity_api_rejects_unauthenticated_cross_origin_and_malform
 
 
 @pytest.mark.slow
-async def test_the_dashboards_chart_and_schedules_show_what_ran(app_db: AppDb) -> None:
+async def test_the_dashboard_shows_attempt_counts_by_outcome_and_each_cron_jobs_last_and_next_run(
+    app_db: AppDb,
+) -> None:
     async with busy_shop(app_db) as shop:
         with shop.sessions.begin() as db:
             shop.nightly.later(db, datetime(2026, 1, 1, tzinfo=UTC))

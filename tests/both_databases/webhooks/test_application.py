@@ -38,7 +38,7 @@ def _key(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @on_each_driver
-async def test_an_async_handler_runs_on_the_applications_loop_and_a_failure_undoes_its_commit(
+async def test_an_async_handler_runs_on_the_apps_event_loop_and_raising_after_commit_undoes_its_writes(
     app_db: AppDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against an event loop or a transaction that the application's own sessions do not share."""
@@ -131,7 +131,7 @@ async def test_effect_is_enqueued_once_per_key_from_any_session(app_db: AppDb, d
 
 
 @on_each_driver
-async def test_unawaited_enqueue_commits_and_rolls_back_with_the_transaction(
+async def test_a_job_enqueued_without_await_commits_and_rolls_back_with_the_async_session(
     app_db: AppDb, driver: str
 ) -> None:
     """Guards against a job that is lost because of one forgotten word."""
@@ -246,7 +246,7 @@ async def test_an_effect_that_has_not_started_can_be_cancelled(app_db: AppDb) ->
 
 
 @on_each_driver
-async def test_calling_now_executes_an_effect_outside_a_transaction(
+async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_transaction(
     app_db: AppDb, driver: str
 ) -> None:
     """Guards against a browser that waits for a URL that never comes, and locks that are held meanwhile."""
@@ -278,7 +278,7 @@ async def test_calling_now_executes_an_effect_outside_a_transaction(
 
 
 @on_each_driver
-async def test_script_enqueues_without_starting_the_application(
+async def test_an_idempotent_function_can_enqueue_a_job_before_the_application_is_started(
     app_db: AppDb, driver: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Guards against tables that are made while the function's own transaction holds the database."""
@@ -387,7 +387,7 @@ def test_changing_a_handlers_event_type_is_not_treated_as_a_rename_at_startup(
     start("refund.updated", "returned")
 
 
-async def test_two_installations_use_different_idempotency_keys(
+async def test_the_same_effect_gets_different_idempotency_keys_in_two_separate_databases(
     tmp_path: Path,
 ) -> None:
     """Guards against a developer whose first order gets the response of production's first order."""
@@ -412,7 +412,7 @@ async def test_two_installations_use_different_idempotency_keys(
     assert len(keys) == len(set(keys)) == 2
 
 
-def test_import_needs_no_secrets_and_startup_lists_all_missing_ones(
+def test_missing_secrets_do_not_fail_registration_and_are_all_listed_in_the_startup_error(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against migrations and unit tests that need production's secrets."""

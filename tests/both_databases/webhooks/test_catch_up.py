@@ -134,7 +134,7 @@ async def test_missed_events_are_handled_oldest_first_and_only_one_worker_polls(
 
 @on_sqlite
 @pytest.mark.parametrize("versions", [None, ["2020-08-27", "2025-01-27"]])
-async def test_a_fetched_event_in_another_api_version_is_deduplicated_or_opens_an_incident(
+async def test_catch_up_deduplicates_across_api_versions_and_opens_an_incident_for_an_undeclared_version(
     app_db, stripe, versions
 ):
     async with Shop(app_db, versions=versions) as shop:

@@ -138,7 +138,9 @@ async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotenc
         assert app_db.transact(lambda conn: check(app_db.on(conn))) == []
 
 
-async def test_the_dashboard_lists_and_finds_a_failing_event_by_its_subject(app_db: AppDb) -> None:
+async def test_the_dashboard_lists_and_finds_a_failing_event_by_the_order_id_in_its_payload(
+    app_db: AppDb,
+) -> None:
     """Guards against a page of vendors' ids at 3 a.m., when all that is known is the number of an order."""
     app = SampleApp(app_db)
 
@@ -238,7 +240,9 @@ async def test_the_on_incident_hook_is_retried_until_it_succeeds(
     [("sqlite", None), ("postgres", None), *ASYNC_DRIVERS],
     indirect=["app_db"],
 )
-async def test_handled_event_is_replayed_after_a_dry_run(app_db: AppDb, driver: str | None) -> None:
+async def test_the_dashboard_previews_and_reruns_a_handled_event_without_repeating_its_effects(
+    app_db: AppDb, driver: str | None
+) -> None:
     """Guards against rows from a faulty release that cannot be rewritten, and against a second charge."""
     app = SampleApp(app_db, driver)
     release = "old"

@@ -43,7 +43,7 @@ async def over(page: httpx.AsyncClient, response: httpx.Response, *, by: str = "
     return event
 
 
-async def test_a_failed_test_event_can_be_retried_from_the_development_page_after_a_fix(
+async def test_a_failed_sample_webhook_can_be_retried_from_the_development_dashboard_after_a_fix(
     app_db: AppDb,
 ) -> None:
     """Guards against a handler that can only be tried with an account and a tunnel."""
@@ -104,7 +104,9 @@ async def test_development_mode_fakes_an_api_that_has_no_api_key_and_returns_a_p
     assert "api.stripe.com/v1/checkout/sessions client_reference_id=1" in capsys.readouterr().out
 
 
-async def test_a_test_event_is_resent_as_a_duplicate_or_as_a_new_event(app_db: AppDb) -> None:
+async def test_the_development_dashboard_resends_a_sample_webhook_as_a_duplicate_or_as_a_new_event(
+    app_db: AppDb,
+) -> None:
     """Guards against a repeat that is no repeat, where an event is known by its bytes too."""
     app = SampleApp(app_db)
     paystack = app.landed.webhooks(Paystack())

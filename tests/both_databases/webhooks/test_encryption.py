@@ -284,7 +284,7 @@ async def test_work_stored_before_encryption_was_enabled_runs_once_it_is_encrypt
     assert entries(app_db) == []
 
 
-async def test_stored_fingerprints_are_not_plain_sha256_hashes_of_the_payload(
+async def test_stored_payload_hashes_are_not_plain_sha256_digests(
     app_db: AppDb,
 ) -> None:
     """Guards against a digest kept for comparing, by which an amount or a name is found by trying."""
@@ -359,7 +359,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
         assert f"need key {two}, which is missing here" in capsys.readouterr().out
 
 
-async def test_personal_data_is_erased_everywhere_and_duplicates_are_still_detected(
+async def test_the_erase_command_removes_personal_data_from_all_tables_and_duplicates_are_still_detected(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a place that was forgotten, and against an erasure that makes a repeat a first."""
@@ -470,7 +470,7 @@ async def test_erase_removes_an_attempts_error_text_that_mentions_the_person(app
         assert not any(b"ann.smith" in one for kept in stored(app_db).values() for one in kept)
 
 
-async def test_erasing_one_person_keeps_the_payloads_of_the_same_events_effects_for_other_people(
+async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_same_event(
     app_db: AppDb,
 ) -> None:
     """Guards against an erasure that takes everybody with it who was paid on the same day."""
@@ -508,7 +508,7 @@ def test_the_erasure_search_for_an_order_does_not_match_a_customer_with_the_same
     assert len(read(app_db.engine, lambda conn: find_mentions(conn, "order/77")).receipts) == 1
 
 
-async def test_erasure_reports_payloads_that_it_could_not_search(
+async def test_the_erase_command_fails_and_counts_the_payloads_whose_encryption_key_is_missing(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against reporting a complete erasure while a key is missing."""
@@ -545,7 +545,7 @@ async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishe
         assert run(erase) == 0
 
 
-async def test_payload_access_is_audited_and_listed(
+async def test_viewing_a_payload_in_the_cli_or_dashboard_is_recorded_in_the_audit_log(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a door that shows contents, or errors that quote them, without a trace."""
@@ -598,7 +598,7 @@ def start(db: AppDb) -> None:
     asyncio.run(start_and_close())
 
 
-def test_the_digest_key_can_be_moved_out_of_the_database(
+def test_exporting_the_payload_hashing_key_removes_it_from_the_database_and_startup_then_needs_it(
     app_db: AppDb, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a database whose own secret reveals what was encrypted in it."""
@@ -619,7 +619,7 @@ def test_the_digest_key_can_be_moved_out_of_the_database(
 
 
 @on_each_driver
-async def test_async_application_encrypts_and_reads_responses_and_events(
+async def test_an_async_application_stores_responses_and_events_encrypted_and_reads_them_back(
     app_db: AppDb, driver: str
 ) -> None:
     """Guards against a driver that stores or gives contents in another way."""

@@ -506,7 +506,9 @@ def test_a_worker_releases_claimed_tasks_whose_leases_might_expire_before_they_f
         assert sorted(event.id for event in made.seen) == ["i0", "i1", "i2"]
 
 
-def test_a_handler_that_opens_a_socket_under_no_sockets_fails_and_is_parked(app_db: AppDb):
+def test_a_handler_that_opens_a_socket_inside_the_no_sockets_test_helper_fails_and_is_parked(
+    app_db: AppDb,
+):
     with socket.create_server(("127.0.0.1", 0)) as bank:
 
         def handler(_event, _db):
@@ -529,7 +531,7 @@ def test_a_handler_that_opens_a_socket_under_no_sockets_fails_and_is_parked(app_
 # --- In turn -------------------------------------------------------------------------------------
 
 
-async def test_events_of_one_serial_key_are_handled_one_at_a_time_in_receipt_order(
+async def test_events_with_one_order_key_are_handled_one_at_a_time_in_receipt_order(
     app_db: AppDb,
 ):
     running: list[str] = []

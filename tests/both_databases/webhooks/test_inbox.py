@@ -173,7 +173,7 @@ async def test_an_inbox_deduplicates_by_message_id_in_every_encoding_and_never_b
 
 
 @on_sqlite
-async def test_inbox_options_take_precedence_over_the_senders_id_and_type(app_db):
+async def test_an_inboxs_id_and_type_options_override_the_broker_messages_own_id_and_type(app_db):
     broker = Memory(
         *(Message(b'{"meta": {"id": 7}, "sku": "a"}', id=id, type="other") for id in "xy"),
         Message(b"", type="tombstone", key="a"),
@@ -185,7 +185,7 @@ async def test_inbox_options_take_precedence_over_the_senders_id_and_type(app_db
 
 
 @on_sqlite
-async def test_a_constant_event_type_option_applies_to_an_empty_message(app_db):
+async def test_an_inbox_with_a_constant_type_option_handles_a_message_with_an_empty_body(app_db):
     broker = Memory(Message(b"", {"content-type": "text/plain"}, id="1", type="the.subject"))
     async with Warehouse(app_db, broker, type="placed") as shop:
         await shop.work()
@@ -202,7 +202,9 @@ async def test_an_inbox_logs_once_that_its_id_option_does_not_apply_to_cloudeven
 
 
 @on_sqlite
-async def test_duplicates_that_were_quarantined_without_an_id_are_handled_once(app_db):
+async def test_duplicate_messages_quarantined_for_a_missing_id_are_handled_once_after_release(
+    app_db,
+):
     broker = Memory(
         *(
             Message(b'{"n": %d}' % n, type="placed", key="k", position=str(at))
@@ -332,7 +334,7 @@ async def test_a_broker_batch_is_not_acknowledged_until_the_database_has_stored_
 
 @on_sqlite
 @pytest.mark.parametrize(("backlogs", "waits"), [([2], 0), ([9, 5, 2], 2), ([9, 9], 1)])
-async def test_an_inbox_pauses_reading_for_a_handler_backlog_unless_the_backlog_is_stuck(
+async def test_an_inbox_pauses_reading_while_its_handler_backlog_is_large_unless_it_stops_shrinking(
     app_db, monkeypatch, backlogs, waits
 ):
     monkeypatch.setattr(reader_module, "BACKLOG_MAX", 2)
@@ -434,7 +436,7 @@ async def test_the_harness_fakes_the_inbox_and_outbox_brokers(app_db, monkeypatc
 
 
 @on_sqlite
-async def test_the_harness_recognizes_a_duplicate_by_the_id_template(app_db):
+async def test_the_test_harness_deduplicates_messages_by_the_inboxs_id_option(app_db):
     landed, orders, stock = stock_app(app_db.url, id="{n}")
     with app_db.engine.connect() as conn, conn.begin() as transaction:
         async with harness(landed, conn) as app:
@@ -590,7 +592,9 @@ class Opaque:
 
 @on_sqlite
 @pytest.mark.parametrize(("decode", "model"), [(unpack, Line), (Opaque, Opaque)])
-async def test_the_decode_function_runs_before_the_other_inbox_options(app_db, decode, model):
+async def test_an_inbox_decodes_a_message_before_extracting_its_id_type_and_order_key(
+    app_db, decode, model
+):
     def type_of(message):
         return message.type or (message.data and "placed")
 

@@ -105,7 +105,7 @@ def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
         pressed(app_db, entry, "discard", actor=first, key=f"{entry['id']} {do}")
 
 
-def test_retried_incident_is_listed_until_done_and_reopens_on_failure(
+def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_fails_again(
     app_db: AppDb,
 ) -> None:
     """Guards against an entry that ends with the press of a button while the money still waits."""
@@ -132,7 +132,9 @@ def parked_again(conn: Connection, db: AppDb) -> None:
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_commands_escape_control_characters_in_stored_data(app_db, capsys) -> None:
+async def test_cli_commands_escape_control_characters_when_printing_stored_data(
+    app_db, capsys
+) -> None:
     reference = "77\x1b]52;c;aWQK\x07\x9b2J\u202e\r\nFORGED"
     async with SampleApp(app_db) as app:
         assert await app.deliver("paid", {"client_reference_id": reference}) == 200

@@ -168,7 +168,7 @@ async def test_resending_an_unknown_effect_needs_two_operators_for_each_effect(
         assert len(shop.sent) == 5, "a request is used only once"
 
 
-async def test_a_conflicting_payload_is_handled_only_if_both_operators_approved_that_payload(
+async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_two_operators_approve_that_payload(
     app_db: AppDb,
 ) -> None:
     shop, amounts = Shop(app_db.url, second_operator=True), []
@@ -252,7 +252,7 @@ async def test_a_replay_needs_two_operators_and_the_cli_cannot_approve_it(
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_the_requester_cannot_approve_a_sensitive_replay(app_db: AppDb) -> None:
+async def test_the_creator_of_a_replay_marked_as_sensitive_cannot_approve_it(app_db: AppDb) -> None:
     shop = Shop(app_db.url)
     plan = plans.ReplayPlan(
         kind=plans.REPROCESS, label="old", source="stripe", input="quarantine", is_sensitive=True

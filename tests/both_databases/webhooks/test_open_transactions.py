@@ -61,7 +61,9 @@ async def test_an_event_received_in_an_open_transaction_blocks_only_its_own_dupl
         assert again.headers["landed-disposition"] == "duplicate"
 
 
-async def test_a_transaction_stays_usable_after_a_503_for_a_locked_event(app: SampleApp):
+async def test_a_transaction_stays_usable_after_a_503_for_a_webhook_that_another_transaction_is_storing(
+    app: SampleApp,
+):
     """Guards against an application's transaction that hangs, or is lost, on an event that another has locked."""
     receive = app.stripe.receive_sync
     async with app:

@@ -120,7 +120,7 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
 # --- Logs ----------------------------------------------------------------------------------------
 
 
-async def test_logs_contain_no_keys_subjects_or_payloads(
+async def test_logs_contain_no_payloads_and_show_keys_or_event_ids_only_in_function_errors(
     app_db: AppDb, bank: FaultyApi, bus: Path, capsys, caplog
 ):
     """Covers a lost response, a rejection, an unknown outcome, a conflict, a failing handler and an alert."""

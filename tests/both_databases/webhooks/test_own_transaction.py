@@ -82,7 +82,9 @@ class Reminding(SampleApp):
 
 
 @EACH_WAY
-async def test_handler_rollback_undoes_only_its_own_writes(app_db, way):
+async def test_a_session_rollback_in_a_handler_undoes_only_that_handlers_writes_since_its_last_commit(
+    app_db, way
+):
     app = Reminding(app_db, way)
 
     def work(db: Session, id: str) -> None:
@@ -259,7 +261,9 @@ async def test_an_implicit_sqlite_rollback_fails_only_that_handler_and_stores_no
 
 
 @ON_SQLITE
-async def test_handler_gets_the_applications_connection_settings(app_db, way):
+async def test_a_handlers_connection_has_the_settings_made_by_the_applications_connect_listener(
+    app_db, way
+):
     app = Reminding(app_db, way)
     engine = app.sessions.kw["bind"]
 
@@ -308,7 +312,9 @@ async def test_a_session_that_overrides_get_bind_still_writes_in_the_handlers_tr
 
 
 @pytest.mark.parametrize(("app_db", "way"), WAYS[3:], indirect=["app_db"])
-async def test_unawaited_enqueue_is_dropped_when_the_session_closes(app_db, way):
+async def test_an_effect_enqueued_without_await_is_dropped_if_the_session_closes_without_a_commit(
+    app_db, way
+):
     async with Reminding(app_db, way) as app, app.sessions() as db:
         app.remind.later(db, "dropped")
         await db.close()
@@ -319,7 +325,9 @@ async def test_unawaited_enqueue_is_dropped_when_the_session_closes(app_db, way)
 
 
 @pytest.mark.parametrize(("app_db", "way"), WAYS[1::2], indirect=["app_db"])
-async def test_unawaited_enqueue_survives_a_later_savepoint_rollback(app_db, way):
+async def test_an_effect_enqueued_without_await_survives_the_rollback_of_a_later_savepoint(
+    app_db, way
+):
     """Guards against rows that are committed without their effect."""
     async with Reminding(app_db, way) as app, app.sessions() as db:
         await db.execute(note("order"))

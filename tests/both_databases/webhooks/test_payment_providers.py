@@ -130,7 +130,9 @@ async def test_each_payment_providers_webhook_is_handled_once_and_a_forgery_gets
 
 
 @on_sqlite
-async def test_a_changed_adyen_result_is_a_new_event_and_forgeries_are_rejected(app_db):
+async def test_an_adyen_webhook_with_a_changed_success_flag_is_a_new_event_and_forgeries_get_401(
+    app_db,
+):
     genuine = payments.adyen(adyen_item())
     (member,) = (document := json.loads(genuine.body))["notificationItems"]
     item = member["NotificationRequestItem"]
@@ -310,7 +312,9 @@ def notice(id: str, secret: str = SECRET) -> Delivery:
 @pytest.mark.parametrize(
     ("app_db", "is_custom"), [("sqlite", True), ("postgres", False)], indirect=["app_db"]
 )
-async def test_identical_change_notices_are_all_handled_in_order_per_payment(app_db, is_custom):
+async def test_identical_webhooks_that_carry_only_a_payment_id_are_all_handled_in_order_per_payment(
+    app_db, is_custom
+):
     custom = Webhook(
         "mollie",
         verify=lambda *_: True,
@@ -461,7 +465,7 @@ async def test_a_paypal_effect_succeeds_after_an_expired_token_and_a_token_endpo
 
 @on_sqlite
 @pytest.mark.parametrize("deduplicates", [True, False])
-async def test_a_write_that_paypal_does_not_deduplicate_is_blocked_or_sent_only_once(
+async def test_a_paypal_call_to_an_endpoint_without_deduplication_is_blocked_or_never_resent(
     app_db, deduplicates
 ):
     api = PayPal.api("id", "s", deduplicates=deduplicates)

@@ -66,7 +66,9 @@ def test_releasing_a_quarantined_event_whose_type_is_still_unsupported_is_reject
         assert worker_lives.counts(conn)["landed_audit_log"] == 0
 
 
-def test_released_event_of_a_now_ignored_type_is_completed(app_db):
+def test_releasing_a_quarantined_event_whose_type_is_now_ignored_finishes_it_without_a_handler(
+    app_db,
+):
     receipt_id = set_aside(app_db)
     ignoring = SourceConfig(
         name="shop",
@@ -106,7 +108,9 @@ def test_concurrent_release_and_reject_actions_result_in_one_decision(app_db):
     assert len(handlings) == (1 if decision == "released" else 0)
 
 
-def test_a_released_event_reuses_an_effect_that_another_event_caused(app_db):
+def test_an_event_released_from_quarantine_does_not_duplicate_an_existing_effect_with_the_same_key(
+    app_db,
+):
     receipt_id = set_aside(app_db)
     first = app_db.transact(
         lambda conn: effects.request(app_db.on(conn), worker_lives.intent("invoice/1"))
@@ -208,7 +212,7 @@ def test_skipping_a_failed_outbox_message_unblocks_its_order_key_and_cancels_the
     assert (row.state, row.last_error) == ("cancelled", "skipped: 500")
 
 
-def test_only_undelivered_messages_can_be_discarded(app_db):
+def test_an_outbox_message_can_be_cancelled_only_until_it_is_delivered(app_db):
     head, second, other = queued(app_db)
     app_db.transact(lambda conn: outbox.park(app_db.on(conn), head, error="500"))
     assert app_db.transact(lambda conn: outbox.cancel(app_db.on(conn), [head], why="by phone")) == 1

@@ -74,7 +74,7 @@ def test_event_ids_that_differ_only_in_case_spacing_or_unicode_form_get_separate
     assert len({t.receipt_id for t in taken}) == len(pairs)
 
 
-def test_an_ignored_event_is_stored_and_leaves_no_work(app_db):
+def test_an_event_of_an_ignored_type_is_stored_as_finished_and_creates_no_task(app_db):
     arrival = worker_lives.arrival("e", disposition=IgnoredEvent("its type is ignored"))
     assert keep(app_db, arrival)[0].disposition == "ignored"
     assert type(keep(app_db, arrival)[0]) is DuplicateReceipt
@@ -84,7 +84,9 @@ def test_an_ignored_event_is_stored_and_leaves_no_work(app_db):
     assert (rows["landed_receipts"], rows["landed_tasks"]) == (1, 0)
 
 
-def test_a_conflicting_duplicate_payload_is_stored_once(app_db):
+def test_repeated_redeliveries_with_the_same_changed_payload_store_one_conflict_and_one_incident(
+    app_db,
+):
     first = keep(app_db, worker_lives.arrival("e", b'{"a":1}'))[0]
     for _ in range(100):
         again = keep(app_db, worker_lives.arrival("e", b'{"a":2}'))[0]
@@ -109,7 +111,7 @@ def test_a_redelivery_with_reformatted_json_is_a_duplicate_and_not_a_conflict(ap
     )
 
 
-def test_a_quarantined_event_commits_atomically_with_its_review_and_alert(app_db):
+def test_a_quarantined_event_commits_atomically_with_its_incident_and_alert(app_db):
     aside = worker_lives.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "acme.unknown.v1")
     )

@@ -121,7 +121,7 @@ def backfilled(cli: Cli, path: Path, *lines: str, **options: str) -> dict[str, A
     return cli.json("replay", "start", replay_id, "--app", cli.target)
 
 
-def test_a_backfill_report_lists_the_manifest_events_missing_before_and_after_the_run(
+def test_a_backfill_report_lists_which_expected_events_were_missing_before_and_after_the_run(
     cli: Cli, tmp_path: Path
 ):
     manifest = tmp_path / "manifest.jsonl"
@@ -155,7 +155,7 @@ def test_a_replay_does_not_start_if_its_file_changed_after_approval(cli: Cli, tm
     assert (code, "has changed since the replay was planned" in err) == (1, True)
 
 
-def test_the_cli_shows_retries_and_explains_a_quarantined_event(
+def test_the_cli_can_show_retry_discard_and_explain_a_quarantined_event(
     cli: Cli, app_db: AppDb, tmp_path: Path
 ):
     backfilled(cli, tmp_path / "a.jsonl", stored("i1", "new.type"), stored("i2", "odd.type"))
@@ -213,7 +213,7 @@ def test_the_cli_lists_an_unknown_outcome_and_requests_its_lookup(cli: Cli, app_
         (["discard"], ["--approver", "ann"], "cancelled"),
     ],
 )
-def test_resolving_an_unknown_outcome_needs_a_reason_and_an_approver_or_an_explicit_waiver(
+def test_resolving_an_unknown_outcome_needs_a_reason_and_an_approver_or_the_no_approver_flag(
     cli: Cli, app_db: AppDb, resolution: list[str], approval: list[str], state: str
 ):
     app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
@@ -253,7 +253,9 @@ def test_doctor_reports_tasks_without_a_function_and_violated_invariants(
     assert cli("doctor", "--database", cli.url)[0] == 1
 
 
-def test_doctor_recognizes_a_handler_by_its_previous_names(cli: Cli, app_db: AppDb, tmp_path: Path):
+def test_the_doctor_command_does_not_report_tasks_stored_under_a_handlers_alias_as_orphaned(
+    cli: Cli, app_db: AppDb, tmp_path: Path
+):
     backfilled(cli, tmp_path / "a.jsonl", stored("i1"))
     with app_db.engine.begin() as conn:
         conn.execute(update(task_rows).values(function=f"shop.its old name/{TYPE}"))
@@ -261,7 +263,9 @@ def test_doctor_recognizes_a_handler_by_its_previous_names(cli: Cli, app_db: App
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_doctor_names_a_session_whose_transaction_stays_open(cli: Cli, app_db: AppDb):
+def test_the_doctor_command_reports_a_postgres_session_that_stays_idle_in_a_transaction(
+    cli: Cli, app_db: AppDb
+):
     cli("migrate", "--app", cli.target)  # the application has started
     with app_db.engine.connect() as held:
         pid = held.execute(text("SELECT pg_backend_pid()")).scalar_one()
@@ -374,7 +378,7 @@ def test_retention_usage_shows_the_rows_and_bytes_of_each_table(cli: Cli):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_a_usage_error_prints_one_line(cli: Cli, tmp_path: Path):
+def test_a_cli_usage_error_prints_one_line_to_stderr_and_exits_nonzero(cli: Cli, tmp_path: Path):
     nowhere = f"sqlite:///{tmp_path}/nowhere.db"
     for code, *arguments in (
         (2, "doctor"),
@@ -426,7 +430,9 @@ def test_a_usage_error_prints_one_line(cli: Cli, tmp_path: Path):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_receive_command_prints_its_address_and_exits_cleanly(cli: Cli, tmp_path: Path):
+def test_the_receive_command_prints_its_address_accepts_webhooks_and_exits_with_0_on_sigterm(
+    cli: Cli, tmp_path: Path
+):
     process = forked.Popen(
         [sys.executable, "-m", "landed", "receive", cli.target, "--listen", "127.0.0.1:0"],
         stdout=subprocess.PIPE,

@@ -74,7 +74,7 @@ async def test_a_signed_event_is_stored_durably_before_it_is_acknowledged(app_db
         assert at.counts() == {"receipts": 1, "tasks": 1}
 
 
-async def test_duplicate_changes_no_row_and_returns_the_first_receipt(app_db: AppDb):
+async def test_a_duplicate_webhook_adds_no_row_and_returns_the_first_receipt(app_db: AppDb):
     async with door(app_db) as at:
         first = await at.post(at.webhook(INVOICE))
         before = at.counts()
@@ -127,7 +127,9 @@ async def test_a_webhook_with_an_old_timestamp_gets_401_and_is_accepted_once_sig
         assert (await at.post(at.webhook(INVOICE))).headers["landed-disposition"] == "duplicate"
 
 
-async def test_excessive_size_depth_or_signature_count_is_rejected(app_db: AppDb):
+async def test_a_webhook_with_excessive_size_nesting_or_signature_count_is_rejected_or_quarantined(
+    app_db: AppDb,
+):
     async with door(app_db, max_body_bytes=50_000) as at:
         padding = 50_000 - len(json.dumps(INVOICE | {"pad": ""}))
         exact = json.dumps(INVOICE | {"pad": "x" * padding}).encode()
@@ -303,7 +305,7 @@ async def test_cloudevents_with_similar_but_unequal_sources_and_ids_are_not_dupl
         assert at.counts()["receipts"] == len(pairs) + 1
 
 
-async def test_every_cloudevents_mode_of_one_event_has_one_identity_and_one_fingerprint(
+async def test_a_cloudevent_resent_in_another_content_mode_is_a_duplicate_and_not_a_conflict(
     app_db: AppDb,
 ):
     async with door(app_db, cloudevents()) as at:
@@ -357,7 +359,7 @@ async def test_receiving_a_batch_reports_only_already_received_events_as_duplica
         assert at.counts()["receipts"] == 4
 
 
-async def test_discovery_document_describes_only_the_requested_source(
+async def test_the_well_known_endpoint_describes_only_the_requested_webhook_source(
     app_db: AppDb,
 ):
     """Guards against a public page that lists everybody this installation works with."""
@@ -404,7 +406,9 @@ async def test_signature_is_verified_over_the_raw_body(app_db: AppDb, signed_tim
             assert at.counts()["receipts"] == 1
 
 
-async def test_standard_webhooks_test_vectors_verify(app_db: AppDb, signed_time):
+async def test_a_standard_webhooks_request_with_a_precomputed_signature_is_accepted(
+    app_db: AppDb, signed_time
+):
     body = bytes.fromhex(
         "7b22616d6f756e745f63656e7473223a20353030302c20226e6f7465223a20226361665c75303065"
         "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
@@ -487,7 +491,7 @@ async def test_an_unknown_webhook_endpoint_gets_403_and_exceeding_the_rate_limit
         assert (await at.client.get("/readyz")).json() == {"status": "ok"}
 
 
-async def test_webhook_handshake_allows_only_configured_origins(app_db: AppDb):
+async def test_the_cloudevents_options_handshake_allows_only_configured_origins(app_db: AppDb):
     async with door(app_db, cloudevents(origins=["hooks.acme.example"])) as at:
 
         async def send(origin):
@@ -520,7 +524,9 @@ async def test_a_valid_ed25519_webhook_signature_is_accepted_and_a_forgery_gets_
         assert (await at.post(forged)).status_code == 401, "the public key is no HMAC secret"
 
 
-async def test_signatures_and_tokens_are_not_stored(app_db: AppDb):
+async def test_a_receipt_does_not_store_the_signature_authorization_or_cookie_headers(
+    app_db: AppDb,
+):
     async with door(app_db) as at:
         made = at.webhook(INVOICE, authorization="Bearer planted", cookie="planted")
         assert (await at.post(made)).status_code == 200

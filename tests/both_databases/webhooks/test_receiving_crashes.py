@@ -86,7 +86,9 @@ def test_an_event_is_handled_although_the_receiver_is_killed_right_after_respond
     assert handled(app_db) == ["e1"]
 
 
-def test_quarantining_is_atomic_when_killed_at_any_statement(app_db: AppDb, lives: Receivers):
+def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_leaves_no_rows(
+    app_db: AppDb, lives: Receivers
+):
     tables = (receipts, quarantine, incidents, alerts, all_tasks)
     for statement in range(40):
         (result,) = lives.live(app_db.url, [UNKNOWN], statement=statement)
@@ -123,7 +125,9 @@ def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_even
     assert is_whole(app_db)
 
 
-def test_duplicate_changes_no_row_after_all_processes_were_killed(app_db: AppDb, lives: Receivers):
+def test_a_webhook_redelivered_after_the_receiver_was_killed_is_a_duplicate_and_adds_no_row(
+    app_db: AppDb, lives: Receivers
+):
     lives.live(app_db.url, [{"id": "e1"}], point="crash-4")
     before = [rows(app_db, table) for table in (receipts, all_tasks, task_rows, quarantine)]
     (lived,) = lives.live(app_db.url, [{"id": "e1"}] * 2)

@@ -97,7 +97,9 @@ bodies = (
 
 
 @pytest.mark.parametrize("provider", [cloudevents(), None], ids=["CloudEvents", "Standard"])
-def test_arbitrary_request_gets_a_documented_response(app_db: AppDb, provider):
+def test_a_fuzzed_webhook_request_never_gets_a_server_error_and_is_not_stored_if_unsigned(
+    app_db: AppDb, provider
+):
     """Unsigned noise creates no receipt. Signed noise creates one or is rejected, and never causes a 500."""
 
     async def run(drawn: Any) -> None:

@@ -120,7 +120,7 @@ def test_replay_items_and_their_counters_commit_together(app_db):
         assert sorted(labelled) == ["broken", "new"]
 
 
-def test_two_workers_cannot_both_commit_the_same_replay_items(app_db):
+def test_two_workers_cannot_both_commit_the_same_batch_of_a_replay(app_db):
     replay_id = running(app_db)
     engines = [app_db.open() for _ in range(2)]
 
@@ -197,7 +197,7 @@ def test_finished_replay_cannot_be_restarted(app_db):
             app_db.transact(operation)
 
 
-def test_a_gap_report_lists_missing_events_only_when_given_a_manifest(app_db):
+def test_a_replay_report_lists_missing_events_only_when_given_a_list_of_expected_events(app_db):
     replay_id = running(app_db)
     app_context = app_db.app_context
     keep = lambda *ids: app_db.transact(  # noqa: E731

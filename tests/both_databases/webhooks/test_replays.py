@@ -327,7 +327,7 @@ def test_an_approved_replay_accepts_stale_signatures_but_never_invalid_ones(shop
         )
 
 
-def test_a_replay_waits_while_live_events_are_overdue(shop: Shop):
+def test_a_replay_waits_while_newly_received_events_are_overdue(shop: Shop):
     assert shop.deliver(shop.line("live")) == "accepted"
     late = update(task_rows).values(ready_at=task_rows.c.ready_at - 120_000_000)
     shop.db.transact(lambda conn: conn.execute(late))
@@ -341,7 +341,9 @@ def test_a_replay_waits_while_live_events_are_overdue(shop: Shop):
     assert step(replay_context, housekeeper, replay_id, source).done == 1
 
 
-def test_replay_continues_slowly_while_live_events_stay_late(shop: Shop):
+def test_a_replay_still_runs_an_occasional_batch_while_newly_received_events_stay_overdue(
+    shop: Shop,
+):
     assert shop.deliver(shop.line("live")) == "accepted"
     replay_id, source = shop.approved(), shop.source(shop.line("old"), shop.line("older"))
     replay_context = replace(shop.replay_context(), batch=1)

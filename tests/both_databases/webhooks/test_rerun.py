@@ -98,7 +98,9 @@ async def test_rerun_uses_the_fixed_handler_and_repeats_no_effect(
         assert len(app.requested) == 4, "only new effects are enqueued"
 
 
-async def test_rerun_skips_only_erased_and_discarded_events(app_db: AppDb, monkeypatch, capsys):
+async def test_a_rerun_skips_only_discarded_events_and_events_erased_before_it_reaches_them(
+    app_db: AppDb, monkeypatch, capsys
+):
     app, handled, is_fixed = SampleApp(app_db), [], False
     ids = [f"evt_{number:03}" for number in range(BATCH + 4)]
 

@@ -237,7 +237,7 @@ def states_of(table: Any, column: str) -> set[str]:
     return set(re.findall(r"'(\w+)'", check))
 
 
-def test_the_resolution_test_cases_cover_every_incident_kind() -> None:
+def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -> None:
     """Guards against a new state from which no way leads out: it must be given its own here."""
     tables = {
         "outbox": states_of(task_rows, "state") | states_of(finished_tasks, "state"),
@@ -276,7 +276,7 @@ def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
 
 
 @pytest.mark.parametrize("state", sorted(MADE))
-def test_every_stuck_state_is_listed_with_actions_that_resolve_it(
+def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it(
     app_db: AppDb, state: str, program: Any
 ) -> None:
     """Guards against work that is stuck, because no list shows it or one of its actions does not end it."""

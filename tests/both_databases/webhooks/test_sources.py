@@ -266,7 +266,9 @@ async def test_a_handler_receives_only_events_that_match_its_model_versions_and_
 
 
 @on_sqlite
-async def test_events_in_two_api_versions_are_handled_once_and_open_one_incident(app_db):
+async def test_events_delivered_in_two_api_versions_are_each_handled_once_and_share_one_incident(
+    app_db,
+):
     shop = Shop(app_db)
     shop.on("paid")
     async with shop:
@@ -341,7 +343,9 @@ async def test_binary_mode_cloudevents_are_quarantined_unless_the_provider_enabl
 # --- Providers ---
 
 
-async def test_an_unparseable_delivery_is_stored_and_can_be_parsed_later(app_db):
+async def test_an_unparseable_webhook_is_quarantined_and_can_be_released_once_the_provider_can_parse_it(
+    app_db,
+):
     old, new = Shop(app_db, Svix(KEY)), Shop(app_db, Svix(KEY, type_field="kind"))
     new.on("created")
     bodies = [b'{"kind": "created"}', b"\xff\x00", b'{"type": "a\\u0000", "kind": "\\ud800"}']
@@ -379,7 +383,9 @@ async def test_two_endpoints_of_one_provider_have_their_own_secrets_and_events(a
         assert sorted(shop.notes()) == ["eventType", "event_type", "type"]
 
 
-async def test_shopify_topics_with_one_event_id_are_all_handled_with_their_shop(app_db):
+async def test_shopify_webhooks_with_one_id_but_different_topics_are_each_handled_with_the_shop_header(
+    app_db,
+):
     shop = Shop(app_db, Shopify(SECRET, headers=["X-Tenant"]))
     shop.on("orders/create", "orders/paid", text=lambda event: event.type)
     async with shop:
@@ -481,7 +487,7 @@ async def receive(shop: Shop, source: Source, delivery: Any, *, then: str | None
 
 
 @sync_and_async
-async def test_a_custom_route_receives_a_webhook_with_or_without_its_own_transaction(
+async def test_a_custom_route_can_store_a_webhook_in_its_own_transaction_or_let_landed_commit_it(
     app_db, driver
 ):
     shop = Shop(app_db, driver=driver)

@@ -125,7 +125,7 @@ async def test_api_contracts_are_stored_at_startup_and_old_versions_can_be_loade
         assert len(conn.execute(select(contracts)).all()) == 2
 
 
-async def test_startup_reuses_the_stored_digest_key_and_rejects_a_different_one(
+async def test_startup_reuses_the_stored_payload_hashing_key_and_rejects_a_different_one(
     tmp_path: Path, monkeypatch, empty_postgres: str
 ):
     for url in (f"sqlite:///{tmp_path}/app.db", empty_postgres):
@@ -136,7 +136,9 @@ async def test_startup_reuses_the_stored_digest_key_and_rejects_a_different_one(
             await create_app(url).start()
 
 
-async def test_a_digest_key_comes_from_the_environment_or_a_file(tmp_path: Path, monkeypatch):
+async def test_the_payload_hashing_key_is_read_from_an_environment_variable_or_a_file(
+    tmp_path: Path, monkeypatch
+):
     url = f"sqlite:///{tmp_path}/app.db"
     monkeypatch.delenv("LANDED_DIGEST_KEY", raising=False)
     monkeypatch.setenv("LANDED_DIGEST_KEY_FILE", str(tmp_path / "key"))

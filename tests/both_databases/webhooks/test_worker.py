@@ -43,7 +43,7 @@ async def until(condition, within_s: float = 60.0) -> None:
             await asyncio.sleep(0.01)
 
 
-async def test_shielded_work_finishes_before_its_cancellation_propagates():
+async def test_a_coroutine_shielded_from_cancellation_finishes_before_cancelled_error_is_raised():
     started, let_go, finished = asyncio.Event(), asyncio.Event(), []
 
     async def work() -> None:
@@ -61,7 +61,7 @@ async def test_shielded_work_finishes_before_its_cancellation_propagates():
     assert finished == [True]
 
 
-def test_a_failure_is_logged_by_class_and_location_without_its_message():
+def test_a_worker_failure_report_names_the_exception_class_but_omits_its_message():
     facts = []
     with pytest.raises(ValueError, match="4111") as raised:
         int("4111 1111 1111 1111")
@@ -99,7 +99,7 @@ async def test_all_worker_loops_for_one_api_share_one_rate_limiter(app_db):
         assert len(rate_limiters) == 1
 
 
-async def test_a_worker_with_all_queues_completes_the_enqueued_work(app_db):
+async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_api_errors(app_db):
     faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
     with fake_apis(faults=deque(faults)) as far:
         contract = replace(worker_lives.REPLAYS, lookup=None)
@@ -121,7 +121,7 @@ async def test_a_worker_with_all_queues_completes_the_enqueued_work(app_db):
                 assert invariants.check(app_db.on(conn)) == []
 
 
-async def test_the_worker_runs_until_no_task_is_due(app_db):
+async def test_run_until_idle_runs_all_due_effects_and_returns_their_count(app_db):
     with fake_apis() as far:
         async with workers.acme(app_db, far) as acme:
             acme.enqueue_many(f"k{n}" for n in range(3))
@@ -173,7 +173,9 @@ def flow_of(clock, *, worker_settings=None, on_event=ignore_event):
 
 
 @pytest.mark.parametrize(("is_costly", "most"), [(True, 30), (False, 200)])
-def test_the_circuit_breaker_probes_less_often_when_each_failure_needs_an_operator(is_costly, most):
+def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs_an_operator(
+    is_costly, most
+):
     from landed.effects.models import Ambiguous
 
     clock, probes = workers.Turned(), 0
@@ -187,7 +189,7 @@ def test_the_circuit_breaker_probes_less_often_when_each_failure_needs_an_operat
     assert most / 3 < probes < most
 
 
-def test_breaker_opens_after_consecutive_failures_allows_one_probe_and_closes_on_a_response():
+def test_the_circuit_breaker_opens_after_repeated_failures_probes_once_and_closes_on_a_response():
     from landed.effects.models import Ambiguous, NotExecuted, NotSent, RejectedByApi
 
     clock = workers.Turned()
@@ -221,7 +223,7 @@ def test_breaker_opens_after_consecutive_failures_allows_one_probe_and_closes_on
     assert hosts.room(8) == 8
 
 
-def test_sends_and_resends_together_respect_the_concurrency_limit():
+def test_an_apis_concurrency_limit_admits_another_request_only_when_one_finishes():
     from landed.effects.models import RejectedByApi
 
     hosts = flow_of(workers.Turned())

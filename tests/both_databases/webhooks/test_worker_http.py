@@ -177,7 +177,7 @@ async def test_a_request_is_pinned_to_the_ip_address_that_passed_the_ssrf_check(
 
 
 @pytest.mark.parametrize("key", ["i1", "a/b", "é ü", "100%", ""])
-def test_a_fence_header_round_trips(key):
+def test_a_fence_header_is_encoded_as_ascii_and_parses_back_to_the_same_fence(key):
     fence = FenceText("invoice/x", key, 7)
     text = fences.fence_text(fence)
     assert text.isascii()

@@ -171,7 +171,7 @@ _LISTENERS = (
 
 
 @on_postgres
-async def test_a_checkout_a_job_and_an_enqueue_run_the_documented_number_of_sql_statements(
+async def test_the_checkout_scenario_a_job_and_an_enqueue_run_the_documented_number_of_sql_statements(
     app_db: AppDb,
 ):
     counts: dict[str, list[int]] = {"checkout": [], "job": []}
@@ -301,7 +301,9 @@ async def test_cached_worker_query_plans_do_not_scan_tables_that_have_since_grow
 # --- Claims and fair shares
 
 
-def test_task_claims_match_a_reference_model(app_db: AppDb):
+def test_the_claim_query_picks_the_same_tasks_as_a_reference_implementation_for_random_queues(
+    app_db: AppDb,
+):
     """Guards against differences between the PostgreSQL function and its equivalent for SQLite."""
     for seed in range(25):
         rng = random.Random(seed)
@@ -374,7 +376,9 @@ async def test_a_backlog_of_slow_jobs_leaves_a_worker_slot_free_for_another_func
 
 
 @on_postgres
-async def test_jobs_that_finish_together_reuse_connections(app_db: AppDb):
+async def test_a_worker_reuses_the_database_connections_of_jobs_that_finish_at_the_same_time(
+    app_db: AppDb,
+):
     app = App(app_db.url, pool_size=3, max_overflow=10)
     together, backends = asyncio.Barrier(8), []
 
@@ -488,7 +492,7 @@ async def test_a_worker_warns_if_the_worker_engine_pool_is_too_small_for_its_job
 
 
 @pytest.mark.parametrize("kind", ["job", "effect"])
-async def test_a_task_overtakes_the_backlog_of_another_function(app_db: AppDb, kind: str):
+async def test_a_task_does_not_wait_for_the_backlog_of_another_function(app_db: AppDb, kind: str):
     app, order = App(app_db.url), []
     provider = Api("acme", "https://acme.example", concurrency=2)
     provider.transport = httpx.MockTransport(lambda _: httpx.Response(200))

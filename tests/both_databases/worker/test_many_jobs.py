@@ -37,7 +37,9 @@ async def result_of(value: Any) -> Any:
     [("sqlite", "asyncpg"), ("postgres", "asyncpg"), ("postgres", "psycopg")],
     indirect=["app_db"],
 )
-async def test_later_many_equals_calling_later_in_a_loop(app_db: AppDb, driver: str, monkeypatch):
+async def test_bulk_enqueuing_jobs_with_later_many_has_the_same_result_as_enqueuing_them_one_by_one(
+    app_db: AppDb, driver: str, monkeypatch
+):
     monkeypatch.setattr(jobs, "_PAGE", 4)
     app, rng, ran = App(app_db.url, driver), random.Random(1), Counter[Any]()
 
@@ -145,7 +147,7 @@ async def test_an_immediate_debounced_enqueue_is_not_postponed_by_a_concurrent_d
         assert (app.recorded, states) == ([1], ["cancelled", "pending"])
 
 
-async def test_enqueuing_a_debounced_job_creates_no_permanent_ordering_row(app_db: AppDb):
+async def test_enqueuing_a_debounced_job_leaves_no_row_in_the_order_key_table(app_db: AppDb):
     app = App(app_db.url)
 
     @app.landed.job(debounce=True)
@@ -186,7 +188,9 @@ async def test_a_debounced_job_sees_every_concurrent_commit_and_never_overlaps_i
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_debounced_call_takes_the_write_lock_on_sqlite(app_db: AppDb):
+async def test_enqueuing_an_already_pending_debounced_job_takes_the_sqlite_write_lock(
+    app_db: AppDb,
+):
     """Otherwise the job could run before the caller's unflushed changes are written."""
     app = SampleApp(app_db)
 

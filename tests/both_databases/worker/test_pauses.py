@@ -114,7 +114,9 @@ async def test_pausing_an_api_is_audited_and_listed_and_effect_deadlines_still_a
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize(("catch_up", "hours"), [(False, [3]), (True, [1, 2, 3])])
-async def test_cron_ticks_during_a_pause_count_as_missed(app_db: AppDb, catch_up, hours):
+async def test_cron_runs_due_while_a_job_is_paused_follow_its_catch_up_option_when_it_resumes(
+    app_db: AppDb, catch_up, hours
+):
     app, ticks = App(app_db.url), []
 
     @app.landed.job(cron="0 * * * *", catch_up=catch_up)
@@ -134,7 +136,9 @@ async def test_cron_ticks_during_a_pause_count_as_missed(app_db: AppDb, catch_up
     assert sorted(ticks) == hours
 
 
-async def test_a_deploy_cannot_drop_the_alias_under_which_a_handler_is_paused(app_db: AppDb):
+async def test_startup_fails_if_a_release_removes_the_alias_under_which_a_handler_is_paused(
+    app_db: AppDb,
+):
     def release(name: str, *aliases: str) -> SampleApp:
         app = SampleApp(app_db)
 

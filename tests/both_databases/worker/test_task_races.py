@@ -108,7 +108,7 @@ async def test_a_job_whose_lease_is_renewed_while_it_runs_commits_at_its_first_a
 
 
 @pytest.mark.parametrize("isolation", ["READ COMMITTED", "REPEATABLE READ"])
-async def test_a_running_job_stays_with_its_worker_after_its_lease_has_expired(
+async def test_another_worker_cannot_claim_a_job_that_is_still_running_after_its_lease_expired(
     app_db: AppDb, isolation: str
 ):
     def claim(conn: Connection) -> list[queue.Claim]:
@@ -206,7 +206,7 @@ async def test_a_worker_taking_over_a_job_waits_for_the_previous_worker_to_store
         assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
 
 
-async def test_an_expired_lease_counts_as_one_failure_and_the_reclaimed_job_holds_a_concurrency_slot(
+async def test_a_job_reclaimed_after_lease_expiry_counts_one_failure_and_uses_its_concurrency_limit(
     app_db: AppDb,
 ):
     async with shop_with_job(app_db, "READ COMMITTED", key="{order}", concurrency=1) as shop:
@@ -225,7 +225,7 @@ async def test_an_expired_lease_counts_as_one_failure_and_the_reclaimed_job_hold
         assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
 
 
-async def test_a_worker_that_lost_its_lease_does_not_swallow_a_newly_enqueued_debounced_job(
+async def test_a_debounced_job_enqueued_during_a_run_still_runs_if_a_worker_with_a_lost_lease_resumes(
     app_db: AppDb,
 ):
     async with shop_with_job(app_db, "READ COMMITTED", debounce=True) as shop:

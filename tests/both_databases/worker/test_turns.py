@@ -65,7 +65,7 @@ class Shop:
 
 
 @pytest.mark.parametrize("kind", ["job", "effect"])
-async def test_tenants_are_scheduled_round_robin(app_db: AppDb, kind: str):
+async def test_a_worker_runs_the_tasks_of_different_tenants_round_robin(app_db: AppDb, kind: str):
     shop = Shop(app_db.url)
     await shop.landed.start()
     shop.enqueue(kind, {"big": 24, "large": 24, "a": 1, "z": 1})

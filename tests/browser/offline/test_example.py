@@ -57,7 +57,7 @@ def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_ser
     context.close()
 
 
-def test_the_guide_matches_the_offline_example() -> None:
+def test_the_browser_guide_contains_the_offline_examples_source_verbatim() -> None:
     """Guards against a guide and an example that drift apart."""
     guide = (ROOT / "docs/guides/browser.md").read_text()
     for name in ("shopping_list.py", "shopping_list.html"):

@@ -108,7 +108,9 @@ def firefox(tmp_path: Path, shop: Shop) -> Iterator[Any]:
 
 
 @pytest.mark.long
-def test_firefox_keeps_saved_events_and_sends_them_once(shop, firefox, name):
+def test_events_queued_offline_in_firefox_survive_a_browser_kill_and_are_sent_once(
+    shop, firefox, name
+):
     """Guards against a queue that rests on what only Chromium does."""
     page = firefox()
     page.run(OPEN)

@@ -207,7 +207,7 @@ def test_a_browser_drops_the_old_events_of_a_deleted_and_recreated_aggregate(sho
     b.shows(*now)
 
 
-def test_an_event_that_may_have_been_deleted_with_its_aggregate_has_an_unknown_outcome(
+def test_a_browser_reports_an_unknown_outcome_if_a_response_is_lost_and_the_aggregate_is_deleted(
     shop, device, name
 ):
     """Guards against an event that landed, was deleted, and comes back; and against one that is dropped in silence."""

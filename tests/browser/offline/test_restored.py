@@ -67,7 +67,7 @@ def command(pid: int | str) -> str:
         return ""
 
 
-def test_a_device_restored_from_a_backup_loses_and_duplicates_nothing_in_the_browser(
+def test_a_browser_profile_restored_from_a_backup_loses_and_duplicates_no_event(
     shop, open_profile, name, tmp_path
 ):
     """Guards against numbers that the log has seen and the restored storage has not."""
@@ -91,7 +91,7 @@ def test_a_device_restored_from_a_backup_loses_and_duplicates_nothing_in_the_bro
     tab.shows("one", "two", "three", "four")
 
 
-def test_a_device_restored_from_a_backup_duplicates_no_event_in_any_aggregate(
+def test_a_browser_profile_restored_with_queued_events_for_two_aggregates_duplicates_none(
     shop, open_profile, name, tmp_path
 ):
     """Guards against a new identity while events of the old one wait, which the log would take for new."""
@@ -108,7 +108,7 @@ def test_a_device_restored_from_a_backup_duplicates_no_event_in_any_aggregate(
     assert (shop.has(name), shop.has(f"{name}2")) == (["milk"], ["nails"])
 
 
-def test_a_cloned_device_gets_a_new_client_id_at_the_first_sequence_conflict(
+def test_two_copies_of_a_browser_profile_end_up_with_different_client_ids_and_lose_no_event(
     shop, open_profile, name, tmp_path
 ):
     """Guards against two devices that keep taking each other's sequence numbers."""

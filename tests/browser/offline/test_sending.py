@@ -124,7 +124,9 @@ def test_the_on_rejected_callback_can_drop_a_rejected_event_so_that_sending_cont
     assert page.evaluate("asked") == [["not_sold", "wine"]]
 
 
-def test_a_committed_event_is_never_reported_as_rejected(shop, device, name):
+def test_a_browser_reports_no_rejection_for_a_committed_event_that_a_new_rule_forbids_on_retry(
+    shop, device, name
+):
     """Guards against a rule that changed between the first attempt, whose response was lost, and the second."""
     ann, lost = device(), []
     tab = ann.tab(name)
@@ -194,7 +196,7 @@ def test_a_users_queued_events_are_not_sent_while_another_user_is_signed_in(shop
     assert len({event["client"] for event in shop.log(name)}) == 2
 
 
-def test_saving_the_same_event_id_again_changes_nothing(shop, device, name):
+def test_saving_one_event_id_three_times_in_the_browser_queue_commits_one_event(shop, device, name):
     """Guards against a button that is pressed twice."""
     tab = device().tab(name)
     tab.page.evaluate(
@@ -206,7 +208,7 @@ def test_saving_the_same_event_id_again_changes_nothing(shop, device, name):
     assert shop.has(name) == ["milk"]
 
 
-def test_saving_never_waits_for_the_network(device, name):
+def test_saving_to_the_browser_queue_does_not_wait_for_a_hanging_network_request(device, name):
     """Guards against a save that is blocked by a request without a response."""
     ann, held = device(), []
     ann.context.route("**/offline/events", lambda route: held.append(route.request))

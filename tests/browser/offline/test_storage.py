@@ -59,7 +59,7 @@ def test_events_that_the_browser_cleared_are_counted_as_lost(shop, device, name)
     assert tab.status()["lost"] == 0
 
 
-def test_storage_cleared_under_an_open_page_is_recreated_and_reports_lost_events(
+def test_the_browser_queue_counts_lost_events_and_keeps_working_if_storage_is_cleared_while_open(
     shop, device, name
 ):
     """Guards against a page that can save nothing until it is loaded again."""
@@ -127,7 +127,9 @@ def test_an_event_is_saved_once_when_the_indexeddb_connection_is_lost_during_the
     assert shop.has(name) == ["milk", "bread"]
 
 
-def test_a_private_window_works_and_reports_that_storage_is_not_persistent(shop, device, name):
+def test_the_browser_queue_works_in_a_private_window_and_reports_non_persistent_storage(
+    shop, device, name
+):
     """Guards against a promise that the browser did not give."""
     tab = device().tab(name)  # such a context is what a private window is
     tab.save("milk")

@@ -94,7 +94,7 @@ async def test_the_log_client_never_resends_a_write_that_the_server_has_read(ste
         assert [frame.request for frame in hostile.frames] == [again, again]
 
 
-async def test_a_write_to_a_node_that_resets_the_connection_is_never_wrongly_reported_as_not_sent():
+async def test_the_log_client_reports_not_sent_after_a_connection_reset_only_if_the_node_read_nothing():
     for seed in range(30):
         delay_s = Random(seed).random() * 0.002
         hostile = node(greeting=after(delay_s, rst()))
@@ -134,7 +134,7 @@ async def test_the_log_client_reconnects_when_the_server_closed_an_idle_connecti
         assert [frame.connection for frame in hostile.frames] == [0, 1]
 
 
-async def test_unsent_writes_still_succeed_after_every_pooled_connection_is_reset():
+async def test_the_log_client_completes_its_unsent_writes_after_all_its_connections_are_reset():
     hostile = node(script=[[after(0.05, rst())], [after(0.05, rst())]])
     async with scene(hostile, max_connections=2, pipeline_depth=1) as pool:
         calls = [pool.write(write(n)) for n in range(1, 6)]
@@ -145,7 +145,7 @@ async def test_unsent_writes_still_succeed_after_every_pooled_connection_is_rese
         ]
 
 
-async def test_the_response_to_a_cancelled_read_is_not_returned_to_the_next_read():
+async def test_the_log_client_does_not_return_a_cancelled_reads_response_to_the_next_read():
     hostile = node(default=hold())
     async with scene(hostile) as pool:
         cancelled = asyncio.create_task(pool.read(read(1)))
@@ -161,7 +161,7 @@ async def test_the_response_to_a_cancelled_read_is_not_returned_to_the_next_read
         assert not hostile.lines[0].is_up
 
 
-async def test_sockets_use_tcp_nodelay():
+async def test_the_log_client_sets_tcp_nodelay_on_its_connections():
     hostile = node()
     async with scene(hostile) as pool:
         await pool.read(read())
@@ -191,7 +191,7 @@ async def test_the_log_client_raises_typed_errors_for_a_missing_aggregate_and_a_
             await pool.read(read())
 
 
-async def test_the_client_works_with_a_real_log_server():
+async def test_the_log_client_writes_reads_trims_deletes_and_follows_the_feed_on_a_real_log_server():
     async with our_server() as address, await connect(f"landed://{address}") as log:
         for version in range(5):
             landed = await log.write(guarded(1, version, version + 1))
@@ -216,7 +216,7 @@ async def test_the_client_works_with_a_real_log_server():
         assert [entry.key for entry in (await waiting).entries] == [key(2)]
 
 
-async def test_concurrent_tasks_on_one_pool_each_get_their_own_response():
+async def test_concurrent_coroutines_sharing_one_log_client_each_get_their_own_response():
     async with our_server() as address, pool_of(address) as pool:
 
         async def one(number):
@@ -237,7 +237,9 @@ async def test_concurrent_tasks_on_one_pool_each_get_their_own_response():
         assert await pool.write(Write(CLIENT, parts)) == Appended(())
 
 
-async def test_a_file_log_persists_across_restarts(tmp_path):
+async def test_a_reopened_sqlite_log_keeps_its_events_its_id_and_its_used_client_sequences(
+    tmp_path,
+):
     url = f"sqlite:///{tmp_path / 'events.db'}"
     async with await connect(url) as log:
         assert await log.write(guarded(1, 0, 1)) == Appended((1,))

@@ -202,7 +202,7 @@ async def test_an_old_primary_that_resumes_after_a_failover_acknowledges_no_writ
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
-async def test_an_unreplicated_commit_is_lost_in_failover_and_reappears_on_the_old_primary(
+async def test_a_commit_that_no_standby_received_is_lost_in_a_failover_but_kept_if_the_primary_restarts(
     is_restarted: bool,
 ) -> None:
     bounds = {"commit_wait_s": "0.3", "shutdown_grace_s": "0.1"}
@@ -228,7 +228,7 @@ async def test_an_unreplicated_commit_is_lost_in_failover_and_reappears_on_the_o
 
 
 @pytest.mark.long
-async def test_the_history_check_detects_writes_lost_in_a_failover_without_a_synchronous_standby(
+async def test_comparing_responses_with_the_log_detects_writes_lost_in_an_asynchronous_failover(
     tmp_path: Path,
 ) -> None:
     with pair_of(is_strict=False) as pair:

@@ -285,7 +285,7 @@ def test_the_cost_of_masking_and_formatting_an_error_is_linear_in_its_length():
         ("/hook?token=secret", "/hook?***"),
     ],
 )
-def test_an_error_shows_only_the_host_of_a_url(url, shown):
+def test_url_masking_for_error_messages_keeps_only_the_host(url, shown):
     assert mask_urls(f"Failed {url} twice") == f"Failed {shown} twice"
 
 

@@ -77,7 +77,7 @@ def patterns_in(path: str) -> Iterator[tuple[re.Pattern, str]]:
 @pytest.mark.parametrize(
     "path", sorted(path for path, text in SOURCES.items() if IMPORTS_RE.search(text))
 )
-def test_each_regular_expression_takes_linear_time(path):
+def test_each_regular_expression_in_the_package_takes_linear_time(path):
     slow = {
         pattern.pattern: found
         for pattern, method in patterns_in(path)

@@ -14,7 +14,7 @@ from tests.support.jetstream import NatsServers
 WRITES = 40
 
 
-async def test_messages_missing_on_a_damaged_server_are_read_from_the_others(
+async def test_a_log_node_reads_messages_missing_on_a_damaged_nats_server_from_the_other_servers(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a node that takes the gaps of one server for the log."""

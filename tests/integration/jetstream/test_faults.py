@@ -161,7 +161,7 @@ def check(cluster: Cluster, callers: Callers) -> str:
     return f"{len(callers.reported)} acknowledged, {len(feed)} in the log, {dict(callers.failures)}"
 
 
-async def test_no_acknowledged_write_is_lost_or_duplicated_when_writers_die_or_pause(
+async def test_a_jetstream_log_loses_and_duplicates_no_acknowledged_write_when_leaders_die_or_pause(
     nats_cluster: NatsServers, tmp_path: Path, request: pytest.FixtureRequest
 ) -> None:
     """Guards against a failover that loses a write, repeats one, or needs an operator."""

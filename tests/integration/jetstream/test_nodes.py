@@ -123,7 +123,7 @@ async def test_a_deposed_log_leader_rejects_reads_and_writes_with_not_leader(
         assert (await submit_request(second.engine, GetDetails(key()))).version == 2
 
 
-async def test_a_nats_server_election_does_not_change_the_logs_writer(
+async def test_a_nats_server_election_does_not_change_which_log_node_is_the_leader(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a second pause after each one that JetStream itself makes."""

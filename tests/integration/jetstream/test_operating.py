@@ -26,7 +26,7 @@ async def on_sqlite(file: Path) -> EngineUnderTest:
     return trial
 
 
-async def test_a_log_is_moved_to_jetstream_and_back(
+async def test_log_copy_moves_a_sqlite_log_to_jetstream_and_back_with_its_feed_intact(
     nats_cluster: NatsServers, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a step up that costs the history, or that cannot be taken back."""

@@ -68,7 +68,7 @@ async def test_a_snapshot_lets_a_log_node_catch_up_past_a_message_missing_on_eve
     await trial.close()
 
 
-async def test_a_late_snapshot_does_not_replace_a_newer_one(
+async def test_uploading_an_older_log_snapshot_to_nats_raises_and_keeps_the_newer_one(
     nats_cluster: NatsServers, tmp_path: Path
 ) -> None:
     """Guards against a deposed writer whose old copy has the messages purged that it would need."""
@@ -99,7 +99,7 @@ class Killed(BaseException):
     """No code may catch it, as none runs after a kill."""
 
 
-async def test_a_kill_at_any_step_of_a_snapshot_loses_nothing(
+async def test_a_new_log_node_gets_every_write_after_snapshot_creation_is_interrupted_at_any_step(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against half a snapshot that is taken for a whole one, and a purge before it is one."""
@@ -128,7 +128,7 @@ async def test_a_kill_at_any_step_of_a_snapshot_loses_nothing(
     await trial.close()
 
 
-async def test_no_snapshot_is_created_from_a_damaged_file(
+async def test_creating_a_log_snapshot_from_a_nodes_corrupted_file_raises_and_stores_no_snapshot(
     nats_cluster: NatsServers, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against damage that spreads from one node's file to all."""

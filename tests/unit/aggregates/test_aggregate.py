@@ -198,7 +198,7 @@ class Order(Aggregate):
         self.wishes.append(wish)
 
 
-def test_an_event_accepts_pydantic_models():
+def test_a_pydantic_model_passed_to_an_event_method_is_restored_from_the_stored_event():
     with record_events():
         order, again = Order("o"), Order("o")
         order.placed(Wish(item="tea"))
@@ -327,7 +327,7 @@ async def test_an_old_response_is_erased_and_its_key_never_executes_again():
 RATES = {"tea": 2}
 
 
-def test_the_snapshot_code_digest_changes_with_the_closures_and_globals_that_events_use(
+def test_the_code_hash_of_an_aggregate_class_changes_with_the_closures_and_globals_its_events_use(
     monkeypatch,
 ):
     """Guards against states that were made by rules of yesterday, and would stay."""
@@ -372,7 +372,7 @@ async def test_a_retry_gets_the_first_response_even_if_stale_state_produces_an_o
         assert await write(ahead, "third") == await write(behind, "third")
 
 
-async def test_a_cross_shard_write_error_suggests_routing_by_org_id():
+async def test_a_command_on_a_log_partitioned_by_aggregate_id_raises_and_suggests_routing_by_org_id():
     async def open_sharded(rule: str) -> EmbeddedLog:
         clock = HostClock(asyncio.get_running_loop().time)
         limits = Limits(num_shards=64, routing_rule=rule)

@@ -60,7 +60,9 @@ def test_a_sync_command_runs_without_an_event_loop(landed):
     assert events == [(card, "added", {"cents": 3})]
 
 
-def test_a_flask_view_runs_a_command_once(landed):
+def test_a_flask_view_changes_its_aggregate_once_for_two_requests_with_the_same_idempotency_key(
+    landed,
+):
     app = Flask("shop")
     landed.init_app(app)
 
@@ -77,7 +79,7 @@ def test_a_flask_view_runs_a_command_once(landed):
     ] * 2
 
 
-def test_any_route_can_return_aggregates(landed):
+def test_fastapi_routes_with_or_without_the_once_decorator_can_return_aggregates_as_json(landed):
     """Guards against a startup failure because a read-only route has a return annotation."""
     app = fastapi.FastAPI()
     landed.install(app)
@@ -176,7 +178,7 @@ def test_a_command_with_a_stale_expected_version_changes_nothing(landed):
     assert landed.aggregates.get_sync(Card, "x").cents == 6
 
 
-def test_multiple_aggregates_are_returned_in_the_requested_order(landed):
+def test_get_many_returns_aggregates_in_the_requested_order(landed):
     """Guards against a page that reads each of its cards separately."""
 
     def add(card: Card, cents: int) -> Card:
@@ -273,7 +275,7 @@ def test_a_running_application_purges_stored_responses_older_than_the_response_t
     asyncio.run(shop.close())
 
 
-def test_a_route_accepts_an_expected_version_from_its_caller(landed):
+def test_a_route_returns_409_if_the_expect_version_query_parameter_is_stale(landed):
     """Guards against a promise that holds without HTTP only."""
     app = fastapi.FastAPI()
     landed.install(app)

@@ -33,7 +33,7 @@ def scratch(monkeypatch):
     return app
 
 
-def test_the_version_is_printed_as_text_or_json(capsys):
+def test_the_version_command_prints_the_package_version_as_text_or_json(capsys):
     for requested in ("version", "--version"):
         assert (0, f"{__version__}\n", "") == run(capsys, requested)
     code, out, _ = run(capsys, "version", "--json")
@@ -79,7 +79,7 @@ def test_importing_the_package_and_listing_commands_load_no_heavy_library():
         assert ended.stdout.splitlines()[-1] == "", (program, ended.stderr)
 
 
-def test_wrong_usage_is_exit_code_2(capsys):
+def test_the_cli_exits_with_2_on_an_unknown_command_or_a_missing_or_unknown_option(capsys):
     for arguments in (
         ["nonsense"],
         ["log", "serve"],
@@ -106,7 +106,7 @@ def options_of(command):
         yield from options_of(subcommand)
 
 
-def test_only_deployment_settings_are_read_from_the_environment():
+def test_the_cli_reads_only_server_and_worker_options_from_environment_variables():
     """A leftover variable must never confirm, approve or sign a later command."""
     commands = [cli.app.get_command(None, name) for name in cli.app.list_commands(None)]
     read = {one.opts[0] for command in commands for one in options_of(command) if one.envvar}

@@ -32,7 +32,9 @@ def test_the_requirements_page_lists_every_conformance_requirement():
 
 
 @pytest.mark.real_loop
-def test_conform_reports_the_number_of_passed_requirements_for_each_storage_engine(capsys):
+def test_the_conform_command_prints_the_number_of_passed_requirements_for_each_storage_engine(
+    capsys,
+):
     code, out, err = run(capsys, "--only", "versions follow one another")
     assert (0, "") == (code, err)
     assert out == "versions follow one another: held\nheld: memory 1 of 1, SQLite 1 of 1\n"
@@ -44,7 +46,9 @@ def test_conform_reports_the_number_of_passed_requirements_for_each_storage_engi
 
 
 @pytest.mark.real_loop
-def test_conform_checks_a_users_database_and_leaves_it_unchanged(capsys, postgres_place):
+def test_the_conform_command_runs_on_a_given_postgres_database_and_leaves_no_schema_behind(
+    capsys, postgres_place
+):
     url = postgres_place.new_log()
     with postgres_place.admin() as admin:
         before = admin.execute("SELECT count(*) FROM pg_namespace").fetchone()

@@ -69,7 +69,7 @@ def test_log_read_prints_a_malformed_or_too_deeply_nested_json_value_as_a_string
         assert json.loads(out)[-1]["events"][0]["value"] == value
 
 
-def test_keygen_allows_an_application_key_to_use_any_client_id(capsys):
+def test_log_keygen_with_an_app_name_keeps_the_client_id_any_option_in_the_printed_entry(capsys):
     """Guards against an option that is taken and then forgotten."""
     assert door.run(["log", "keygen", "gateway", "--app-name", "shop", "--client-id", "any"]) == 0
     out, err = capsys.readouterr()

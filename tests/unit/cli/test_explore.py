@@ -54,7 +54,7 @@ def test_explore_prints_a_trace_and_a_replay_command_for_a_failed_run(capsys, br
     assert whole.count("\n") > out.count("s  replica-")
 
 
-def test_a_failure_report_as_json_names_the_seed_and_the_command(capsys, broken):
+def test_explore_prints_a_failed_simulations_seed_and_reproduction_command_as_json(capsys, broken):
     code, out, _ = run(capsys, "--seeds", "25", "--json")
     failure = json.loads(out)["failure"]
     assert code == 1
@@ -88,7 +88,9 @@ def test_invalid_options_are_rejected(capsys, arguments):
     assert arguments[0] in err
 
 
-def test_a_simulation_is_rendered_as_a_self_contained_page(capsys, tmp_path):
+def test_explore_renders_a_simulation_run_as_an_html_page_without_external_resources(
+    capsys, tmp_path
+):
     page = tmp_path / "run.html"
     code, _, err = run(capsys, "--seed", "56", "--engine", "sqlite", "--html", str(page))
     assert (0, f"drawn in {page}\n") == (code, err)
@@ -115,7 +117,7 @@ def test_explore_saves_a_failed_runs_timeline_as_text_and_html(capsys, broken, t
     assert timeline.stem in f"seed-{out.partition('--seed ')[2].split()[0]}"
 
 
-def test_an_html_report_of_passing_runs_requires_a_seed(capsys, tmp_path):
+def test_explore_writes_no_html_report_for_passing_runs_unless_a_seed_is_given(capsys, tmp_path):
     page = tmp_path / "run.html"
     code, _, err = run(capsys, "--seeds", "1", "--html", str(page))
     assert (0, False) == (code, page.exists())

@@ -31,7 +31,7 @@ def block(store):
         queue._store.block(Run(1, KEY, entries, 0), code=2020, reason="no such kind")
 
 
-def test_status_shows_queued_and_blocked_events(store, capsys):
+def test_queue_status_shows_a_devices_queued_and_blocked_events(store, capsys):
     assert run(["log", "queue", "status", str(store)]) == 0
     shown = capsys.readouterr().out
     assert "3 queued (0 of them may be in the log)" in shown
@@ -45,7 +45,9 @@ def test_status_shows_queued_and_blocked_events(store, capsys):
     assert f"blocked: {KEY} at number 1, 3 waiting: no such kind (2020)" in capsys.readouterr().out
 
 
-def test_sync_sends_queued_events_and_reports_progress(store, tmp_path, capsys):
+def test_queue_sync_sends_a_devices_queued_events_and_prints_how_many_were_sent_and_remain(
+    store, tmp_path, capsys
+):
     log = f"sqlite:///{tmp_path}/log.db"
     assert run(["log", "queue", "sync", str(store), "--log", log, "--json"]) == 0
     fields = json.loads(capsys.readouterr().out)
@@ -83,7 +85,7 @@ def test_queue_abandon_drops_a_blocked_event_so_that_the_remaining_events_sync(
     assert (status.abandoned, status.queued, status.next_seq) == (1, 0, 4)
 
 
-def test_blocked_device_event_is_resolved_with_the_printed_command_while_the_device_runs(
+def test_the_commands_printed_by_incidents_list_resolve_a_blocked_event_in_an_open_device_queue(
     store, capsys
 ):
     """Guards against a device that is blocked until its application is stopped for the decision."""

@@ -110,7 +110,7 @@ def test_log_verify_prints_a_one_line_error_for_a_missing_file(tmp_path, capsys)
     assert err.count("\n") == 1
 
 
-def test_lower_sequence_fails_on_a_log_that_is_in_use(path, capsys):
+def test_the_lower_sequence_command_fails_on_a_log_that_is_in_use(path, capsys):
     with opened(path):
         code, _, err = lower(capsys, path, 2)
     assert code == 1
@@ -143,7 +143,9 @@ def test_lower_sequence_rejects_a_value_below_the_sequence_of_a_readable_event(p
     assert "is still readable" in err
 
 
-def test_an_invalid_aggregate_key_is_a_usage_error(path, capsys):
+def test_the_lower_sequence_command_reports_a_malformed_aggregate_key_as_a_usage_error(
+    path, capsys
+):
     code, _, err = run(
         capsys, "lower-sequence", path, "--key", "x", "--client-id", A, "--to", 1, "--reason", "y"
     )
@@ -151,7 +153,7 @@ def test_an_invalid_aggregate_key_is_a_usage_error(path, capsys):
     assert "org/type/id" in err
 
 
-def test_marking_a_log_as_restored_increments_its_restore_epoch(path, capsys):
+def test_the_log_restored_command_increments_the_logs_restore_counter(path, capsys):
     code, out, _ = run(capsys, "restored", path, "--reason", "backup of May")
     assert (0, "restore epoch: 0 -> 1\n") == (code, out)
     with opened(path) as log:

@@ -34,7 +34,7 @@ from tests.unit.log.server.peer import dial, write
         ("[::1]:65535", ListenAddress("::1", 65535)),
     ],
 )
-def test_an_address_round_trips_through_parsing_and_printing(text, address):
+def test_a_listen_address_round_trips_through_parsing_and_printing(text, address):
     assert address == parse_address(text, "--listen")
     assert text == str(address)
 
@@ -92,7 +92,9 @@ def test_serving_on_a_non_loopback_address_requires_the_insecure_flag(capsys, fl
         (["--engine", "memory:", "--loop", "gevent"], "uvloop"),
     ],
 )
-def test_invalid_options_exit_with_2_and_a_reason(capsys, arguments, message):
+def test_log_serve_exits_with_2_and_prints_the_reason_for_invalid_options(
+    capsys, arguments, message
+):
     assert 2 == door.run(["log", "serve", "--listen", "127.0.0.1:0", *arguments])
     out, err = capsys.readouterr()
     assert "" == out
@@ -298,7 +300,7 @@ def test_the_server_requires_tls_client_ca_at_startup_if_callers_use_client_cert
     assert "--tls-client-ca" in capsys.readouterr().err
 
 
-def test_running_out_of_file_descriptors_logs_one_line_a_second(monkeypatch):
+def test_the_log_server_logs_one_line_for_a_burst_of_too_many_open_files_errors(monkeypatch):
     def accept(_self):
         attempts.append(None)
         if len(attempts) == 16:

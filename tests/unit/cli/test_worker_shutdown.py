@@ -12,7 +12,7 @@ exit_after(0.2)
 """
 
 
-def test_a_worker_blocked_by_an_unresponsive_database_still_exits_with_one_line() -> None:
+def test_a_worker_blocked_by_an_unresponsive_database_exits_with_1_and_a_one_line_error() -> None:
     done = subprocess.run(
         [sys.executable, "-c", STUCK], capture_output=True, text=True, timeout=120, check=False
     )

@@ -17,7 +17,9 @@ JOB = "@landed.job\ndef thank(db: Session, order: int): ..."
 
 
 @pytest.mark.parametrize("job", ["", JOB], ids=["empty", "with a job"])
-def test_a_worker_without_functions_warns(job, tmp_path, monkeypatch, capsys):
+def test_the_worker_command_warns_if_the_application_has_no_registered_functions(
+    job, tmp_path, monkeypatch, capsys
+):
     (tmp_path / "shop_core.py").write_text(CORE + job)
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)

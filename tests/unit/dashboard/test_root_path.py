@@ -13,7 +13,9 @@ from landed import Landed
 @pytest.mark.parametrize(
     ("root_path", "sent"), [("/api", ""), ("/api", "/api"), ("/landed", "/landed"), ("", "")]
 )
-def test_endpoints_are_found_whether_or_not_the_proxy_strips_the_prefix(tmp_path, root_path, sent):
+def test_dashboard_files_are_served_whether_or_not_a_proxy_strips_the_root_path(
+    tmp_path, root_path, sent
+):
     landed = Landed("shop", create_engine(f"sqlite:///{tmp_path}/shop.db"))
     landed.metrics_collector()  # enables /landed
     landed.install(app := FastAPI())

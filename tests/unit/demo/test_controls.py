@@ -11,7 +11,7 @@ JSON = {"content-type": "application/json"}
 
 
 @pytest.mark.parametrize("body", [b"[" * 100_000, b"", b"{}", b"5", b"\xff"])
-async def test_an_invalid_control_request_body_is_rejected(body: bytes) -> None:
+async def test_the_demos_kill_endpoint_returns_400_for_an_invalid_body(body: bytes) -> None:
     head = RequestHead("POST", "/demo/kill", JSON, (), len(body))
     responded = await Controls([])(head, body)
     assert responded is not None

@@ -13,7 +13,7 @@ from demo.http import send_request
 pytestmark = pytest.mark.real_loop
 
 
-async def test_no_replica_gets_a_request_before_the_accounts_are_funded(
+async def test_the_demo_returns_503_and_forwards_no_request_until_its_accounts_are_funded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against a quick visitor's page taking the first deposits for doubled transfers."""

@@ -25,7 +25,7 @@ def test_a_commit_raises_with_an_unknown_outcome_if_the_sqlite_wal_file_was_remo
     engine.dispose()
 
 
-def test_a_database_is_readable_only_by_its_owner(tmp_path: Path) -> None:
+def test_a_new_sqlite_databases_files_are_accessible_only_to_their_owner(tmp_path: Path) -> None:
     """Guards against payloads that every user of the machine can read."""
     engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
@@ -34,7 +34,7 @@ def test_a_database_is_readable_only_by_its_owner(tmp_path: Path) -> None:
     engine.dispose()
 
 
-def test_a_connection_stops_tracking_its_files_before_it_closes_them(tmp_path: Path) -> None:
+def test_a_sqlite_connection_leaves_the_open_file_registry_before_it_closes(tmp_path: Path) -> None:
     """Guards against commits that fail because another thread closed the last connection meanwhile."""
     known_while_closing = []
 

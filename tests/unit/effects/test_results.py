@@ -13,7 +13,7 @@ import pytest
 from landed.effects.sending import AttemptCompleter
 
 
-async def test_a_closing_event_loop_does_not_wait_for_unstored_outcomes():
+async def test_tasks_waiting_to_store_an_effects_outcome_end_when_all_asyncio_tasks_are_cancelled():
     """Guards against a process that hangs at its end: the loop cancels what writes, and what waits for it."""
     began = asyncio.Event()
 

@@ -61,7 +61,7 @@ async def test_a_wakeup_during_a_loop_iteration_is_not_lost(monkeypatch, ignores
     assert loop.rounds == rounds
 
 
-async def test_a_conditional_worker_loop_waits_for_its_trigger():
+async def test_a_worker_loop_with_a_trigger_runs_only_at_startup_while_triggered_and_after_its_interval():
     run, loop = WorkerRun(), Scripted()
     trigger = Trigger(run.create_signal(), interval_s=60)
     call_later = asyncio.get_running_loop().call_later
@@ -71,7 +71,7 @@ async def test_a_conditional_worker_loop_waits_for_its_trigger():
     assert loop.rounds == 4, "at the start, twice while triggered, and after the interval"
 
 
-async def test_a_loop_iteration_that_outlasts_the_grace_period_is_cancelled():
+async def test_a_stopping_worker_cancels_a_loop_iteration_that_outlasts_the_grace_period():
     class Hanging(Scripted):
         async def run_once(self) -> int:
             await asyncio.Event().wait()

@@ -173,7 +173,7 @@ def test_the_once_decorator_on_a_streaming_route_fails_at_startup():
             return iter(())
 
 
-async def test_a_router_with_a_streaming_response_class_fails_at_startup(tmp_path):
+async def test_a_once_route_on_a_router_with_a_streaming_response_class_fails_at_startup(tmp_path):
     """Guards against a route whose response class stands where no decorator shows it."""
     shop = Landed(
         "shop",
@@ -195,7 +195,9 @@ async def test_a_router_with_a_streaming_response_class_fails_at_startup(tmp_pat
             pass
 
 
-async def test_a_route_that_calls_the_undecorated_function_fails_at_startup(tmp_path):
+async def test_a_route_registered_with_the_original_of_a_once_decorated_function_fails_at_startup(
+    tmp_path,
+):
     """Guards against a route that was added without a decorator, past the protection."""
     engine = create_async_engine(f"sqlite+aiosqlite:///{tmp_path}/shop.sqlite")
     shop = Landed("shop", async_sessionmaker(engine), caller="anonymous")

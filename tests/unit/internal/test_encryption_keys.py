@@ -41,7 +41,9 @@ def test_a_payload_round_trips_with_and_without_encryption(payload: bytes) -> No
         assert PayloadKeys([ONE]).read_text(PayloadKeys([ONE]).protect_text(text)) == text
 
 
-def test_an_undecryptable_payload_is_never_used_and_is_left_unchanged() -> None:
+def test_an_undecryptable_payload_raises_on_use_and_encrypting_it_returns_the_original_ciphertext() -> (
+    None
+):
     """Guards against encrypted bytes that are sent to another system, or encrypted again."""
     stored = PayloadKeys([ONE]).protect(b"secret")
     damaged = stored[:-1] + bytes([stored[-1] ^ 1])
@@ -54,7 +56,9 @@ def test_an_undecryptable_payload_is_never_used_and_is_left_unchanged() -> None:
     assert "key" in PayloadKeys().read_text(PayloadKeys([ONE]).protect_text("an error"))
 
 
-def test_an_undecryptable_string_is_stored_again_unchanged() -> None:
+def test_reading_then_re_encrypting_a_string_without_its_key_returns_the_original_ciphertext() -> (
+    None
+):
     """Guards against an error or a note that is replaced by the sentence that its key is missing."""
     stored = PayloadKeys([ONE]).protect_text("an error")
     for keys in (PayloadKeys([TWO]), PayloadKeys()):
@@ -62,7 +66,7 @@ def test_an_undecryptable_string_is_stored_again_unchanged() -> None:
 
 
 @pytest.mark.parametrize("content", [b"", b"\n", bytes([255, 0]) * 16])
-def test_an_empty_key_file_fails_at_startup(
+def test_an_empty_encryption_key_file_raises_a_configuration_error(
     content: bytes, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """Guards against a secret that was not mounted, and contents that are stored readable for it."""

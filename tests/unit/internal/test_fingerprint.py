@@ -61,11 +61,11 @@ def test_json_formatting_does_not_affect_the_fingerprint(document) -> None:
         (1e300, "1e+300"),
     ],
 )
-def test_numbers_are_printed_as_ecmascript_prints_them(number: float, printed: str) -> None:
+def test_canonical_json_formats_numbers_as_ecmascript_does(number: float, printed: str) -> None:
     assert printed.encode() == canonical_json(number)
 
 
-def test_json_members_are_sorted_by_utf16_code_units() -> None:
+def test_canonical_json_sorts_object_keys_by_utf16_code_units() -> None:
     # The example of RFC 8785, 3.2.3: the surrogate pair sorts before U+FB33.
     assert b'{"\xe2\x82\xac":1,"\xf0\x9f\x98\x80":2,"\xef\xac\xb3":3}' == canonical_json(
         {"\u20ac": 1, "\ufb33": 3, "\U0001f600": 2}
@@ -95,7 +95,7 @@ def test_a_value_that_canonical_json_cannot_represent_is_rejected_with_a_reason(
     assert reason == caught.value.reason
 
 
-def test_brackets_inside_strings_do_not_count_as_nesting() -> None:
+def test_the_json_parser_does_not_count_brackets_inside_strings_toward_its_nesting_limit() -> None:
     text = '"' + "[" * 1000 + r"\"[" + '"'
     assert json.loads(text) == parse_json(text.encode())
 
@@ -111,5 +111,5 @@ def test_different_lists_of_parts_never_join_to_the_same_bytes(
     assert (one == other) == (join_parts(one) == join_parts(other))
 
 
-def test_a_raw_fingerprint_covers_the_exact_bytes() -> None:
+def test_a_raw_fingerprint_is_the_sha256_of_the_unmodified_bytes() -> None:
     assert hashlib.sha256(b" {}").digest() == fingerprint_raw(b" {}").digest

@@ -61,7 +61,7 @@ def test_a_device_queue_raises_in_a_forked_child_and_still_works_in_the_parent(
         assert [entry.value for _, entry in again.pending()] == [b"before", b"after"]
 
 
-def test_an_async_queue_raises_in_a_forked_child_instead_of_hanging(tmp_path: Path) -> None:
+def test_an_async_device_queue_raises_in_a_forked_child_instead_of_hanging(tmp_path: Path) -> None:
     """Guards against waiting indefinitely for a thread that only the parent has."""
     queue = asyncio.run(AsyncQueue.open(tmp_path / "queue.db"))
     asyncio.run(queue.enqueue(KEY, 1, b"before"))

@@ -55,7 +55,9 @@ async def nothing():
     ("sent", "has_response"),
     [(b"", False), (HEAD[:9], False), (HEAD, False), (HEAD + b"whole", True)],
 )
-async def test_a_connection_with_an_unfinished_request_is_closed(monkeypatch, sent, has_response):
+async def test_the_http_server_closes_a_connection_whose_request_is_incomplete_at_the_timeout(
+    monkeypatch, sent, has_response
+):
     """Guards against idle connections that crowd out all callers, and against truncated responses."""
     monkeypatch.setattr(http_server, "REQUEST_S", 0.1)
     async with serving() as port:

@@ -66,7 +66,9 @@ def test_erasure_matches_a_long_number_such_as_a_phone_number_but_not_a_short_nu
     assert not finds("48100", '{"cents": 48100}')
 
 
-def test_erasure_finds_a_reference_with_an_escaped_slash_and_ignores_substring_matches() -> None:
+def test_erasure_finds_an_id_with_a_json_escaped_slash_but_not_a_longer_id_that_contains_it() -> (
+    None
+):
     """Guards against an erasure that misses an order, or takes another one with it."""
     assert finds("order/77", json.dumps({"about": "order/77"}).replace("/", "\\/"))
     assert finds("order/7 a", json.dumps({"order_id": "7 a"}))

@@ -23,12 +23,12 @@ def run(*seqs: int, attempted_seq: int) -> Run:
     return Run(1, NOTES, tuple(entry(seq) for seq in seqs), attempted_seq)
 
 
-def test_a_taken_sequence_that_the_device_never_sent_indicates_a_restored_queue():
+def test_sync_infers_a_restore_from_backup_if_the_log_holds_a_sequence_that_the_queue_never_sent():
     assert classify_taken(run(6, attempted_seq=5), 6, {}) == Regressed(6, "")
     assert classify_taken(run(6, attempted_seq=6), 8, {}) == Regressed(8, "")
 
 
-def test_a_sent_sequence_that_holds_a_different_event_in_the_log_indicates_a_restored_queue():
+def test_sync_infers_a_restore_from_backup_if_the_log_holds_a_different_event_at_a_sent_sequence():
     verdict = classify_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
     assert isinstance(verdict, Regressed)
 
@@ -141,7 +141,7 @@ async def test_the_queue_loses_no_event_when_another_writer_uses_its_client_id()
         assert device.queue.client_id != CLIENT, "they never meet again"
 
 
-async def test_a_restored_queue_blocks_an_aggregate_if_trimming_hides_a_sent_events_outcome():
+async def test_a_restored_queue_stops_syncing_an_aggregate_if_a_log_trim_hides_a_sent_events_outcome():
     """Sent once without a response, and the part of the history that would show its outcome is trimmed."""
     async with world() as (device, log):
         await restored(device, log)

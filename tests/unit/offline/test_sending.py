@@ -262,7 +262,7 @@ async def test_sync_sends_the_batches_of_different_aggregates_round_robin():
         assert [write.parts[0].key for write in log.writes] == [NOTES, OTHERS] * 3
 
 
-async def test_an_event_that_breaks_its_connection_does_not_block_earlier_events():
+async def test_sync_commits_earlier_events_even_if_sending_a_later_event_always_breaks_the_connection():
     """Guards against smaller events that are stuck behind one that makes the server disconnect."""
     async with world() as (device, log):
         await device.put("1", "2", "large", "4")
@@ -297,7 +297,7 @@ async def test_sync_forever_sends_events_that_are_saved_while_it_runs():
         assert await landed(log) == [(1, "a"), (2, "b"), (3, "c")]
 
 
-def test_an_invalid_sending_policy_is_rejected():
+def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_value_error():
     with pytest.raises(ValueError, match="backoff_max_s"):
         SendingPolicy(backoff_first_s=2, backoff_max_s=1)
 

@@ -85,7 +85,9 @@ async def by_row(log, row, memory):
 
 
 @pytest.mark.parametrize("right", [by_stream, by_upstream, by_row])
-async def test_the_three_built_in_sequence_sources_are_stable_across_restarts(right):
+async def test_each_built_in_way_to_derive_client_sequences_yields_the_same_numbers_after_a_restart(
+    right,
+):
     assert await assert_restart_stable(world_of(right)) >= 2 * len(VALUES)
 
 
@@ -155,7 +157,7 @@ async def test_assert_restart_stable_fails_for_a_worker_that_loses_events_or_sen
         await assert_restart_stable(lambda: lambda: idle)
 
 
-def test_a_sequence_cannot_be_constructed_from_an_int():
+def test_constructing_a_client_sequence_object_directly_from_an_int_raises_type_error():
     with pytest.raises(TypeError, match="from_stream, from_upstream or from_row"):
         Sequence(1, "my counter")
     for wrong in (0, -1, True, "1", None):
@@ -211,7 +213,7 @@ async def test_the_sequenced_writer_deduplicates_a_retry_and_rejects_a_sequence_
         assert await landed(log) == [(1, "a"), (3, "c")]
 
 
-async def test_from_stream_ignores_the_sequences_of_other_clients():
+async def test_deriving_the_next_client_sequence_from_the_log_ignores_other_clients_events():
     async with world() as (_, log):
         event = Event.new(1, b"x", client_seq=50, event_id=event_id("x"))
         await log.write(Write.to(NOTES, [event], client_id=UUID(int=9), expected_version=ANY))

@@ -105,7 +105,7 @@ def test_enqueuing_an_event_id_again_is_idempotent_and_raises_if_the_content_dif
         assert (queue.status().queued, queue.status().next_seq) == (1, 2)
 
 
-def test_an_invalid_event_is_rejected_before_it_is_saved(tmp_path):
+def test_the_offline_queue_rejects_an_invalid_event_without_using_up_a_sequence(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db", limits=QueueLimits(event_bytes_max=10)) as queue:
         with pytest.raises(RequestTooLargeError):
             queue.enqueue(NOTES, 1, b"x" * 11)
@@ -160,7 +160,7 @@ def test_opening_a_queue_that_is_already_open_raises_an_error_with_the_owners_pi
     DeviceQueue.open(tmp_path / "q.db").close()
 
 
-def test_a_file_that_is_not_a_queue_is_left_unchanged(tmp_path):
+def test_opening_a_file_that_is_not_an_offline_queue_raises_and_leaves_it_unchanged(tmp_path):
     path = tmp_path / "q.db"
     other = sqlite3.connect(path)
     other.execute("CREATE TABLE theirs (x)")
@@ -299,7 +299,7 @@ async def test_a_crash_during_save_or_sync_loses_and_renumbers_no_saved_event(po
         assert saved == [1, 2, 3]
 
 
-async def test_a_batch_is_marked_as_attempted_before_it_is_sent():
+async def test_sync_marks_queued_events_as_attempted_before_it_sends_them():
     async with world() as (device, log):
         await device.put("1")
         pause = log.pause("before_send")

@@ -141,7 +141,7 @@ def lines(headers: dict[str, str]) -> dict[str, list[str]]:
     ],
     ids=["github", "slack", "svix", "square", "twilio", "sendgrid"],
 )
-def test_a_providers_published_example_verifies_and_a_changed_body_does_not(
+def test_a_provider_accepts_its_vendors_published_signature_example_and_rejects_a_changed_body(
     vendor, headers, body, now_s, monkeypatch
 ):
     """Guards against a signature that only our own tests can make."""
@@ -239,7 +239,7 @@ def test_reordering_or_resplitting_twilio_form_fields_keeps_the_same_event_id():
         (CloudEvents, b'[{"specversion":"1.0","source":"/","id":"a","type":"open","data":[1]}]', ["a"]),
     ],
 )  # fmt: skip
-def test_each_event_in_a_batch_has_its_own_id_and_a_malformed_one_affects_no_other(
+def test_a_provider_gives_each_event_of_a_batched_webhook_its_own_id_and_isolates_a_malformed_one(
     kind, batch, ids
 ):
     """Guards against events that are lost because they share a delivery."""

@@ -183,7 +183,7 @@ def _long(database: str, seed: int, count: int, kills: int) -> object:
     ],
     indirect=["app_db"],
 )
-async def test_generated_effects_agree_with_the_records_of_their_providers(
+async def test_outcomes_of_randomly_generated_effects_agree_with_what_the_faulty_fake_apis_executed(
     app_db: AppDb,
     seed: int,
     count: int,
@@ -202,7 +202,7 @@ async def test_generated_effects_agree_with_the_records_of_their_providers(
 @pytest.mark.long
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("mutation", MUTATIONS)
-async def test_the_generated_effect_check_detects_a_bug_injected_into_an_outcome_rule(
+async def test_the_random_effect_test_detects_a_bug_injected_into_the_code_that_classifies_outcomes(
     app_db: AppDb, mutation: str, tmp_path: Path
 ) -> None:
     cases = [
@@ -217,7 +217,9 @@ async def test_the_generated_effect_check_detects_a_bug_injected_into_an_outcome
     assert bool(violations) == (mutation != CONTROL), "\n".join(violations)
 
 
-def test_every_outcome_rule_has_a_mutation_that_applies_to_the_current_source() -> None:
+def test_each_rule_that_classifies_effect_outcomes_has_an_injectable_bug_that_still_compiles() -> (
+    None
+):
     for name in MUTATIONS:
         compile(mutate_source(name), name, "exec")
     assert {name.partition(":")[0] for name in MUTATIONS} >= {f"row {n}" for n in range(1, 7)}

@@ -43,7 +43,7 @@ class Evicting:
         return tuple(BEFORE._replace(key=key, recorded=responded) for key in keys)
 
 
-async def test_a_projection_catch_up_restarted_by_an_eviction_still_finds_the_requests_stored_result():
+async def test_a_projection_update_restarted_by_a_cache_eviction_still_finds_the_requests_stored_result():
     own = OwnWrites(CLIENT, frozenset({CLIENT}), 1_000.0)
     reader = CatchUpReader(OneBatchMore(), Evicting(), Accounts(), own, lambda: 0.0, inf, 1.0)
     view = await catch_up(reader, BEFORE, ID, verify_missing=False)

@@ -35,13 +35,13 @@ def _on(decision: object, **changes: object) -> Command[int, int]:
 
 
 @pytest.mark.parametrize("decision", [EVENT, [EVENT], (event for event in [EVENT])])
-def test_a_single_aggregate_command_wraps_its_returned_events_in_an_accept_decision(
+def test_a_single_aggregate_command_is_accepted_with_the_events_that_its_function_returns(
     decision: object,
 ) -> None:
     assert _on(decision).decide((0,)) == Accept(((EVENT,),))
 
 
-def test_a_single_aggregate_command_returns_a_reject_decision_unchanged() -> None:
+def test_a_single_aggregate_command_passes_on_its_functions_rejection_unchanged() -> None:
     assert _on(Reject("no")).decide((0,)) == Reject("no")
 
 
@@ -58,7 +58,9 @@ def test_creating_a_command_without_an_aggregate_or_with_a_nil_uuid_key_raises()
         )
 
 
-async def test_several_events_of_one_command_are_one_batch_with_rising_sequences() -> None:
+async def test_a_commands_events_are_written_in_one_batch_with_consecutive_client_sequences() -> (
+    None
+):
     async with fleet(2) as it:
         a, b = it.replicas
         command = Command.on(
@@ -136,7 +138,7 @@ async def test_an_error_in_a_business_rule_is_raised_before_anything_is_sent() -
         assert a.log.writes == []
 
 
-async def test_a_command_whose_fingerprint_differs_from_that_of_its_events_raises_before_writing() -> (
+async def test_a_command_raises_before_writing_if_its_request_hash_differs_from_that_of_its_events() -> (
     None
 ):
     """Guards against retries that are rejected as different requests, but only in another process."""

@@ -20,7 +20,7 @@ def test_a_service_identity_requires_a_configured_client_id() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "nobody", str(UUID(int=0)), SERVICE[:-1]])
-def test_a_client_identity_must_be_a_valid_uuid(text: str) -> None:
+def test_configuring_a_service_with_an_invalid_client_id_raises(text: str) -> None:
     with pytest.raises(ConfigurationError):
         ServiceIdentity.from_config(text)
     with pytest.raises(ConfigurationError):
@@ -50,7 +50,7 @@ def test_a_non_uuid_idempotency_key_maps_to_the_same_event_id_under_any_client_i
     assert renamed.event_id_of("abc", scope="bob") == identity.event_id_of("abc", scope="bob")
 
 
-def test_callers_with_different_scopes_never_share_an_event_id() -> None:
+def test_one_idempotency_key_maps_to_a_different_event_id_for_each_caller() -> None:
     identity = ServiceIdentity.from_config(SERVICE)
     key = "8e03978e-40d5-43e8-bc93-6894a57f9324"
     ids = {identity.event_id_of(key, scope=scope) for scope in ("", "alice", "bob")}
@@ -64,7 +64,7 @@ def test_an_empty_or_nil_uuid_idempotency_key_is_rejected(key: str) -> None:
         ServiceIdentity.from_config(SERVICE).event_id_of(key)
 
 
-def test_fingerprint_bytes_match_the_specification() -> None:
+def test_the_request_hash_of_a_sample_deposit_equals_a_fixed_known_value() -> None:
     account = UUID("8E03978E-40D5-43E8-BC93-6894A57F9324")
     made = fingerprint("deposit", ("account", account), ("cents", 50))
     assert made.hex() == ("b8b5296e9d268d92b64e7bcebda0765fbee436f38ae393dc5486489e6833cebf")

@@ -56,7 +56,9 @@ def _page(*batches: Batch, then: int | None = None) -> Page:
     return Page(batches, then)
 
 
-async def test_the_sequence_owner_lookup_filters_by_one_client_id_and_client_sequence() -> None:
+async def test_finding_an_event_by_client_sequence_filters_the_read_by_client_id_and_that_sequence() -> (
+    None
+):
     script = Script(_page())
     assert await script.owner() == Unwritten()
     filters = script.reads[0].filters
@@ -68,9 +70,7 @@ async def test_the_sequence_owner_lookup_filters_by_one_client_id_and_client_seq
     assert filters.from_version == 1
 
 
-async def test_the_sequence_owner_lookup_returns_the_version_and_fingerprint_of_a_matching_event() -> (
-    None
-):
+async def test_finding_an_event_by_client_sequence_returns_its_version_and_request_hash() -> None:
     owner = await Script(_page(_batch(4, 7, MINE))).owner()
     assert isinstance(owner, OwnEvent)
     assert owner.version == 4
@@ -78,31 +78,31 @@ async def test_the_sequence_owner_lookup_returns_the_version_and_fingerprint_of_
 
 
 @pytest.mark.parametrize("event_id", [THEIRS, None])
-async def test_the_sequence_owner_lookup_attributes_a_different_event_id_to_another_request(
+async def test_finding_an_event_by_client_sequence_attributes_a_different_event_id_to_another_request(
     event_id: EventId | None,
 ) -> None:
     assert await Script(_page(_batch(4, 7, event_id))).owner() == ForeignEvent()
 
 
-async def test_the_sequence_owner_lookup_skips_unrelated_events_if_the_server_ignores_read_filters() -> (
+async def test_finding_an_event_by_client_sequence_skips_other_events_if_the_server_ignores_filters() -> (
     None
 ):
     noise = [_batch(1, 7, THEIRS, by=FOREIGNER), _batch(2, 6, MINE), _batch(3, 8, THEIRS)]
     assert await Script(_page(*noise)).owner() == Unwritten()
 
 
-async def test_the_sequence_owner_lookup_continues_past_empty_pages() -> None:
+async def test_finding_an_event_by_client_sequence_continues_past_empty_pages() -> None:
     script = Script(_page(then=10), _page(then=20), _page(_batch(25, 7, MINE)))
     assert isinstance(await script.owner(), OwnEvent)
     assert script.froms() == [1, 10, 20]
 
 
-async def test_the_sequence_owner_lookup_raises_if_pagination_does_not_advance() -> None:
+async def test_finding_an_event_by_client_sequence_raises_if_pagination_does_not_advance() -> None:
     with pytest.raises(ReadFailedError):
         await Script(_page(then=10), _page(then=10)).owner()
 
 
-async def test_the_sequence_owner_lookup_restarts_at_the_first_remaining_version_after_a_trim() -> (
+async def test_finding_an_event_by_client_sequence_restarts_at_the_first_remaining_version_after_a_trim() -> (
     None
 ):
     script = Script(TrimmedError(requested=1, first_version=5), _page(_batch(7, 7, MINE)))
@@ -110,7 +110,7 @@ async def test_the_sequence_owner_lookup_restarts_at_the_first_remaining_version
     assert script.froms() == [1, 5]
 
 
-async def test_the_sequence_owner_lookup_gives_up_after_a_second_trim() -> None:
+async def test_finding_an_event_by_client_sequence_reports_no_event_after_a_second_trim() -> None:
     script = Script(
         TrimmedError(requested=1, first_version=6), TrimmedError(requested=6, first_version=8)
     )
@@ -118,23 +118,25 @@ async def test_the_sequence_owner_lookup_gives_up_after_a_second_trim() -> None:
     assert script.froms() == [1, 6]
 
 
-async def test_the_sequence_owner_lookup_finds_no_owner_if_a_trim_error_has_no_first_version() -> (
+async def test_looking_up_a_client_sequences_event_finds_none_if_a_trimmed_error_has_no_first_version() -> (
     None
 ):
     script = Script(TrimmedError(requested=1, first_version=None))
     assert await script.owner() == Unwritten()
 
 
-async def test_the_sequence_owner_lookup_finds_no_owner_on_a_deleted_aggregate() -> None:
+async def test_looking_up_a_client_sequences_event_finds_none_on_a_deleted_aggregate() -> None:
     assert await Script(AggregateMissingError(code=1001)).owner() == Unwritten()
 
 
-async def test_the_sequence_owner_lookup_propagates_a_read_timeout() -> None:
+async def test_looking_up_a_client_sequences_event_propagates_a_read_timeout() -> None:
     with pytest.raises(ReadTimeoutError):
         await Script(ReadTimeoutError()).owner()
 
 
-async def test_a_log_scan_starts_one_second_before_the_requested_server_time() -> None:
+async def test_searching_the_log_for_a_commands_event_starts_one_second_before_the_given_server_time() -> (
+    None
+):
     script = Script(_page(_batch(3, 2, THEIRS), _batch(4, 3, MINE)))
     found = await find_request(
         script.page,

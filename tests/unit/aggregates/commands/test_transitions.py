@@ -80,7 +80,9 @@ def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_
         assert TRANSITIONS[Step.SEND, saw].back_to is Step.CATCH_UP
 
 
-def test_a_duplicate_sequence_error_leads_to_verification_instead_of_success() -> None:
+def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_assuming_success() -> (
+    None
+):
     assert TRANSITIONS[Step.SEND, StepResult.TAKEN].then is Step.VERIFY
     assert TRANSITIONS[Step.VERIFY, StepResult.UNWRITTEN].then is End.UNRESOLVED
 
@@ -165,7 +167,7 @@ def test_a_write_of_unknown_outcome_is_classified_by_aggregate_version_and_clien
     assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is weighed
 
 
-def test_one_changed_aggregate_marks_a_multi_aggregate_write_as_failed_or_needing_verification() -> (
+def test_one_changed_aggregate_decides_if_an_unanswered_multi_aggregate_write_failed_or_needs_a_check() -> (
     None
 ):
     attempt = Attempt(client_seqs=(5, 1), guards=(3, 0))

@@ -68,13 +68,15 @@ def test_a_stored_result_records_whether_another_service_wrote_its_event() -> No
     assert _fold(batches, event_id=_id(2)).view.own_result is None
 
 
-def test_a_results_lifetime_is_measured_in_server_time() -> None:
+def test_a_stored_command_results_lifetime_is_measured_by_the_logs_event_timestamps() -> None:
     batches = [_batch(1, ms=0), _batch(2, ms=60_000), _batch(3, ms=99_999), _batch(4, ms=100_000)]
     lives = {e.event_id: e.life_ms for e in _fold(batches).step.entries}
     assert lives == {_id(2): 60_000, _id(3): 99_999, _id(4): 100_000}
 
 
-def test_result_expiry_uses_the_newest_known_server_time() -> None:
+def test_a_stored_command_results_expiry_uses_the_newest_log_timestamp_the_projection_has_seen() -> (
+    None
+):
     view = FRESH._replace(newest_ms=70_000)
     (entry,) = _fold([_batch(1, ms=10_000)], view).step.entries
     assert entry.life_ms == 40_000
@@ -97,7 +99,9 @@ def test_folding_returns_the_result_of_the_requested_event_id_even_if_it_has_exp
 
 
 @pytest.mark.parametrize("versions", [[2], [1, 3], [1, 1], [1, 2, 4]])
-def test_a_version_gap_is_reported_and_stops_the_fold(versions: list[int]) -> None:
+def test_folding_events_with_a_missing_version_returns_a_version_gap_instead_of_a_state(
+    versions: list[int],
+) -> None:
     batches = [_batch(version) for version in versions]
     assert isinstance(
         fold_page(FRESH, batches, domain=Accounts(), own_writes=OURS, event_id=None), VersionGap
@@ -143,7 +147,9 @@ def _snapshot(version: int, balance: int) -> Batch:
     return Batch(version, FOREIGNER, None, 0, (event,))
 
 
-def test_a_projection_after_a_trim_starts_only_from_a_snapshot() -> None:
+def test_a_projection_resumes_after_a_trim_only_if_the_first_remaining_event_is_a_snapshot() -> (
+    None
+):
     view = FRESH._replace(version=2, state=99, client_seq=2)
     start = from_snapshot(view, [_snapshot(7, 50)], domain=SnapshotAccounts())
     assert start == view._replace(version=6, state=0)

@@ -178,7 +178,7 @@ async def test_a_projection_round_trips_a_result_that_is_marked_inexact_and_has_
     assert (await look(projection)).recorded == entry.recorded
 
 
-async def test_the_minimum_client_sequence_never_decreases(projection) -> None:
+async def test_a_projection_never_lowers_an_aggregates_minimum_client_sequence(projection) -> None:
     await (await met(projection)).advance(step())
     await projection.raise_floor(key(), 40)
     await projection.raise_floor(key(), 30)

@@ -61,7 +61,9 @@ class Traced(Connections):
 
 
 @pytest.mark.real_loop
-async def test_every_projection_operation_is_one_statement(postgres_url: str) -> None:
+async def test_the_postgres_projection_uses_one_sql_statement_per_load_or_update(
+    postgres_url: str,
+) -> None:
     async with AsyncExitStack() as stack:
         file = stack.enter_context(tempfile.TemporaryFile("w+"))  # noqa: SIM115  # the stack's
         traced = Traced(postgres_url, file)
@@ -177,7 +179,7 @@ async def test_a_projection_update_that_waited_for_a_row_lock_keeps_the_concurre
         assert (view.version, view.recorded) == (5, RecordedResult(20, 2, b"f"))
 
 
-async def test_a_sweep_deletes_only_expired_results_in_bounded_batches(
+async def test_the_postgres_projections_cleanup_deletes_only_expired_command_results_in_batches(
     shared_states, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(store, "SWEEP_ROWS", 10)
@@ -198,7 +200,9 @@ async def test_a_sweep_deletes_only_expired_results_in_bounded_batches(
 
 
 @pytest.mark.real_loop
-async def test_replicas_with_different_settings_cannot_share_a_database(postgres_url: str) -> None:
+async def test_the_postgres_projection_fails_to_start_if_its_settings_differ_from_those_in_the_database(
+    postgres_url: str,
+) -> None:
     async with open_on(postgres_url).running():
         other = open_on(postgres_url, config={"windowSeconds": 60.0})
         with pytest.raises(ConfigurationError, match=r"60\.0 here and 90\.0 in the database"):
@@ -335,7 +339,7 @@ async def test_starting_the_projection_with_an_unprivileged_database_role_raises
 
 
 @pytest.mark.real_loop
-async def test_a_row_lock_timeout_is_a_retryable_failure(
+async def test_a_projection_write_that_times_out_on_a_row_lock_has_a_known_outcome_and_succeeds_on_retry(
     postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bounds = {"statement_timeout": "200", "lock_timeout": "100"}

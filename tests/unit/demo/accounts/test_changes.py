@@ -63,7 +63,7 @@ async def listening(service):
             await task
 
 
-async def test_a_stream_begins_with_a_resync_and_reports_changes_from_any_replica():
+async def test_the_account_change_stream_sends_a_resync_event_first_and_then_changes_from_any_replica():
     async with replicas(2) as fleet, listening(fleet.services[0]) as stream:
         assert await stream.next() == "event: resync"
         assert await stream.next() == "data: {}"
@@ -73,7 +73,7 @@ async def test_a_stream_begins_with_a_resync_and_reports_changes_from_any_replic
         assert await stream.next() == expected
 
 
-async def test_an_idle_stream_sends_a_heartbeat_every_fifteen_seconds():
+async def test_an_idle_account_change_stream_sends_a_heartbeat_every_fifteen_seconds():
     async with replicas() as fleet, listening(fleet.services[0]) as stream:
         await stream.next(), await stream.next()
         loop = asyncio.get_running_loop()
@@ -101,7 +101,7 @@ async def test_a_slow_stream_listener_skips_intermediate_changes_but_gets_each_a
         assert any('"aggregateVersion":29}' in line and str(X) in line for line in reported)
 
 
-async def test_the_stream_ignores_aggregates_that_are_not_accounts():
+async def test_the_account_change_stream_ignores_aggregates_that_are_not_accounts():
     async with replicas() as fleet, listening(fleet.services[0]) as stream:
         await stream.next(), await stream.next()
         other = AggregateKey(uuid4(), uuid4(), X)
@@ -132,14 +132,14 @@ async def test_the_change_stream_sends_a_resync_and_the_missed_change_after_a_lo
         assert str(X) in await stream.next()
 
 
-async def test_streams_end_when_the_service_stops():
+async def test_account_change_streams_end_when_the_demo_service_stops():
     async with replicas() as fleet, listening(fleet.services[0]) as stream:
         await stream.next(), await stream.next()
         fleet.services[0].end_streams()
         # The block ends only when the stream's task has ended by itself.
 
 
-async def test_a_stream_listener_that_is_far_behind_gets_one_resync():
+async def test_a_change_listener_whose_backlog_overflows_gets_a_resync_and_only_the_later_changes():
     listener = Listener()
     await listener.take()
     for number in range(WAITING_ACCOUNTS_MAX + 1):

@@ -87,12 +87,12 @@ def test_account_events_round_trip_with_the_specified_type_numbers_and_json_payl
         (3, b'{"AmountCents":1,"FromAccountId":"aaaaaaaa-0000-4000-8000-000000000001"}'),
     ],
 )
-def test_an_unknown_event_raises_instead_of_being_ignored(type_major, value):
+def test_applying_an_unknown_or_malformed_event_to_an_account_raises(type_major, value):
     with pytest.raises(UndecodableEventError):
         Accounts().fold(0, stored(type_major, value), account_key(A))
 
 
-def test_a_fingerprint_covers_exactly_the_specified_bytes():
+def test_an_account_commands_fingerprint_is_the_sha256_of_its_operation_accounts_and_amount():
     lines = {
         Deposit(A, 50): f"fp1\ndeposit\naccount:{A}\ncents:50",
         Withdrawal(A, 50): f"fp1\nwithdraw\naccount:{A}\ncents:50",
@@ -125,19 +125,19 @@ def test_different_orders_have_different_fingerprints(pair):
 
 
 @pytest.mark.parametrize("cents", [0, -1, AMOUNT_CENTS_MAX + 1, 2**70])
-def test_an_amount_out_of_range_is_malformed_whatever_the_balance(cents):
+def test_an_account_command_with_an_out_of_range_amount_fails_validation(cents):
     for order in (Deposit(A, cents), Withdrawal(A, cents), Transfer(A, B, cents)):
         malformed = command_of(order, KEY).malformed
         assert malformed is not None
         assert malformed.code == "validation_error"
 
 
-def test_a_transfer_to_the_same_account_is_malformed():
+def test_a_money_transfer_from_an_account_to_itself_fails_validation():
     assert command_of(Transfer(A, A, 5), KEY).malformed is not None
     assert command_of(Transfer(A, B, 5), KEY).malformed is None
 
 
-def test_only_overdrafts_and_overflows_are_rejected():
+def test_a_valid_account_command_is_rejected_only_if_it_would_overdraw_or_overflow_a_balance():
     assert isinstance(command_of(Withdrawal(A, 100), KEY).decide((100,)), Accept)
     poor = command_of(Withdrawal(A, 101), KEY).decide((100,))
     assert isinstance(poor, Reject)

@@ -35,7 +35,7 @@ async def test_a_retry_gets_its_first_response_on_any_replica_despite_later_chan
         assert len(await fleet.events(X)) == 2
 
 
-async def test_responses_name_their_replica_and_idempotency_key():
+async def test_the_demo_apis_response_headers_name_the_replica_and_the_idempotency_key():
     async with replicas() as fleet:
         responses = [
             await fleet.deposit(X, 50, key='"K 1"'),
@@ -57,7 +57,7 @@ async def test_responses_name_their_replica_and_idempotency_key():
             assert response.json()["instance"] == f"urn:uuid:{response.headers['request-id']}"
 
 
-async def test_a_missing_key_is_generated_returned_and_usable_for_a_retry():
+async def test_a_deposit_without_an_idempotency_key_returns_a_generated_key_that_works_for_a_retry():
     async with replicas() as fleet:
         first = await fleet.deposit(X, 500)
         second = await fleet.deposit(X, 500)
@@ -68,7 +68,7 @@ async def test_a_missing_key_is_generated_returned_and_usable_for_a_retry():
         assert len({event.event_id for event in await fleet.events(X)}) == 2
 
 
-async def test_a_rejection_reports_the_balance_and_is_reevaluated_on_retry():
+async def test_a_withdrawal_rejected_for_insufficient_funds_reports_the_balance_and_can_succeed_on_retry():
     async with replicas() as fleet:
         await fleet.deposit(X, 100)
         rejected = await fleet.withdraw(X, 150, key="W")
@@ -150,7 +150,9 @@ async def test_a_non_integer_or_out_of_range_amount_is_rejected_and_writes_nothi
         b"{}",
     ],
 )
-async def test_a_body_that_two_parsers_could_read_differently_is_400(content):
+async def test_a_deposit_with_a_malformed_or_ambiguous_json_body_returns_400_and_writes_nothing(
+    content,
+):
     async with replicas() as fleet:
         response = await fleet.post(f"/api/accounts/{X}/deposit", content=content, key="K")
         assert (response.status_code, response.json()["code"]) == (400, "BAD_REQUEST")
@@ -218,13 +220,15 @@ async def test_utf_8_json_is_accepted_with_any_spelling_of_its_content_type():
         f"/api/accounts/{X}/history?fromVersion=x",
     ],
 )
-async def test_an_ambiguous_path_or_query_returns_400(path):
+async def test_the_demo_api_returns_400_for_a_malformed_account_id_or_an_invalid_query_parameter(
+    path,
+):
     async with replicas() as fleet:
         response = await fleet.get(path)
         assert (response.status_code, response.json()["code"]) == (400, "BAD_REQUEST")
 
 
-async def test_min_version_returns_412_if_not_reached_and_skips_the_log_read_if_already_cached():
+async def test_a_balance_request_returns_412_below_min_version_and_reads_no_log_if_that_version_is_cached():
     async with replicas(2) as fleet:
         never = await fleet.get(f"/api/accounts/{X}/balance")
         assert never.json() == {"accountId": str(X), "balanceCents": 0, "aggregateVersion": 0}
@@ -275,7 +279,7 @@ async def test_account_history_is_paginated_from_oldest_to_newest():
 
 
 @pytest.mark.parametrize("backend", ["memory"], indirect=True)  # where a replica can be cold
-async def test_trimmed_history_reports_its_first_version_and_a_replica_without_a_cache_returns_500():
+async def test_a_trimmed_account_is_served_by_a_replica_that_cached_it_and_returns_500_on_another():
     async with replicas(2) as fleet:
         for cents in (5, 6, 7):
             await fleet.deposit(X, cents)
@@ -356,7 +360,7 @@ async def test_a_retried_request_body_is_compared_by_json_content_and_not_by_for
         assert len(await fleet.events(X)) == 1
 
 
-async def test_twelve_duplicates_on_three_replicas_commit_once():
+async def test_twelve_concurrent_deposits_with_one_idempotency_key_on_three_replicas_commit_once():
     async with replicas(3) as fleet:
         await fleet.deposit(X, 1000)
         responses = await asyncio.gather(
@@ -397,7 +401,7 @@ async def test_a_client_disconnect_does_not_cancel_its_request():
         assert there.json()["balanceCents"] == 50
 
 
-async def test_a_deposit_on_a_warm_replica_costs_one_log_write():
+async def test_a_deposit_to_an_account_that_the_replica_has_cached_makes_one_log_write_and_no_read():
     async with replicas() as fleet:
         await fleet.deposit(X, 5)
         requested: list[str] = []
@@ -424,7 +428,7 @@ async def test_a_deposit_without_an_idempotency_key_returns_400_when_keys_are_re
         assert await fleet.events(X) == []
 
 
-async def test_replicas_have_equal_settings_digests_only_with_equal_settings():
+async def test_the_info_endpoint_returns_the_same_config_digest_only_for_replicas_with_equal_settings():
     digests = []
     for settings in ({}, {"caller_header": "X-Caller"}, {"identity": _other_identity()}):
         async with replicas(2, **settings) as fleet:
@@ -442,14 +446,14 @@ def _other_identity() -> ServiceIdentity:
     return ServiceIdentity.from_config("0d9e9cd1-0000-4000-8000-000000000002")
 
 
-async def test_configured_and_new_accounts_are_listed_immediately():
+async def test_the_account_list_includes_configured_accounts_and_one_just_created_on_another_replica():
     async with replicas(2, names={Y: "Ada"}) as fleet:
         await fleet.deposit(X, 5)
         listed = (await fleet.get("/api/accounts", on=1)).json()
         assert listed == {"accounts": [{"id": str(Y), "name": "Ada"}, {"id": str(X), "name": ""}]}
 
 
-async def test_a_replica_is_ready_on_a_log_server_without_a_log_id():
+async def test_a_replica_is_ready_and_accepts_deposits_if_the_log_server_does_not_support_the_info_call():
     """Readiness must not rest on an extension that only this product's servers have."""
 
     async def info(**_):

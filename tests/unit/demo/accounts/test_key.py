@@ -33,7 +33,7 @@ def test_a_uuid_idempotency_key_is_case_insensitive_with_or_without_a_caller_sco
         assert upper.event_id == read(SOME_UUID, scope=scope).event_id
 
 
-def test_only_a_key_in_dashed_form_is_parsed_as_a_uuid():
+def test_an_idempotency_key_is_parsed_as_a_uuid_only_in_the_dashed_form():
     assert read(SOME_UUID.replace("-", "")).event_id != UUID(SOME_UUID)
     assert read(f"urn:uuid:{SOME_UUID}").event_id != UUID(SOME_UUID)
 
@@ -72,12 +72,12 @@ def test_an_invalid_idempotency_key_is_rejected_instead_of_replaced_by_a_generat
         read(value)
 
 
-def test_two_key_headers_are_rejected_even_if_they_agree():
+def test_two_idempotency_key_headers_are_rejected_even_if_they_are_equal():
     with pytest.raises(BadKeyError, match="more than one"):
         read("abc", "abc")
 
 
-def test_a_key_of_the_maximum_length_is_accepted():
+def test_an_idempotency_key_of_255_characters_is_accepted():
     assert read("x" * 255).text == "x" * 255
     assert read('"' + "\\\\" * 255 + '"').text == "\\" * 255
 
@@ -89,7 +89,7 @@ def test_each_request_without_an_idempotency_key_gets_a_distinct_generated_key()
     assert read(first.echo).event_id == first.event_id
 
 
-def test_callers_of_different_scopes_never_share_an_event_id():
+def test_the_same_idempotency_key_maps_to_different_event_ids_for_different_callers():
     ids = {read("abc", scope=scope).event_id for scope in ("", "alice", "bob")}
     ids |= {read(SOME_UUID, scope=scope).event_id for scope in ("", "alice", "bob")}
     # A scope must not be able to run into the text behind it.

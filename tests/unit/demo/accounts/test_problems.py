@@ -85,7 +85,7 @@ def test_each_failed_command_outcome_maps_to_its_http_problem_type(outcome, expe
     assert reported(outcome) == expected
 
 
-def test_a_success_has_no_problem_document():
+def test_a_successful_command_maps_to_no_http_problem_response():
     assert problem_of(Done((1,), (1,), ResponseSource.FRESH)) is None
 
 
@@ -111,7 +111,7 @@ def test_every_problem_response_has_the_expected_json_fields_and_headers(code):
         assert row.is_retryable
 
 
-def test_a_custom_rejection_keeps_its_name_and_fields():
+def test_a_custom_command_rejection_keeps_its_name_and_fields_in_the_http_problem_response():
     reason = Reject("sold_out", "nothing left", {"left": 0})
     response = problem_of(CommandRejected(reason, (0,)))
     assert response is not None

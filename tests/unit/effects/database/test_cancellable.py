@@ -103,13 +103,15 @@ def test_cancelling_a_sqlite_connection_in_use_by_another_thread_never_crashes_t
     assert int(child.stdout) > 5
 
 
-def test_cancelling_rolls_back_an_idle_connection_at_once(conn: CancellableConnection, path: Path):
+def test_cancelling_an_idle_sqlite_connection_releases_its_write_lock_immediately(
+    conn: CancellableConnection, path: Path
+):
     assert not can_be_written(path)
     conn.cancel()
     assert can_be_written(path)
 
 
-def test_cancelling_rolls_back_a_connection_with_unfetched_rows(
+def test_cancelling_a_sqlite_connection_with_unfetched_rows_releases_its_write_lock(
     conn: CancellableConnection, path: Path
 ):
     cursor = conn.execute("SELECT a FROM t")
@@ -119,7 +121,9 @@ def test_cancelling_rolls_back_a_connection_with_unfetched_rows(
     cursor.close()
 
 
-def test_cancelling_interrupts_a_running_statement(conn: CancellableConnection, path: Path):
+def test_cancelling_a_sqlite_connection_interrupts_its_running_statement(
+    conn: CancellableConnection, path: Path
+):
     begun, failed = threading.Event(), []
     conn.create_function("begun", 0, begun.set)
 
@@ -203,7 +207,7 @@ def test_calls_on_a_cancelled_sqlite_connection_raise_and_store_nothing(
     assert can_be_written(path)
 
 
-def test_a_statement_nested_in_a_sql_function_does_not_deadlock(
+def test_a_sql_function_can_query_its_own_cancellable_sqlite_connection_without_deadlock(
     conn: CancellableConnection,
 ):
     conn.create_function("other", 0, lambda: conn.execute("SELECT count(*) FROM t").fetchone()[0])

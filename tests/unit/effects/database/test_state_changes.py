@@ -42,7 +42,7 @@ def _written(tree: ast.AST) -> list[str]:
     return [name for name in found if name is not None]
 
 
-def test_no_package_sets_an_effect_state_directly():
+def test_the_source_code_writes_a_literal_effect_state_only_where_an_effect_is_created():
     named = {
         (str(path.relative_to(SOURCE)), name)
         for package in PACKAGES
@@ -52,7 +52,7 @@ def test_no_package_sets_an_effect_state_directly():
     assert named == {(CREATES[0], CREATES[1].name)}
 
 
-def test_the_search_for_direct_state_changes_detects_a_planted_example():
+def test_the_source_scan_for_literal_effect_state_writes_finds_all_four_in_a_code_sample():
     tree = ast.parse(
         "moved(c, e, EffectState.CONFIRMED, {}); q.values(state=EffectState.PARKED.value); "
         "{'state': EffectState.RETRY}; q.insert(e, state=literal(EffectState.SENDING.value, TEXT))"

@@ -79,7 +79,9 @@ def test_only_the_begin_trigger_starts_an_attempt(
 
 
 @pytest.mark.parametrize("happening", [Trigger.NOT_SENT, Trigger.NOT_EXECUTED])
-def test_a_proven_failure_does_not_resolve_an_earlier_unknown_attempt(happening: Trigger) -> None:
+def test_an_effect_with_an_earlier_unknown_attempt_stays_unknown_if_a_later_one_was_not_executed(
+    happening: Trigger,
+) -> None:
     sending = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=True)
     assert EffectState.UNKNOWN is decide(happening, sending).to
     sure = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=False)
@@ -103,7 +105,7 @@ def test_an_unknown_effect_is_sent_again_only_if_the_contract_allows_it() -> Non
     assert EffectState.SENDING is decide(Trigger.BEGIN, allowed).to
 
 
-def test_the_transition_table_is_complete() -> None:
+def test_the_expected_effect_transitions_table_covers_every_trigger_and_has_seven_columns() -> None:
     assert set(Trigger) == set(TABLE)
     assert {7} == {len(row.split()) for row in TABLE.values()}
 
@@ -117,7 +119,9 @@ def test_a_late_outcome_never_changes_a_terminal_state(
         assert move in (LateMove.RECORD, LateMove.CONTRADICT)
 
 
-def test_a_late_success_confirms_an_unknown_effect_and_contradicts_a_rejected_one() -> None:
+def test_a_late_success_confirms_an_unknown_effect_and_is_flagged_as_a_conflict_on_a_rejected_one() -> (
+    None
+):
     assert LateMove.CONFIRM is late(
         Trigger.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
     )

@@ -101,7 +101,7 @@ def test_only_outcomes_without_a_definite_response_count_as_unknown(result):
         (Ambiguous(), REPLAYS, 1, EffectState.UNKNOWN),
     ],
 )
-def test_a_later_response_resolves_an_earlier_attempt_only_if_the_contract_allows(
+def test_a_rejected_resend_resolves_an_effects_earlier_unknown_attempt_only_if_the_contract_allows(
     result, contract, unknown_outcome, state
 ):
     assert first_unknown_after(sending(), contract, result, 2) == unknown_outcome
@@ -174,7 +174,7 @@ def absence(contract, *, checked_s, deadline_s=100.0, newer_s=None):
     )
 
 
-def test_a_not_found_lookup_is_final_by_expiry_fence_or_quiescence_and_never_by_time_alone():
+def test_a_not_found_lookup_is_final_only_given_request_expiry_a_fence_or_a_declared_quiet_period():
     plain = Contract(lookup=Lookup(lag_s=0.0))
     assert absence(plain, checked_s=10**9) is Finality.NONE
     expiring = Contract(
@@ -195,7 +195,7 @@ def test_a_not_found_lookup_is_final_by_expiry_fence_or_quiescence_and_never_by_
     assert absence(eventual, checked_s=10**9) is Finality.NONE
 
 
-def test_a_not_found_lookup_is_final_only_once_the_lookup_lag_follows_the_last_possible_execution():
+def test_a_not_found_lookup_is_final_only_after_the_last_possible_execution_plus_the_apis_lookup_lag():
     lagging = Lookup(lag_s=20.0)
     fenced = Contract(fence=Fence(), lookup=lagging)
     assert absence(fenced, checked_s=226.9, newer_s=207) is Finality.NONE, (

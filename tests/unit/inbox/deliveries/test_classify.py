@@ -80,7 +80,7 @@ def test_every_payload_has_a_disposition_and_a_fingerprint(data, type):
     assert len(fingerprint_event(event(data, type)).digest) == 32
 
 
-def test_excluded_fields_are_omitted_from_the_fingerprint_and_change_its_scheme_name():
+def test_excluding_fields_makes_an_events_fingerprint_ignore_them_and_changes_its_format_name():
     out = (("meta", "attempt"),)
     one = event(b'{"meta":{"attempt":1,"x":2},"a":1}')
     two = event(b'{"a":1,"meta":{"x":2,"attempt":7}}')
@@ -119,5 +119,7 @@ def test_json_formatting_never_changes_an_events_fingerprint(document):
     ("floor", "occurred", "is_beyond"),
     [(None, 1, False), (10, 9, True), (10, 10, False), (10, None, False)],
 )
-def test_only_an_event_older_than_the_retention_floor_is_too_old(floor, occurred, is_beyond):
+def test_an_event_is_too_old_to_deduplicate_only_if_its_time_is_before_the_retention_cutoff(
+    floor, occurred, is_beyond
+):
     assert is_beyond_floor(event(occurred_us=occurred), floor) is is_beyond

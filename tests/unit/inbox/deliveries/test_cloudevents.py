@@ -72,7 +72,7 @@ def test_a_cloudevent_with_invalid_attributes_is_rejected_in_every_content_mode(
     assert rejected(structured([{**ATTRIBUTES, **changes}], BATCH))
 
 
-def test_a_json_request_without_cloudevents_headers_or_content_type_is_rejected():
+def test_the_cloudevents_parser_rejects_a_plain_json_request_without_cloudevents_headers():
     headers = {"content-type": ["application/json"]}
     assert rejected(read(headers, b"123"))
 
@@ -84,7 +84,7 @@ def test_a_cloudevent_with_duplicate_keys_in_its_data_keeps_the_whole_body_as_da
     assert rejected(structured(body.replace(b'"id":"e"', b'"id":"e","id":"f"')))
 
 
-def test_percent_encoded_attribute_is_decoded():
+def test_a_percent_encoded_attribute_of_a_binary_cloudevent_is_decoded():
     (event,) = binary(subject="caf%C3%A9")
     assert event.subject == "café"
 
@@ -111,7 +111,7 @@ def test_a_quoted_or_encoded_cloudevents_header_is_decoded_as_the_http_binding_s
 
 
 @pytest.mark.parametrize("sent", ["%C0%A0", "%ff", "a%C3", "%ED%A0%80", "caf\u00e9"])
-def test_header_value_that_is_not_utf_8_is_rejected(sent):
+def test_a_binary_cloudevent_with_a_header_value_that_is_not_utf_8_is_rejected(sent):
     """Guards against bytes that are no text but are kept as one."""
     assert rejected(binary(subject=sent))
 

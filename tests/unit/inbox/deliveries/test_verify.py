@@ -104,7 +104,7 @@ def test_approved_replay_accepts_an_old_timestamp_but_never_a_wrong_signature():
     assert key_of(standard(f"v1,{B64_1}", time=old, is_stale_approved=True)) == "unauthenticated"
 
 
-def test_the_number_of_signatures_tried_is_bounded():
+def test_webhook_verification_fails_if_the_valid_signature_is_beyond_the_maximum_number_tried():
     junk = " ".join(["v1," + base64.b64encode(b"x" * 32).decode()] * (TOKENS_MAX - 1))
     assert key_of(standard(f"{junk} v1,{B64_1}")) == "one"
     assert key_of(standard(f"{junk} v1,eA== v1,{B64_1}")) == "unauthenticated"
@@ -177,20 +177,22 @@ def test_an_empty_or_too_short_signing_key_is_rejected_at_construction(declare, 
 
 
 @pytest.mark.parametrize("declare", [hmac_scheme, http_sink])
-def test_public_key_alone_is_rejected_for_hmac(declare):
+def test_an_hmac_signature_scheme_rejects_a_signing_key_that_has_a_public_key_but_no_secret(
+    declare,
+):
     """Guards against HMAC with the empty secret of a key that has only its public half."""
     with pytest.raises(ConfigurationError, match=r"k2.* is empty"):
         declare(public=bytes(32))
 
 
 @pytest.mark.parametrize("secret", [b"whsec_", b"whsec_c2hvcnQ=", b"whsec_c2hvcnQgYXMgd2VsbA=="])
-def test_a_secrets_length_is_checked_after_decoding(secret):
+def test_a_webhook_secret_that_is_empty_or_too_short_after_decoding_is_rejected(secret):
     """Guards against secrets whose prefix and encoding make them look long enough."""
     with pytest.raises(ConfigurationError, match=r"k2.* (is empty|bytes)"):
         standard_scheme(secret=secret)
 
 
-def test_whsec_secrets_verify_standard_webhooks_and_stripe_signatures_as_issued():
+def test_a_secret_with_the_whsec_prefix_verifies_both_standard_webhooks_and_stripe_signatures():
     """Guards against a 401 for each honest delivery after a secret was pasted as it was handed out.
 
     The first is the published example of Standard Webhooks, whose secret is base64 behind its prefix;
@@ -217,7 +219,9 @@ def test_secret_with_invalid_base64_is_rejected_with_a_clear_error():
         standard_scheme(secret=b"whsec_a secret with spaces in it")
 
 
-def test_forged_signatures_cost_one_hash_per_key_in_both_hmac_schemes(monkeypatch):
+def test_verifying_a_webhook_with_many_forged_signatures_computes_one_hmac_per_signing_key(
+    monkeypatch,
+):
     """Guards against one bogus request that costs a digest of its body for every token and key."""
     digests = []
     real = hmac.digest

@@ -23,7 +23,7 @@ def client() -> TestClient:
     return TestClient(app)
 
 
-def test_the_javascript_module_is_small_and_cached():
+def test_the_browser_queues_javascript_is_served_gzipped_under_14_kb_and_supports_etags():
     """Guards against a page that a slow network keeps from opening."""
     with client() as http:
         responses = [http.get(f"/landed/offline/{name}") for name in PARTS]
@@ -34,7 +34,7 @@ def test_the_javascript_module_is_small_and_cached():
         assert http.get("/landed/offline/gateway.py").status_code == 404
 
 
-def test_the_gateway_accepts_only_json_up_to_one_mebibyte():
+def test_the_browser_sync_endpoint_accepts_only_json_up_to_one_mebibyte():
     """Guards against another site that posts a form, and against a body that fills the memory."""
     with client() as http:
         path = "/landed/offline/events"
@@ -55,7 +55,9 @@ def test_the_gateway_accepts_only_json_up_to_one_mebibyte():
         pytest.param(b'"\xff"', 0, id="not UTF-8"),
     ],
 )
-def test_the_gateway_rejects_an_event_whose_data_could_not_be_decoded_later(data, landed):
+def test_the_browser_sync_endpoint_rejects_an_event_whose_data_could_not_be_decoded_later(
+    data, landed
+):
     """Guards against one user's event that stops an aggregate's loads, streams or handlers for good."""
     event = {"seq": 1, "id": str(uuid4()), "type": "noted", "ms": 1, "data": "HERE"}
     body = {"user": "anonymous", "device": str(uuid4()), "name": "a", "tried": 0, "events": [event]}
@@ -70,7 +72,7 @@ def test_the_gateway_rejects_an_event_whose_data_could_not_be_decoded_later(data
 
 
 @pytest.mark.real_loop
-async def test_the_gateway_closes_the_auth_dependency_before_it_starts_streaming_events():
+async def test_the_browser_sync_endpoint_closes_the_auth_dependency_before_it_streams_events():
     """Guards against a session of the database for every reader, for minutes."""
     did: list[str] = []
 

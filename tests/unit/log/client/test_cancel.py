@@ -37,7 +37,7 @@ async def test_a_read_after_a_cancelled_read_gets_its_own_response_on_a_new_conn
         assert (node.lines[0].is_up, stats(pool).discards) == (False, {"cancelled": 1})
 
 
-async def test_cancelling_after_the_response_was_read_keeps_the_connection():
+async def test_cancelling_a_request_after_its_response_arrived_keeps_the_pooled_connection_open():
     node = HostileNode(default=hold())
     async with scene(node) as pool:
         for _ in range(100):
@@ -63,7 +63,7 @@ async def test_a_response_read_in_the_same_loop_iteration_as_a_cancellation_keep
         assert (len(node.lines), stats(pool).discards, stats(pool).busy) == (1, {}, 0)
 
 
-async def test_an_asyncio_timeout_raises_timeout_error_and_a_pool_timeout_raises_outcome_unknown():
+async def test_a_write_raises_timeout_error_under_asyncio_timeout_and_outcome_unknown_on_its_own_timeout():
     node = HostileNode(default=silence())
     async with scene(node) as pool:
         began = now()
@@ -126,7 +126,7 @@ async def test_a_connection_is_closed_when_all_its_requests_are_cancelled():
         assert stats(pool).busy == stats(pool).idle == 0
 
 
-async def test_cancelling_a_queued_exclusive_request_unblocks_the_requests_behind_it():
+async def test_cancelling_a_queued_request_that_needs_its_own_connection_unblocks_the_requests_behind_it():
     node = HostileNode(default=hold())
     async with scene(node, max_connections=1) as pool:
         first = asyncio.create_task(pool.write(write(1)))

@@ -149,7 +149,9 @@ UNSAYABLE = {
 
 
 @pytest.mark.parametrize("request_", UNSAYABLE.values(), ids=UNSAYABLE)
-async def test_one_callers_invalid_value_does_not_affect_other_callers(request_):
+async def test_the_embedded_log_rejects_an_invalid_request_without_failing_concurrent_writes(
+    request_,
+):
     """Found in the commit, it would stop the engine; kept, it could never be read over a wire."""
     async with await landed.connect("memory:") as log:
         verbs = {Write: log.write, Trim: log.trim, Delete: log.delete, Read: log.read}
@@ -183,7 +185,7 @@ async def test_the_embedded_log_raises_when_used_from_another_event_loop_or_proc
     assert engine.requests == [write()]
 
 
-async def test_the_embedded_log_reads_all_pages():
+async def test_read_all_on_the_embedded_log_yields_the_events_of_every_page():
     pages = [Page((batch(1, b"a"),), 2), Page((), 5), Page((batch(5, b"b"),), None)]
     log = EmbeddedLog(ScriptedEngine(*pages, BelowFirstVersion(1, 4)))
     assert [each.version async for each in log.read_all(Read(key(1)))] == [1, 5]

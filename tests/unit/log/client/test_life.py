@@ -86,7 +86,7 @@ async def test_an_idle_connection_is_closed_without_counting_as_a_failure():
         assert stats(pool).breaker is BreakerState.CLOSED
 
 
-async def test_the_most_recently_used_connection_is_reused():
+async def test_the_pool_reuses_its_most_recently_used_connection_and_lets_the_other_expire():
     node = HostileNode(default=after(1.0, reply()))
     async with scene(node, pipeline_depth=1, idle_timeout_s=20.0) as pool:
         await asyncio.gather(pool.read(read(1)), pool.read(read(2)))

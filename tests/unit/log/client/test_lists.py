@@ -23,7 +23,9 @@ SMALL_PAGES = Limits(max_response_size=2_000)
 
 
 @each
-async def test_a_listing_has_every_live_aggregate_once_with_its_latest_version(place: str) -> None:
+async def test_listing_the_logs_aggregates_returns_each_existing_aggregate_once_with_its_latest_version(
+    place: str,
+) -> None:
     """Guards against an item that is lost, or returned twice, at the end of a page."""
     async with log_in(place, SMALL_PAGES) as (log, _scene):
         for seq in range(1, 4):
@@ -49,7 +51,7 @@ async def test_the_log_server_lists_organisations_and_aggregate_types_over_the_w
         assert (await peer.ask(ListTypes(1, ORG))).is_nothing
 
 
-async def test_an_aggregate_appears_on_only_one_page_of_a_listing() -> None:
+async def test_listing_the_logs_aggregates_returns_each_aggregate_on_only_one_page() -> None:
     """Guards against a client that adds up what several pages say of one aggregate."""
     async with running(SMALL_PAGES) as scene, dial(scene.port) as peer:
         for seq in range(1, 4):
@@ -64,7 +66,9 @@ async def test_an_aggregate_appears_on_only_one_page_of_a_listing() -> None:
         assert sorted(keys) == sorted(key(number) for number in range(1, 30))
 
 
-async def test_a_listing_includes_an_aggregate_that_is_written_concurrently() -> None:
+async def test_listing_the_logs_aggregates_includes_one_that_is_written_during_the_listing() -> (
+    None
+):
     """Guards against a copy of a log that lacks the busiest aggregates."""
     async with running() as scene:
         log = EmbeddedLog(scene.engine)

@@ -49,7 +49,7 @@ def test_invalid_pool_options_are_rejected_immediately(wrong):
         PoolOptions(**({"addresses": ["a:1"]} | wrong))
 
 
-def test_a_long_idle_timeout_requires_an_explicit_option():
+def test_pool_options_accept_a_90_second_idle_timeout_with_allow_long_idle():
     options = PoolOptions(addresses=["a:1"], idle_timeout_s=90, allow_long_idle=True)
     assert options.idle_timeout_s == 90
 
@@ -99,7 +99,7 @@ async def test_connecting_to_an_invalid_log_url_raises_a_configuration_error(url
     assert str(raised.value)
 
 
-async def test_a_log_url_specifies_nodes_and_options():
+async def test_connect_takes_nodes_and_pool_options_from_the_url_and_keyword_arguments_override_them():
     url = "landed://A,b:1?request_timeout_s=2.5&busy_retries=0&consistency=leader_strict"
     pool = await connect(url, max_connections=3, busy_retries=1)
     assert isinstance(pool, Pool)

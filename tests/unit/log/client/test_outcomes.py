@@ -131,7 +131,7 @@ async def test_a_trim_or_delete_has_an_unknown_outcome_when_the_connection_close
         assert len(node.frames) == 2
 
 
-async def test_a_slowly_arriving_response_does_not_extend_the_timeout():
+async def test_a_write_times_out_on_schedule_even_while_its_response_is_slowly_arriving():
     node = HostileNode(script=[[drip(0.1)]])
     async with scene(node, request_timeout_s=0.5) as pool:
         began = now()
@@ -211,7 +211,7 @@ async def test_a_write_is_reported_as_not_sent_when_the_connection_is_refused():
 
 
 @pytest.mark.parametrize("step", [fin(), rst()])
-async def test_an_immediately_closed_connection_reports_not_sent_only_if_the_node_saw_no_write(
+async def test_a_write_on_an_immediately_closed_connection_raises_not_sent_only_if_the_node_never_saw_it(
     step,
 ):
     outcomes = set()
@@ -238,7 +238,7 @@ async def test_the_pool_fails_over_from_a_node_that_closes_every_connection():
         assert (node.frames, other.writes, len(node.lines)) == ([], 1, len(CLIENT_VERSIONS))
 
 
-async def test_a_cancelled_connection_attempt_frees_its_pool_slot_and_does_not_trip_the_breaker():
+async def test_a_cancelled_connection_attempt_frees_pool_capacity_and_does_not_open_the_circuit_breaker():
     node = HostileNode()
     async with scene(node, max_connections=1) as pool:
         with deaf("a"):
@@ -322,7 +322,7 @@ async def test_a_write_with_a_zero_negative_or_nan_timeout_is_not_sent():
         assert node.lines == []
 
 
-async def test_a_sequence_taken_response_without_details_raises_with_its_sequence_numbers_set_to_none():
+async def test_a_duplicate_sequence_response_without_details_raises_an_error_with_no_sequence_numbers():
     async with scene(HostileNode(script=[[error(2002)]])) as pool:
         with pytest.raises(SequenceTakenError) as taken:
             await pool.write(write())
@@ -330,7 +330,7 @@ async def test_a_sequence_taken_response_without_details_raises_with_its_sequenc
 
 
 @pytest.mark.parametrize("code", [*TABLE, 12_345])
-async def test_the_error_code_decides_a_writes_outcome_and_always_counts_as_a_rejection_for_a_read(
+async def test_a_nodes_error_code_decides_if_a_writes_outcome_is_unknown_but_always_rejects_a_read(
     code,
 ):
     node = HostileNode(default=error(code))

@@ -100,7 +100,7 @@ async def test_a_cursor_that_does_not_advance_is_a_protocol_error(cursor):
         assert len(node.frames) == 1
 
 
-async def test_duplicate_batches_in_later_pages_are_dropped():
+async def test_a_paged_read_skips_events_that_a_later_page_repeats():
     pages = [
         Page((batch(1, b"x"), batch(2, b"x")), 2),
         Page((batch(2, b"x"), batch(3, b"x")), None),
@@ -121,7 +121,7 @@ async def test_a_paged_read_raises_when_history_is_trimmed_ahead_of_its_cursor()
         assert raised.value.first_version == 6
 
 
-async def test_rejections_propagate_from_a_paged_read():
+async def test_a_paged_read_of_a_missing_aggregate_raises_aggregate_missing_error():
     node = HostileNode(default=error(1001))
     async with scene(node) as pool:
         with pytest.raises(AggregateMissingError):

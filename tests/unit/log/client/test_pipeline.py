@@ -104,7 +104,7 @@ async def test_a_connection_with_many_pending_bytes_accepts_no_more_requests():
         await asyncio.gather(*tasks)
 
 
-async def test_a_broken_connection_makes_only_its_pending_requests_unknown():
+async def test_a_broken_connection_gives_only_its_unanswered_writes_an_unknown_outcome():
     node = HostileNode(script=[[reply(), reply(), silence(), fin()]])
     async with scene(node, max_connections=1, pipeline_depth=5) as pool:
         tasks = started(pool.write(write(n)) for n in range(1, 10))
@@ -129,7 +129,7 @@ async def test_a_response_with_the_wrong_correlation_id_fails_all_pending_reads_
         assert [type(e) for e in ended[1:]] == [RemoteProtocolError, *[ConnectionLostError] * 2]
 
 
-async def test_a_skipped_response_makes_all_pipelined_writes_unknown_instead_of_mismatching_them():
+async def test_all_pipelined_writes_have_an_unknown_outcome_if_the_node_skips_the_first_response():
     node = HostileNode(script=[[silence()]])
     async with scene(node) as pool:
         tasks = started(pool.write(write(n)) for n in range(1, 5))

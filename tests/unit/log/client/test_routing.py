@@ -120,7 +120,7 @@ async def test_a_write_raises_leader_not_found_when_the_only_node_is_not_the_lea
         assert isinstance(raised.value.__cause__, NotLeaderError)
 
 
-async def test_a_write_is_not_sent_to_another_node_after_a_reset():
+async def test_a_write_is_not_resent_to_another_node_after_a_connection_reset():
     a, b = HostileNode("a", default=rst()), HostileNode("b")
     async with scene(a, b) as pool:
         with pytest.raises(OutcomeUnknownError):
@@ -310,7 +310,7 @@ def test_a_late_success_from_the_old_leader_does_not_override_a_newer_redirect()
 
 
 @pytest.mark.parametrize("code", [2012, 11000])
-async def test_a_busy_node_is_retried_and_no_other_is_tried(code):
+async def test_the_pool_retries_a_write_on_a_busy_node_instead_of_trying_another_node(code):
     a = HostileNode("a", script=[[error(code), error(code)]])
     b = HostileNode("b")
     async with scene(a, b) as pool:
@@ -319,7 +319,7 @@ async def test_a_busy_node_is_retried_and_no_other_is_tried(code):
         assert len({frame.at for frame in a.frames}) == 3
 
 
-async def test_a_busy_response_raises_without_retries_on_the_pools_strict_view():
+async def test_the_leader_only_client_raises_on_a_busy_response_while_the_ordinary_pool_retries():
     node = HostileNode(default=error(11000))
     async with scene(node) as pool:
         with pytest.raises(BusyError) as raised:
@@ -341,7 +341,7 @@ async def test_retries_on_a_busy_node_stop_within_the_calls_timeout():
         assert now() - began < 1.0
 
 
-async def test_rejections_other_than_busy_are_not_retried():
+async def test_the_pool_does_not_retry_a_write_that_was_rejected_with_a_version_conflict():
     node = HostileNode(default=error(2003, expected_version=1, current_aggregate_version=2))
     async with scene(node, leader_search_timeout_s=5.0) as pool:
         with pytest.raises(VersionConflictError):
@@ -377,7 +377,9 @@ async def test_a_read_fails_over_to_another_node_when_the_leader_is_unreachable(
 
 
 @pytest.mark.parametrize("is_gone", [True, False])
-async def test_a_strict_read_uses_only_the_leader(is_gone):
+async def test_a_leader_only_read_raises_instead_of_failing_over_when_the_leaders_connection_fails(
+    is_gone,
+):
     a, b = HostileNode("a", default=rst()), HostileNode("b")
     async with scene(a, b) as pool:
         if is_gone:
@@ -392,7 +394,7 @@ async def test_a_strict_read_uses_only_the_leader(is_gone):
         assert b.lines == []
 
 
-async def test_a_strict_read_fails_once_on_an_unreachable_leader_and_then_uses_the_next_node():
+async def test_a_leader_only_read_raises_on_an_unreachable_leader_and_the_next_read_uses_another_node():
     b = HostileNode("b")
     async with running(b), pool_of("a:10000", b) as pool:
         strict = for_decisions(pool)
@@ -415,7 +417,7 @@ async def test_feed_and_info_calls_raise_no_feed_error_on_a_node_without_a_chang
 
 
 @pytest.mark.real_loop
-async def test_missing_feed_support_is_detected_over_a_real_socket():
+async def test_the_pool_raises_no_feed_error_if_a_real_tcp_server_closes_the_connection_on_an_info_call():
     """The end of a connection comes as a reset or as an end; neither may decide what a node can
     do."""
     loop = asyncio.get_running_loop()

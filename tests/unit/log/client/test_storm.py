@@ -154,19 +154,21 @@ async def check_health(pool, node):
 
 
 @pytest.mark.parametrize("depth", [1, 8])
-def test_random_network_faults_leak_no_pool_slot_and_every_reported_outcome_is_correct(depth):
+def test_under_random_network_faults_the_pool_leaks_no_connection_and_reports_correct_outcomes(
+    depth,
+):
     for seed in range(12):
         testing.run(storm(seed, depth), seed=seed)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("depth", [1, 3, 16])
-def test_random_network_faults_leak_no_pool_slot_across_500_seeds(depth):
+def test_under_random_network_faults_the_pool_leaks_no_connection_across_500_seeds(depth):
     for seed in range(500):
         testing.run(storm(seed, depth), seed=seed)
 
 
-async def test_writes_to_an_unreachable_node_raise_not_sent_and_leak_no_pool_slot():
+async def test_writes_to_an_unreachable_node_raise_not_sent_and_leave_no_connection_busy_or_connecting():
     async with pool_of("nobody:1", acquire_timeout_s=0.1) as pool:
         for _ in range(20):
             with pytest.raises(NotSentError):

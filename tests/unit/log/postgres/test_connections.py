@@ -39,7 +39,7 @@ async def run(connections: Connections, statement: Any, **options: Any) -> Any:
 
 
 @pytest.mark.parametrize("repeats", [100, pytest.param(1000, marks=pytest.mark.long)])
-async def test_a_cancelled_waiter_does_not_leak_a_connection(
+async def test_a_query_cancelled_while_waiting_for_a_pooled_postgres_connection_does_not_leak_it(
     postgres_url: str, repeats: int
 ) -> None:
     async with opened(postgres_url) as connections:
@@ -75,7 +75,7 @@ async def test_a_query_waiting_for_a_busy_connection_pool_times_out_with_a_known
         assert await run(connections, "SELECT 1", timeout_s=2.0) == (1,)
 
 
-async def test_a_stalled_server_does_not_block_calls_beyond_their_timeout(
+async def test_a_query_to_a_frozen_postgres_backend_raises_at_its_timeout(
     postgres_url: str,
 ) -> None:
     async with opened(postgres_url) as connections:
@@ -101,7 +101,7 @@ async def test_a_stalled_server_does_not_block_calls_beyond_their_timeout(
             os.kill(pid, signal.SIGCONT)
 
 
-async def test_a_cancelled_caller_leaves_no_open_transaction(
+async def test_cancelling_a_task_during_a_postgres_write_leaves_no_open_transaction(
     postgres_url: str,
 ) -> None:
     def write(connection: psycopg.Connection[Any]) -> None:

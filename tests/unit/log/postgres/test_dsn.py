@@ -47,7 +47,9 @@ def test_landed_options_are_removed_from_the_url_and_libpq_options_pass_through(
         "postgresql://db/x?sslpassword=s3cret",
     ],
 )
-def test_a_password_in_a_url_is_rejected_and_never_shown(url: str) -> None:
+def test_a_postgres_log_url_with_a_password_is_rejected_without_showing_the_password(
+    url: str,
+) -> None:
     with pytest.raises(ConfigurationError) as rejected:
         parse_dsn(url)
     assert "PGPASSFILE" in str(rejected.value)

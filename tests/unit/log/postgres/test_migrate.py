@@ -29,7 +29,9 @@ STEPS = (
 ROOT = Path(__file__).parents[4]
 
 
-def test_four_concurrent_processes_create_the_tables_once(postgres_url: str) -> None:
+def test_four_processes_that_migrate_concurrently_apply_each_migration_step_once(
+    postgres_url: str,
+) -> None:
     with ExitStack() as stack:
         replicas = [
             stack.enter_context(
@@ -110,7 +112,9 @@ def test_migrating_an_up_to_date_schema_succeeds_on_a_read_only_connection(
         assert migrate(connection, "a", STEPS) == ()
 
 
-def test_an_old_or_read_only_server_is_rejected(postgres_url: str) -> None:
+def test_the_startup_check_rejects_a_postgres_server_that_is_read_only_or_older_than_version_14(
+    postgres_url: str,
+) -> None:
     with open_connection(parse_dsn(postgres_url)) as connection:
         server = query_settings(connection)
     check_server(server)

@@ -68,7 +68,7 @@ def test_encoded_events_round_trip(events):
     assert codec.decode_events(memoryview(codec.encode_events(list(events)))) == events
 
 
-def test_decoded_events_equal_the_stored_events():
+def test_an_event_round_trips_through_the_wire_codec_with_an_equal_value_and_hash():
     (event,) = codec.decode_events(codec.encode_events([EVENT]))
     assert isinstance(event, Event)
     assert (event, hash(event)) == (EVENT, hash(EVENT))
@@ -233,7 +233,7 @@ EXPECTED = (3, 1, 2)
         ((), Node("map", [])),
     ],
 )  # fmt: skip
-def test_a_write_with_a_wrong_type_in_a_field_is_rejected(path, new):
+def test_the_wire_codec_rejects_a_write_request_with_a_field_of_the_wrong_type(path, new):
     tree = loose.parse(codec.encode_request(FULL, b"c" * 16))
     with pytest.raises(MalformedBodyError):
         codec.decode_request(Operation.WRITE, loose.write(spoil(tree, path, new)))
@@ -241,7 +241,9 @@ def test_a_write_with_a_wrong_type_in_a_field_is_rejected(path, new):
 
 @pytest.mark.parametrize("path", [CLIENT, EVENT_ID, KEY_PART, (0,)])
 @pytest.mark.parametrize("header", [b"\xc5\x00\x10", b"\xc6\x00\x00\x00\x10"])
-def test_decoding_rejects_a_128_bit_number_encoded_as_bin16_or_bin32(path, header):
+def test_the_wire_codec_rejects_a_128_bit_number_encoded_as_messagepack_bin16_or_bin32(
+    path, header
+):
     body = codec.encode_request(FULL, b"c" * 16)
     marker = b"%MARKER%12345678"
     tree = spoil(loose.parse(body), path, Node("bin", marker))
@@ -252,7 +254,9 @@ def test_decoding_rejects_a_128_bit_number_encoded_as_bin16_or_bin32(path, heade
 
 
 @pytest.mark.parametrize(("is_request", "operation", "body"), BODIES)
-def test_a_struct_with_an_element_too_many_is_rejected(is_request, operation, body):
+def test_the_wire_codec_rejects_a_request_or_response_with_an_extra_field(
+    is_request, operation, body
+):
     tree = loose.parse(body)
     decode = codec.decode_request if is_request else codec.decode_response
     with pytest.raises(MalformedBodyError):
@@ -260,7 +264,9 @@ def test_a_struct_with_an_element_too_many_is_rejected(is_request, operation, bo
 
 
 @pytest.mark.parametrize(("is_request", "operation", "body"), BODIES)
-def test_a_struct_with_an_element_too_few_is_rejected(is_request, operation, body):
+def test_the_wire_codec_rejects_a_request_or_response_that_lacks_a_required_field(
+    is_request, operation, body
+):
     tree = loose.parse(body)
     decode = codec.decode_request if is_request else codec.decode_response
     missing_allowed = {(True, Operation.IDENTIFY): 1, (False, Operation.IDENTIFY): 2}
@@ -275,7 +281,7 @@ def test_a_struct_with_an_element_too_few_is_rejected(is_request, operation, bod
 
 
 @pytest.mark.parametrize("count", [6, 9])
-def test_decoding_accepts_an_event_only_with_seven_or_eight_elements(count):
+def test_the_wire_codec_decodes_an_event_only_if_it_has_seven_or_eight_fields(count):
     tree = loose.parse(codec.encode_request(FULL, None))
     event = [Node("int", 1)] * 2 + [Node("nil", None)] + [Node("int", 1)] * 3
     event += [Node("bin", b"x"), Node("nil", None), Node("nil", None)]
@@ -290,7 +296,7 @@ def test_decoding_accepts_an_event_only_with_seven_or_eight_elements(count):
 
 
 @pytest.mark.parametrize("operation", [Operation.WRITE, Operation.DELETE])
-def test_decoding_rejects_a_request_that_lists_an_aggregate_twice(operation):
+def test_the_wire_codec_rejects_a_log_request_that_lists_an_aggregate_twice(operation):
     """Log rule M9; a decoder that kept the last one would drop a part in silence."""
     body = next(body for is_request, op, body in BODIES if is_request and op is operation)
     tree = loose.parse(body)
@@ -302,7 +308,7 @@ def test_decoding_rejects_a_request_that_lists_an_aggregate_twice(operation):
             codec.decode_request(operation, spoiled)
 
 
-def test_decoding_rejects_a_write_that_lists_an_aggregate_twice_in_different_encodings():
+def test_the_wire_codec_rejects_a_write_that_lists_an_aggregate_twice_in_different_encodings():
     tree = loose.parse(codec.encode_request(write(EVENT), None))
     ((key, part),) = tree.value[3].value
     as_number = Node("array", [Node("int", 1), Node("int", 2), Node("int", 3)])
@@ -311,13 +317,13 @@ def test_decoding_rejects_a_write_that_lists_an_aggregate_twice_in_different_enc
         codec.decode_request(Operation.WRITE, loose.write(spoiled))
 
 
-def test_an_access_level_that_does_not_exist_is_rejected():
+def test_the_wire_codec_rejects_an_identify_response_with_an_undefined_access_level():
     with pytest.raises(MalformedBodyError, match="access level 3"):
         codec.decode_response(Operation.IDENTIFY, bytes.fromhex("95c0c003c0c0"))
 
 
 @pytest.mark.parametrize("code", [b"\xcf\x00\x00\x00\x01\x00\x00\x07\xd3", b"\xff"])
-def test_an_error_code_is_limited_to_32_bits(code):
+def test_the_wire_codec_rejects_an_error_response_whose_code_does_not_fit_in_32_bits(code):
     assert codec.decode_error(b"\x93\xc0\xcf" + bytes(6) + b"\x07\xd3\xa0") == (2003, "", None)
     with pytest.raises(MalformedBodyError):
         codec.decode_error(b"\x93\xc0" + code + b"\xa0")
@@ -430,7 +436,9 @@ def test_non_canonical_messagepack_is_decoded_only_up_to_a_maximum_number_of_val
 
 
 @pytest.mark.parametrize("data", [b"\x92\x00", b"\xdc\x00\x02\x00", b"\xdd\x00\x00\x00\x02\x00"])
-def test_an_encoded_count_larger_than_the_remaining_bytes_is_rejected(data):
+def test_the_messagepack_reader_rejects_an_array_or_map_length_larger_than_the_remaining_bytes(
+    data,
+):
     with pytest.raises(MalformedBodyError, match="more than the body holds"):
         Cursor(data).array()
     as_map = bytes([data[0] - 16 if data[0] < 0xA0 else data[0] + 2]) + data[1:]
@@ -438,6 +446,6 @@ def test_an_encoded_count_larger_than_the_remaining_bytes_is_rejected(data):
         Cursor(as_map + b"\x00\x00").map()
 
 
-def test_a_string_that_is_not_utf_8_is_rejected():
+def test_the_messagepack_reader_rejects_a_string_that_is_not_utf_8():
     with pytest.raises(MalformedBodyError, match="UTF-8"):
         Cursor(b"\xa1\xff").text()

@@ -157,7 +157,9 @@ CLASSES = {
 
 
 @pytest.mark.parametrize(("operation", "rejection", "code", "fields"), SPOKEN)
-def test_a_rejection_round_trips_through_its_error_code(operation, rejection, code, fields):
+def test_a_log_rejection_round_trips_through_its_wire_error_code_and_fields(
+    operation, rejection, code, fields
+):
     failure = failure_of(operation, rejection)
     assert (failure.code, dict(failure.fields)) == (code, fields)
     assert rejection_of(operation, failure) == rejection
@@ -204,7 +206,7 @@ def test_an_unrecognized_error_code_is_preserved():
 # --- the table ------------------------------------------------------------------------------------
 
 
-def test_every_error_code_has_the_class_that_the_protocol_specifies():
+def test_the_error_code_table_assigns_every_code_the_category_that_the_log_protocol_specifies():
     assert {row.code: row.cls for row in TABLE.values()} == {
         code: cls for cls, codes in CLASSES.items() for code in codes
     }
@@ -239,13 +241,15 @@ def test_an_unrecognized_error_code_is_an_unknown_outcome_for_a_write_and_a_reje
 
 
 @pytest.mark.parametrize("code", CLASSES[CodeClass.READ_SIDE])
-def test_a_read_error_code_leaves_a_writes_outcome_unknown(code):
+def test_a_write_answered_with_an_error_code_meant_for_reads_has_an_unknown_outcome(code):
     for operation in MUTATIONS:
         assert error_of(operation, Failure(code)).outcome is Outcome.UNKNOWN
 
 
 @pytest.mark.parametrize("code", CLASSES[CodeClass.UNKNOWN])
-def test_a_durability_failure_is_unknown_for_writes_and_never_for_reads(code):
+def test_a_durability_error_code_means_an_unknown_outcome_for_a_write_and_a_rejection_for_a_read(
+    code,
+):
     for operation in Operation:
         error = error_of(operation, Failure(code))
         wanted = Outcome.UNKNOWN if operation in MUTATIONS else Outcome.REJECTED
@@ -253,7 +257,7 @@ def test_a_durability_failure_is_unknown_for_writes_and_never_for_reads(code):
     assert error_of(WRITE, Failure(code)).reason == "server"
 
 
-def test_the_retry_action_follows_from_the_error_code():
+def test_a_log_exceptions_recommended_retry_action_is_determined_by_its_error_code():
     moves = {
         2002: RetryAction.ASK_OWNER,
         2003: RetryAction.REDERIVE,
@@ -304,7 +308,7 @@ def test_an_error_response_keeps_its_code_when_its_text_is_not_a_json_object():
         assert error.code == 2007
 
 
-def test_a_number_omitted_from_error_text_is_none_and_never_zero():
+def test_a_number_missing_from_a_log_error_response_is_parsed_as_none_and_not_as_zero():
     taken = rejection_of(WRITE, failure_from(2002, "{}"))
     assert taken == SequenceTaken(None, None, None)
     assert error_of(WRITE, taken).highest_seq is None
@@ -382,7 +386,9 @@ def test_truncated_error_text_stays_valid_json_and_keeps_its_numbers(texts, has_
 @pytest.mark.parametrize("letter", ["x", '"', "\\", "\n", "\x00", "ü", "€", "😀"])
 @pytest.mark.parametrize("has_correlation", [True, False])
 @pytest.mark.parametrize("code", [100, 2008, 2**16, 2**32 - 1])
-def test_error_text_is_truncated_no_more_than_necessary(letter, has_correlation, code):
+def test_encoding_an_oversized_error_response_truncates_it_to_within_8_bytes_of_the_size_limit(
+    letter, has_correlation, code
+):
     body = frame_body(Failure(code, {"detail": letter * 5000}), has_correlation=has_correlation)
     assert 1007 - 8 <= len(body) <= 1007
 
@@ -424,7 +430,7 @@ def every_error() -> list[LandedError]:
     return raised + spoken + others
 
 
-def test_every_error_survives_pickling():
+def test_every_log_exception_keeps_its_type_message_and_fields_when_pickled():
     for error in every_error():
         error.served_by, error.attempts = "10.0.0.1:10000", 3
         copy = pickle.loads(pickle.dumps(error))
@@ -437,7 +443,7 @@ def test_every_error_survives_pickling():
         assert fields == wanted
 
 
-def test_an_error_message_never_quotes_a_payload():
+def test_a_log_exceptions_message_omits_server_error_details_that_could_contain_payload_data():
     quoted = {
         "validation_error": "SECRET",
         "compilation_error": "SECRET",

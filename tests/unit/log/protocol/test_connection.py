@@ -200,7 +200,7 @@ def test_decoding_time_per_frame_does_not_grow_with_the_number_of_buffered_frame
 
 
 @pytest.mark.parametrize("cut", [5, 17, 40])
-def test_consumed_bytes_are_released_even_if_a_partial_frame_remains(cut):
+def test_the_server_frees_decoded_request_bytes_even_if_a_partial_frame_remains_buffered(cut):
     frame = frame_of(write(1000))
     server = server_after(frame[:cut])
     tracemalloc.start()
@@ -247,7 +247,9 @@ def test_an_idle_connection_does_not_hold_on_to_a_large_frame():
 
 @pytest.mark.parametrize("operation", Operation)
 @pytest.mark.parametrize("state", [ConnectionState.FRESH, ConnectionState.OPEN])
-def test_the_server_accepts_only_the_requests_that_the_connection_state_allows(state, operation):
+def test_the_server_accepts_each_request_type_only_if_allowed_at_that_point_of_the_connection(
+    state, operation
+):
     request = SAMPLES[operation]
     before = [] if state is ConnectionState.FRESH else [frame_of(GetDetails(KEY))]
     server = server_after(*before, frame_of(request))
@@ -262,7 +264,7 @@ def test_the_server_accepts_only_the_requests_that_the_connection_state_allows(s
         )
 
 
-def test_identify_is_allowed_only_as_the_first_message():
+def test_the_client_refuses_to_send_an_identify_request_after_its_first_request():
     assert Operation.IDENTIFY in NEXT_STATE[ConnectionState.FRESH]
     assert Operation.IDENTIFY not in NEXT_STATE[ConnectionState.OPEN]
     client = ClientConnection(LIMITS)
@@ -272,7 +274,7 @@ def test_identify_is_allowed_only_as_the_first_message():
         client.request(Identify(), None)
 
 
-def test_a_second_identify_request_is_a_protocol_violation():
+def test_the_server_reports_a_second_identify_request_as_a_protocol_violation():
     identify = frame_of(Identify(api_key="secret"))
     server = server_after(identify, identify)
     assert server.next_request().request == Identify(api_key="secret")
@@ -373,7 +375,7 @@ def test_requests_received_before_a_protocol_violation_are_still_processed():
     assert isinstance(server.next_request(), ProtocolViolation)
 
 
-def test_the_unread_property_counts_unconsumed_bytes():
+def test_a_server_connection_counts_received_bytes_as_unread_until_their_request_is_decoded():
     frame = frame_of(write())
     server = server_after(frame + frame[:20])
     assert server.unread == len(frame) + 20
@@ -461,7 +463,7 @@ def test_responding_to_a_read_with_a_version_conflict_raises_type_error():
 
 
 @pytest.mark.parametrize("operation", Operation)
-def test_a_protocol_error_frame_decodes_as_not_understood_and_makes_the_connection_unusable(
+def test_a_client_that_receives_a_protocol_error_frame_reports_not_understood_and_refuses_further_use(
     operation,
 ):
     client = client_after(PROTOCOL_ERROR + b"more")
@@ -487,7 +489,9 @@ def test_a_protocol_error_frame_decodes_as_not_understood_and_makes_the_connecti
         (header(type=3, compression=7), "compression 7"),
     ],
 )
-def test_an_invalid_response_is_detected_from_its_header(head, reason):
+def test_the_client_raises_a_protocol_error_on_an_invalid_response_header_and_ignores_later_bytes(
+    head, reason
+):
     client = client_after(head)
     with pytest.raises(RemoteProtocolError, match=reason):
         client.next_response(Operation.WRITE)
@@ -532,7 +536,7 @@ def delete_of(count: int, expected: int | None = None) -> Delete:
     return Delete(UUID(int=7), tuple(DeletePart(key, expected, False, False) for key in keys))
 
 
-def test_a_delete_of_sixteen_aggregates_fits_the_size_limit_and_seventeen_do_not():
+def test_the_client_encodes_a_delete_of_16_aggregates_and_rejects_one_of_17_as_too_large():
     assert len(ClientConnection(LIMITS).request(delete_of(16), None)) <= HEADER_SIZE + 1007
     with pytest.raises(RequestTooLargeError, match="the limit is 1007"):
         ClientConnection(LIMITS).request(delete_of(17), None)
@@ -600,7 +604,7 @@ def test_identify_credentials_never_appear_in_a_request_or_violation_repr():
     assert not any(secret in repr(server_after(spoiled).next_request()) for secret in secrets)
 
 
-def test_identify_without_authentication_gets_an_empty_response():
+def test_the_response_to_an_identify_request_without_authentication_has_only_empty_fields():
     frame = ServerConnection(LIMITS).response(received(Operation.IDENTIFY), Identified())
     assert client_after(frame).next_response(Operation.IDENTIFY).response == Identified()
     assert frame[HEADER_SIZE:].endswith(b"\xc0\xc0\xc0\xc0")
@@ -652,7 +656,7 @@ def test_a_request_with_too_many_items_is_rejected_before_they_are_allocated(
     assert found.farewell, "it learns that nothing was applied"
 
 
-def test_a_large_request_releases_its_buffer_once_consumed():
+def test_the_server_frees_its_receive_buffer_after_decoding_a_large_request():
     """Guards against connections that keep the memory of their largest request for as long as they are open."""
     frame = ClientConnection(LIMITS).request(
         Write.to(

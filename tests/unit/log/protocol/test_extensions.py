@@ -71,7 +71,9 @@ def frame(type: int, body_hex: str) -> bytes:
         (PROBE_REQUEST, Probe(), None),
     ],
 )
-def test_an_extension_request_matches_its_expected_bytes(request_hex, request_, correlation):
+def test_feed_and_probe_requests_encode_to_and_decode_from_their_expected_bytes(
+    request_hex, request_, correlation
+):
     data = bytes.fromhex(request_hex)
     assert ClientConnection(LIMITS).request(request_, correlation) == data
     server = ServerConnection(LIMITS)
@@ -88,7 +90,7 @@ def test_a_feed_response_matches_its_expected_bytes():
     assert client.next_response(Operation.FEED) == (FEED_PAGE, CORRELATION)
 
 
-def test_a_probe_response_matches_its_expected_bytes():
+def test_a_log_status_probe_response_encodes_to_and_decodes_from_its_expected_bytes():
     data = bytes.fromhex(PROBE_RESPONSE)
     received = Received(None, None, Operation.PROBE, 0)
     assert ServerConnection(LIMITS).response(received, FACTS) == data

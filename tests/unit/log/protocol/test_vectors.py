@@ -33,7 +33,9 @@ def taken_by_a_client(frame: bytes, operation: Operation):
 
 
 @pytest.mark.parametrize("vector", requests("canonical"), ids=repr)
-def test_a_request_vector_decodes_to_its_expected_value(vector: Vector):
+def test_the_server_decodes_each_request_frame_of_the_specification_to_its_expected_value(
+    vector: Vector,
+):
     received = taken_by_a_server(vector.frame)
     assert received == Received(
         vector.value, vector.correlation, vector.operation, len(vector.frame)
@@ -41,18 +43,22 @@ def test_a_request_vector_decodes_to_its_expected_value(vector: Vector):
 
 
 @pytest.mark.parametrize("vector", requests("canonical"), ids=repr)
-def test_an_encoded_request_matches_its_test_vector_byte_for_byte(vector: Vector):
+def test_the_client_encodes_each_example_request_of_the_specification_byte_for_byte(vector: Vector):
     assert ClientConnection(LIMITS).request(vector.value, vector.correlation) == vector.frame
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
-def test_a_response_vector_decodes_to_its_expected_value(vector: Vector):
+def test_the_client_decodes_each_response_frame_of_the_specification_to_its_expected_value(
+    vector: Vector,
+):
     responded = taken_by_a_client(vector.frame, vector.operation)
     assert responded == (vector.value, vector.correlation)
 
 
 @pytest.mark.parametrize("vector", successes("canonical"), ids=repr)
-def test_an_encoded_response_matches_its_test_vector_byte_for_byte(vector: Vector):
+def test_the_server_encodes_each_example_response_of_the_specification_byte_for_byte(
+    vector: Vector,
+):
     received = Received(None, vector.correlation, vector.operation, 0)
     assert ServerConnection(LIMITS).response(received, vector.value) == vector.frame
 
@@ -60,7 +66,9 @@ def test_an_encoded_response_matches_its_test_vector_byte_for_byte(vector: Vecto
 @pytest.mark.parametrize(
     "vector", [v for v in section("canonical") if not v.is_request and v.type == ERROR], ids=repr
 )
-def test_an_error_test_vector_decodes_to_its_error_code_and_encodes_byte_for_byte(vector: Vector):
+def test_each_example_error_of_the_specification_decodes_to_its_code_and_encodes_byte_for_byte(
+    vector: Vector,
+):
     code, text = vector.decoded["error_code"], vector.decoded["error_message"]
     failure = failure_from(code, text)
     responded = taken_by_a_client(vector.frame, Operation.WRITE)
@@ -91,14 +99,14 @@ def test_alternative_encodings_that_the_specification_allows_decode_to_the_expec
 
 
 @pytest.mark.parametrize("vector", [v for v in section("reject") if v.is_request], ids=repr)
-def test_the_server_reports_a_protocol_violation_for_each_invalid_request_test_vector(
+def test_the_server_reports_a_protocol_violation_for_each_invalid_example_request(
     vector: Vector,
 ):
     taken = taken_by_a_server(vector.frame)
     assert isinstance(taken, ProtocolViolation)
 
 
-def test_the_client_raises_a_protocol_error_for_invalid_response_test_vectors():
+def test_the_client_raises_a_protocol_error_for_invalid_example_responses():
     for name, operation in (
         ("rej_access_level_string", Operation.IDENTIFY),
         ("rej_protocol_error_nil", Operation.WRITE),
@@ -111,7 +119,7 @@ def test_the_client_raises_a_protocol_error_for_invalid_response_test_vectors():
 
 
 @pytest.mark.parametrize("vector", section("not_served"), ids=repr)
-def test_an_unsupported_request_is_reported_as_an_unknown_type(vector: Vector):
+def test_the_server_reports_an_unsupported_request_as_an_unknown_message_type(vector: Vector):
     """Watch, lists and schemas: the last frame reports "not applied", and the connection closes."""
     violation = taken_by_a_server(vector.frame)
     assert violation.farewell == named("res_protocol_error").frame
@@ -132,6 +140,6 @@ def test_the_client_raises_an_error_on_a_protocol_version_2_response():
         client.next_response(Operation.WRITE)
 
 
-def test_an_empty_stream_yields_no_request():
+def test_server_and_client_decoders_ask_for_more_data_when_no_bytes_have_arrived():
     assert taken_by_a_server(b"") is NEED_DATA
     assert taken_by_a_client(b"", Operation.WRITE) is NEED_DATA

@@ -52,7 +52,7 @@ def taken(*frames: bytes) -> list[Received | ProtocolViolation]:
 
 
 @pytest.mark.parametrize("vector", of_version_2(requests=True), ids=repr)
-def test_a_fixed_width_request_decodes_to_the_same_value_as_its_messagepack_equivalent(
+def test_a_protocol_version_2_request_decodes_to_the_same_value_as_its_messagepack_equivalent(
     vector: Vector,
 ):
     (old,) = taken(vector.frame)
@@ -63,7 +63,9 @@ def test_a_fixed_width_request_decodes_to_the_same_value_as_its_messagepack_equi
 
 
 @pytest.mark.parametrize("vector", of_version_2(requests=True), ids=repr)
-def test_a_truncated_fixed_width_request_is_a_protocol_violation(vector: Vector):
+def test_the_server_reports_a_truncated_protocol_version_2_request_as_a_protocol_violation(
+    vector: Vector,
+):
     for end in range(len(vector.body)):
         size = end.to_bytes(4, "little")
         (message,) = taken(vector.frame[:8] + size + size + b"\0" + vector.body[:end])
@@ -72,14 +74,16 @@ def test_a_truncated_fixed_width_request_is_a_protocol_violation(vector: Vector)
 
 
 @pytest.mark.parametrize("vector", of_version_2(requests=False), ids=repr)
-def test_an_encoded_fixed_width_response_matches_its_test_vector_byte_for_byte(vector: Vector):
+def test_the_server_encodes_protocol_version_2_responses_exactly_as_in_the_specification(
+    vector: Vector,
+):
     meant = twin(vector)
     received = Received(None, meant.correlation, meant.operation, 0, VERSIONS[2])
     assert ServerConnection(LIMITS).response(received, meant.value) == vector.frame
 
 
 @pytest.mark.parametrize("name", ["error_occ", "error_not_leader", "error_shard_routing"])
-def test_an_encoded_fixed_width_error_matches_its_test_vector_byte_for_byte(name: str):
+def test_the_server_encodes_protocol_version_2_errors_exactly_as_in_the_specification(name: str):
     meant = named("res_" + name)
     failure = Failure(meant.decoded["error_code"], {}, meant.decoded["error_message"])
     received = Received(None, meant.correlation, Operation.WRITE, 0, VERSIONS[2])
@@ -98,7 +102,7 @@ def test_protocol_versions_4_and_5_require_identify_as_the_first_request(version
 
 
 @pytest.mark.parametrize("other", [2, 3, 5])
-def test_a_version_4_connection_cannot_change_its_version(other: int):
+def test_a_connection_that_uses_protocol_version_4_cannot_switch_to_another_version(other: int):
     frame = named("v2_req_write_min" if other == 2 else "req_write_min").frame
     _, violation = taken(IDENTIFY_4, as_version(frame, other))
     assert violation.reason == f"protocol version {other}"
@@ -123,7 +127,7 @@ def test_protocol_versions_4_and_5_encode_a_version_conflict_as_its_own_message_
     assert sent.hex() == "050000000e000000" + size * 2 + "00" + body
 
 
-def test_a_version_4_identify_gets_a_version_4_response():
+def test_the_server_encodes_identify_and_write_responses_in_protocol_version_4_if_the_request_used_it():
     received = Received(None, None, Operation.IDENTIFY, 0, VERSIONS[4])
     sent = ServerConnection(LIMITS).response(received, Identified())
     assert sent == bytes.fromhex("04000000 10000000 05000000 05000000 00 0000000000")

@@ -66,7 +66,7 @@ def test_minimum_and_maximum_event_filters_are_inclusive(name: str) -> None:
         assert has_event_conditions(filters) is True
 
 
-def test_type_filters_match_major_types_and_an_empty_list_matches_all() -> None:
+def test_an_event_type_filter_selects_only_the_listed_types_and_an_empty_list_selects_all() -> None:
     assert selects_event(ReadFilters(include_types=(5, 9)), EVENT) is True
     assert selects_event(ReadFilters(include_types=(6,)), EVENT) is False
     assert selects_event(ReadFilters(include_types=()), EVENT) is True

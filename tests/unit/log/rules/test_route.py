@@ -28,7 +28,9 @@ def write(*keys: AggregateKey) -> Write:
 @pytest.mark.parametrize(
     ("rule", "part"), [("org_id", 0), ("aggregate_type_id", 1), ("aggregate_id", 2)]
 )
-def test_the_shard_is_the_routing_value_modulo_the_shard_count(rule: str, part: int) -> None:
+def test_an_aggregates_log_partition_is_the_configured_part_of_its_key_modulo_the_partition_count(
+    rule: str, part: int
+) -> None:
     limits = replace(Limits(), num_shards=7, routing_rule=rule)
     for number in (0, 6, 7, 2**64 + 3, LARGE):
         parts = [5, 5, 5]
@@ -36,7 +38,7 @@ def test_the_shard_is_the_routing_value_modulo_the_shard_count(rule: str, part: 
         assert shard_of(key(*parts), limits) == number % 7
 
 
-def test_a_write_to_aggregates_on_different_shards_is_rejected() -> None:
+def test_routing_rejects_a_write_to_aggregates_in_different_log_partitions() -> None:
     limits = replace(Limits(), num_shards=4)
     assert check_routing(write(key(1, 1, 1), key(9, 9, 5)), limits) is None
     result = check_routing(write(key(1, 1, 1), key(1, 1, 2)), limits)
@@ -44,7 +46,7 @@ def test_a_write_to_aggregates_on_different_shards_is_rejected() -> None:
     assert check_routing(write(key(1, 1, 1), key(1, 1, 2)), Limits()) is None
 
 
-def test_a_request_without_aggregates_cannot_be_routed() -> None:
+def test_routing_rejects_a_write_or_delete_that_lists_no_aggregates() -> None:
     for request in (Write(CLIENT, ()), Delete(CLIENT, ())):
         result = check_routing(request, Limits())
         assert result is not None

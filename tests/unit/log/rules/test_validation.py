@@ -123,7 +123,7 @@ def test_a_write_to_a_deleted_aggregate_is_rejected_unless_both_delete_and_write
 @pytest.mark.parametrize(
     ("head", "version"), [(NEVER, 0), (LIVE, 5), (DELETED, 5)], ids=["never", "live", "deleted"]
 )
-def test_the_expected_version_of_a_deleted_aggregate_is_its_newest_version(
+def test_a_write_to_a_deleted_aggregate_checks_its_expected_version_against_the_last_version(
     head: Head, version: int
 ) -> None:
     assert type(validate(part(1, at=version), uncommitted=Uncommitted(head))) is tuple
@@ -161,7 +161,7 @@ def test_any_client_sequence_is_accepted_when_sequence_enforcement_is_off() -> N
         assert type(validate(part(seq, enforce=False), uncommitted=uncommitted, jump=10)) is tuple
 
 
-def test_a_writes_lowest_sequence_is_checked_and_its_highest_is_recorded() -> None:
+def test_validation_checks_the_lowest_client_sequence_of_a_write_and_records_the_highest() -> None:
     result = validate(part(9, 6, 8), uncommitted=Uncommitted(LIVE, highest_seq=5))
     assert type(result) is tuple
     assert result[0].highest_seq == 9
@@ -180,7 +180,7 @@ def test_client_sequence_zero_is_accepted_when_the_highest_recorded_sequence_is_
     ) == SequenceInFlight(KEY, 0, 0)
 
 
-def test_a_client_sequence_of_an_uncommitted_write_is_reported_as_in_flight_instead_of_taken() -> (
+def test_a_write_that_reuses_an_uncommitted_client_sequence_is_rejected_as_in_flight_not_as_taken() -> (
     None
 ):
     assert validate(
@@ -200,7 +200,7 @@ def test_a_client_sequence_of_an_uncommitted_write_is_reported_as_in_flight_inst
     )
 
 
-def test_the_client_sequence_jump_limit_counts_from_the_highest_committed_or_in_flight_sequence() -> (
+def test_a_client_sequence_too_far_above_the_highest_committed_or_in_flight_one_is_rejected() -> (
     None
 ):
     assert (
@@ -235,14 +235,16 @@ def test_a_write_advances_the_version_by_one_and_the_event_sequence_by_its_event
     assert head == Head(Lifecycle.LIVE, 1, 6, 12, 2, False, False, 500, CLIENT, USER)
 
 
-def test_recreating_a_deleted_aggregate_with_continuation_continues_its_version_numbers() -> None:
+def test_a_recreated_aggregate_continues_its_version_numbers_if_its_delete_allowed_that() -> None:
     head = head_of(
         validate(part(1), uncommitted=Uncommitted(replace(DELETED, allow_continuation=True)))
     )
     assert head == Head(Lifecycle.LIVE, 2, 6, 10, 6, False, False, 500, CLIENT, USER)
 
 
-def test_recreating_a_deleted_aggregate_without_continuation_starts_at_version_one() -> None:
+def test_a_recreated_aggregate_starts_at_version_one_unless_its_delete_allowed_continued_numbering() -> (
+    None
+):
     head = head_of(validate(part(1, 2), uncommitted=Uncommitted(DELETED)))
     assert head == Head(Lifecycle.LIVE, 2, 1, 2, 1, False, False, 500, CLIENT, USER)
 
@@ -273,7 +275,7 @@ def delete(*parts: DeletePart, uncommitted: Uncommitted) -> AdmittedChanges | Re
 
 
 @pytest.mark.parametrize("flags", [(a, b) for a in (True, False) for b in (True, False)])
-def test_a_delete_keeps_the_aggregates_version_and_stores_the_recreate_and_continuation_flags(
+def test_a_delete_keeps_the_version_and_stores_whether_recreation_and_continued_numbering_are_allowed(
     flags: tuple[bool, bool],
 ) -> None:
     head = head_of(delete(DeletePart(KEY, 5, *flags), uncommitted=Uncommitted(LIVE)))

@@ -27,14 +27,14 @@ def test_a_new_event_keeps_its_arguments_and_has_event_sequence_zero() -> None:
     assert Event.new(1, b"x", client_seq=4, event_id=None).event_id is None
 
 
-def test_the_write_to_helper_builds_a_single_part_write() -> None:
+def test_the_write_to_constructor_builds_a_write_request_for_one_aggregate() -> None:
     event = Event.new(1, b"x", client_seq=4, event_id=None)
     write = Write.to(KEY, [event], client_id=UUID(int=7), expected_version=3, user_id=UUID(int=8))
     assert write == Write(UUID(int=7), (Part(KEY, (event,), 3, True, True),), UUID(int=8))
     assert Write.to(KEY, [event], client_id=UUID(int=7), expected_version=3).user_id is None
 
 
-def test_responses_of_different_types_are_never_equal() -> None:
+def test_log_responses_of_different_types_are_unequal_even_with_equal_fields() -> None:
     assert SequenceTaken(KEY, 1, 1) != SequenceInFlight(KEY, 1, 1)
     assert (SequenceTaken(KEY, 1, 1) == SequenceInFlight(KEY, 1, 1)) is False
     assert SequenceTaken(KEY, 1, 1) == SequenceTaken(KEY, 1, 1)

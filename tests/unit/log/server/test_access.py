@@ -231,7 +231,9 @@ async def test_mutual_tls_identifies_the_caller_and_verifies_both_sides(tmp_path
         assert scene.server.log_position == 1
 
 
-async def test_large_pages_and_many_requests_pass_through_tls(tmp_path):
+async def test_a_tls_connection_to_the_log_server_carries_a_large_event_and_many_concurrent_writes(
+    tmp_path,
+):
     authority = Authority(tmp_path)
     server = authority.issue("log.example")
     async with running(tls=server_context(server, server)) as scene:
@@ -252,7 +254,9 @@ async def test_the_server_closes_connections_whose_tls_handshake_times_out(tmp_p
 
 
 @pytest.mark.parametrize("limit", ["handshakes_max", "address_handshakes_max"])
-async def test_exceeding_the_handshake_limit_closes_the_oldest_handshake(tmp_path, limit):
+async def test_the_server_closes_the_oldest_connections_when_too_many_tls_handshakes_are_pending(
+    tmp_path, limit
+):
     """Guards against strangers who hold every descriptor of the server with handshakes they never finish."""
     async with tls_running(tmp_path, handshake_timeout_s=600, **{limit: 20}) as scene:
         with silent(scene.port, 64) as clients:
@@ -310,7 +314,9 @@ def silent(port: int, count: int) -> Iterator[list[socket.socket]]:
         ("", "unix"),
     ],
 )
-def test_client_addresses_are_grouped_by_network(address, network):
+def test_the_server_maps_a_client_ip_address_to_its_network_for_per_address_limits(
+    address, network
+):
     """Guards against a host that has more IPv6 addresses than the server has places."""
     assert network_of(address) == network
 
@@ -393,7 +399,9 @@ async def test_a_large_request_from_an_unauthenticated_caller_holds_no_server_me
         assert (await till.ask(large)).versions == (1,)
 
 
-async def test_rejected_callers_free_their_connection_slots(tmp_path):
+async def test_callers_that_failed_authentication_do_not_keep_a_valid_caller_out_at_the_connection_limit(
+    tmp_path,
+):
     """Guards against strangers who are rejected once, and keep the connections of known callers."""
     limits = Limits(connections_max=2, drain_timeout_s=60)
     async with (

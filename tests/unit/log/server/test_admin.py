@@ -73,7 +73,9 @@ async def test_healthz_stays_200_and_readyz_turns_503_when_the_server_closes():
         (b"GET / HTTP/1.1\r\nX: " + b"x" * 10_000, b" 431 "),
     ],
 )
-async def test_an_unknown_admin_request_is_rejected(request_, status):
+async def test_the_admin_port_answers_an_unsupported_http_request_with_an_error_status(
+    request_, status
+):
     async with running() as scene:
         admin = await serve_admin(
             pages(scene.server, EventCounts(scene.on_event)), host="127.0.0.1", port=0
@@ -96,7 +98,7 @@ async def test_the_admin_port_closes_a_connection_whose_http_request_stays_incom
         await admin.close()
 
 
-async def test_idle_connections_do_not_block_health_checks():
+async def test_idle_connections_to_the_admin_port_do_not_block_health_checks():
     """Guards against a server that is taken for dead because a stranger holds its operator's port."""
     async with running() as scene:
         admin = await serve_admin(

@@ -183,7 +183,7 @@ async def test_exceeding_the_send_buffer_limit_drops_a_client():
         assert isinstance(await other.ask(write(2)), Appended)
 
 
-async def test_exceeding_the_total_send_buffer_drops_the_first_stalled_client():
+async def test_the_server_drops_the_first_stalled_client_when_all_unsent_responses_exceed_the_memory_limit():
     limits = Limits(admitted_bytes_max=4 * MIB)
     async with running(limits) as scene, dial(scene.port) as other, AsyncExitStack() as stack:
         await fill(other, 1, count=10, size=100_000)

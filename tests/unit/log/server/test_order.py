@@ -119,7 +119,7 @@ def peer_frame_of_identify() -> bytes:
 PROTOCOL_ERROR = struct.pack("<IIIIB", 3, 6, 1, 1, 0) + b"\x90"
 
 
-async def test_a_probe_request_returns_the_log_id_and_position():
+async def test_the_server_answers_a_status_probe_with_the_log_id_and_the_latest_log_position():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(), write(), Probe())
         *_, facts = await peer.responses(3)

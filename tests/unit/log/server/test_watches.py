@@ -79,7 +79,9 @@ async def test_a_watcher_receives_changes_and_keep_alives() -> None:
         assert await heard(peer) == frame(*created)
 
 
-async def test_changes_within_a_watchs_latency_window_are_merged_into_one_notification() -> None:
+async def test_changes_within_a_watchs_requested_notification_delay_are_merged_into_one_notification() -> (
+    None
+):
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
         await peer.send(WatchChanges(latency_ms=1_000, kinds=frozenset({ChangeKind.WRITTEN})))
         assert await heard(peer) == frame()
@@ -118,7 +120,9 @@ async def test_a_watcher_that_sends_data_or_disconnects_is_removed() -> None:
         await until(lambda: not scene.server._shared.watches._all)
 
 
-async def test_a_watch_with_an_invalid_shard_or_latency_is_rejected() -> None:
+async def test_the_server_rejects_a_watch_with_an_unknown_log_partition_or_too_long_a_notification_delay() -> (
+    None
+):
     async with running() as scene, dial(scene.port) as peer:
         for wanted, code in ((WatchChanges(shard=3), 9002), (WatchChanges(latency_ms=2_001), 8001)):
             await peer.send(wanted)
@@ -126,7 +130,9 @@ async def test_a_watch_with_an_invalid_shard_or_latency_is_rejected() -> None:
         assert await peer.rest() == b""  # 9002 leaves the connection open, and 8001 closes it
 
 
-async def test_an_invalid_proof_of_identity_closes_the_connection() -> None:
+async def test_the_server_closes_a_connection_whose_identify_request_has_invalid_key_pair_credentials() -> (
+    None
+):
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(Identify(public_key="a", nonce="a", signature="a"))
         assert (10001).to_bytes(2) in await heard(peer)

@@ -46,7 +46,7 @@ def test_the_client_id_cache_stays_bounded_for_any_number_of_clients():
         assert len(writers._known) <= WRITERS_MAX + 1
 
 
-def test_the_head_and_sequence_caches_evict_least_recently_used_entries_near_their_size_limits():
+def test_the_aggregate_and_sequence_caches_evict_least_recently_used_entries_near_their_size_limits():
     uncommitted = UncommittedState(heads_max=128, sequences_max=128)
     clients = [ClientId(UUID(int=number)) for number in (7, 8, 9)]
     for number in range(1000):
@@ -83,7 +83,7 @@ def test_the_highest_uncommitted_sequence_is_tracked_when_later_writes_have_lowe
     assert uncommitted.highest_seq(key(1), client) == 10
 
 
-def test_the_head_cache_keeps_an_aggregate_with_an_uncommitted_write():
+def test_cache_eviction_keeps_the_metadata_of_an_aggregate_with_an_uncommitted_write():
     uncommitted = UncommittedState(heads_max=1, sequences_max=1)
     uncommitted.finish_lookup([key(1)], [], Stored({}, {}))
     head = uncommitted.visible(key(1))

@@ -15,7 +15,7 @@ from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 
 
-def test_flush_fault_variables_are_ignored_unless_fault_injection_is_enabled(
+def test_environment_variables_that_slow_or_fail_a_flush_are_ignored_unless_landed_test_is_1(
     tmp_path: Path,
 ) -> None:
     file = tmp_path / "fail"
@@ -59,7 +59,9 @@ async def test_flush_fault_settings_are_read_from_the_environment(
     await writer.close()
 
 
-async def test_a_write_stays_pending_until_the_test_releases_the_held_flush() -> None:
+async def test_a_write_stays_pending_while_fault_injection_blocks_its_flush_and_commits_afterwards() -> (
+    None
+):
     writer, store = await open_scripted()
     writer.gate.hold()
     pending = submit_request(writer, write(key(1), 1))

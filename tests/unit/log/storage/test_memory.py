@@ -66,7 +66,9 @@ async def test_a_read_of_one_client_sequence_spends_no_byte_budget_on_other_batc
     assert store.read(Read(key(1), filters._replace(include_client=B)), head, 500) == Page((), None)
 
 
-async def test_a_read_returns_only_versions_within_the_given_aggregate_head() -> None:
+async def test_a_memory_store_read_returns_only_the_version_range_in_the_given_aggregate_metadata() -> (
+    None
+):
     store = await filled(9)
     head = structs.replace(store._heads[key(1)], version=5, first_version=4)
     page = store.read(Read(key(1), ReadFilters(1)), head, 1_000_000)
@@ -117,7 +119,9 @@ async def test_one_reclaim_call_frees_a_bounded_number_of_batches() -> None:
     await writer.close()
 
 
-async def test_loading_an_unknown_aggregate_returns_no_head_and_no_sequence() -> None:
+async def test_a_memory_store_lookup_omits_unknown_aggregates_and_clients_that_never_wrote() -> (
+    None
+):
     store = await filled(1)
     stored = store.load([key(1), key(2)], [(key(1), A), (key(1), B)])
     assert stored.heads.get(key(2), NEVER) == NEVER
@@ -125,7 +129,7 @@ async def test_loading_an_unknown_aggregate_returns_no_head_and_no_sequence() ->
     assert stored.sequences == {(key(1), A): 1}
 
 
-def test_the_memory_store_rejects_sharding_settings_that_differ_from_its_initial_ones() -> None:
+def test_the_memory_store_rejects_a_changed_partition_count_or_routing_rule() -> None:
     store = MemoryStore(replace(Limits(), num_shards=2), log_id=UUID(int=1))
     store.check_settings(replace(Limits(), num_shards=2))
     with pytest.raises(IncompatibleStorageError):

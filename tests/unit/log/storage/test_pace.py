@@ -136,7 +136,7 @@ async def test_fast_row_writes_run_on_the_event_loop_while_slow_flushes_run_on_a
 
 
 @pytest.mark.parametrize("commit_ms", [0.1, 50.0])
-async def test_a_commit_group_is_not_flushed_if_writing_its_rows_failed(
+async def test_the_log_writer_does_not_flush_a_group_of_writes_if_storing_their_rows_failed(
     commit_ms: float,
 ) -> None:
     disk = Disk()
@@ -150,7 +150,7 @@ async def test_a_commit_group_is_not_flushed_if_writing_its_rows_failed(
 
 
 @pytest.mark.parametrize("commit_ms", [0.1, 50.0])
-async def test_large_commit_groups_are_never_written_on_the_event_loop(
+async def test_the_log_writer_stores_a_large_group_of_writes_off_the_event_loop_thread(
     commit_ms: float,
 ) -> None:
     disk = Disk()
@@ -161,7 +161,7 @@ async def test_large_commit_groups_are_never_written_on_the_event_loop(
     assert disk.preparers[-1] != threading.get_ident()
 
 
-async def test_a_write_that_joins_a_pending_commit_group_keeps_its_own_timestamp() -> None:
+async def test_writes_that_share_one_commit_each_keep_their_own_timestamp() -> None:
     disk = Disk()
     async with opened(disk) as writer:
         await write(writer, 1)
@@ -276,7 +276,7 @@ async def test_a_commit_that_fails_on_the_event_loop_thread_returns_an_unknown_o
         assert {mine} == set(disk.threads[40:])
 
 
-def test_commit_timing_counts_as_fast_again_after_enough_fast_commits_follow_a_slow_one() -> None:
+def test_the_commit_time_estimate_drops_below_its_threshold_after_enough_fast_commits() -> None:
     pace = CommitTiming(1.0)
     assert pace.recent_ms == UNKNOWN_MS
     pace.record(2.0)
@@ -320,7 +320,7 @@ async def test_a_lone_write_is_committed_within_a_few_event_loop_iterations() ->
         assert isinstance(await result, Appended)
 
 
-def test_a_commit_is_delayed_only_while_its_group_is_growing_and_smaller_than_the_previous_group() -> (
+def test_a_commit_waits_only_while_writes_keep_arriving_and_are_fewer_than_in_the_previous_commit() -> (
     None
 ):
     company = CommitDelay()

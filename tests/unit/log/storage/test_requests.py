@@ -8,14 +8,14 @@ from tests.conformance.suite.trial import key, write
 from tests.unit.log.storage.scripted import open_scripted
 
 
-async def test_responses_are_returned_in_request_order() -> None:
+async def test_submitting_a_list_of_log_requests_returns_their_responses_in_request_order() -> None:
     writer, _ = await open_scripted()
     results = await submit_all(writer, [write(key(1), 1), GetDetails(key(2)), write(key(1), 2)])
     assert results == [Appended((1,)), AggregateMissing(key(2)), Appended((2,))]
     await writer.close()
 
 
-async def test_an_empty_request_list_completes_immediately() -> None:
+async def test_submitting_an_empty_list_of_log_requests_returns_an_empty_list() -> None:
     writer, _ = await open_scripted()
     assert await submit_all(writer, []) == []
     await writer.close()

@@ -86,7 +86,9 @@ async def test_clients_acknowledged_together_share_the_next_flush() -> None:
 @pytest.mark.parametrize(
     "limits", [replace(Limits(), group_writes_max=10), replace(Limits(), group_bytes_max=10_000)]
 )
-async def test_a_commit_group_is_bounded_in_changes_and_bytes(limits: Limits) -> None:
+async def test_the_log_writer_splits_writes_into_several_commits_at_the_count_or_byte_limit(
+    limits: Limits,
+) -> None:
     writer, store = await open_scripted(limits)
     await warm(writer, 1)
     store.commits.clear()
@@ -242,7 +244,7 @@ async def test_the_cache_keeps_an_aggregate_needed_by_a_write_that_awaits_anothe
     await writer.close()
 
 
-async def test_the_cache_evicts_the_least_recently_used_aggregate_head_first() -> None:
+async def test_the_log_writers_cache_evicts_the_least_recently_used_aggregate_first() -> None:
     writer, store = await open_scripted(replace(Limits(), cached_heads_max=2))
     await warm(writer, 1)
     await warm(writer, 2)
@@ -372,7 +374,7 @@ async def test_a_commit_with_an_unknown_outcome_stops_the_writer_permanently(
     await writer.close()
 
 
-async def test_a_failed_read_does_not_affect_other_reads() -> None:
+async def test_a_storage_error_in_one_log_read_does_not_fail_a_concurrent_read() -> None:
     facts = Recorded()
     writer, store = await open_scripted(replace(Limits(), readers_max=1), facts=facts)
     await warm(writer, 1, 2)
@@ -393,7 +395,9 @@ async def test_a_failed_read_does_not_affect_other_reads() -> None:
 
 
 @pytest.mark.real_loop
-async def test_a_callback_that_raises_does_not_block_other_responses() -> None:
+async def test_a_response_callback_that_raises_does_not_stop_the_log_writer_from_answering_other_requests() -> (
+    None
+):
     writer, _ = await open_scripted()
     await warm(writer, 1)
     raised: list[object] = []
@@ -440,12 +444,14 @@ async def test_opening_the_writer_propagates_the_stores_open_error() -> None:
 
 
 @pytest.mark.parametrize("setting", ["routing_rule=org", "num_shards=0"])
-def test_invalid_sharding_is_a_configuration_error(setting: str) -> None:
+def test_an_invalid_log_partitioning_setting_raises_a_configuration_error(setting: str) -> None:
     with pytest.raises(ConfigurationError):
         with_settings(Limits(), [setting])
 
 
-async def test_after_close_requests_are_rejected_and_waiting_feed_reads_end() -> None:
+async def test_closing_the_log_writer_ends_waiting_feed_reads_and_rejects_new_requests_as_busy() -> (
+    None
+):
     writer, _ = await open_scripted()
     waiting = submit_request(writer, FeedRead(0, wait_ms=30_000))
     pending = submit_request(writer, write(key(1), 1))
@@ -588,7 +594,9 @@ async def test_closing_the_writer_lets_a_running_space_reclamation_step_finish()
 
 
 @pytest.mark.parametrize("when", ["while an empty slice runs", "long before its flush"])
-async def test_batches_trimmed_during_a_reclaim_step_are_reclaimed_later(when: str) -> None:
+async def test_batches_trimmed_while_a_flush_or_space_reclamation_is_pending_are_reclaimed_later(
+    when: str,
+) -> None:
     writer, store = await open_scripted()
     await submit_all(writer, [write(key(1), seq) for seq in range(1, 4)])
     if when == "long before its flush":

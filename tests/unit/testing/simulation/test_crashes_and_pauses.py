@@ -136,7 +136,7 @@ async def test_a_crashed_simulated_store_rejects_further_commits():
     assert await versions(disk) == 1
 
 
-async def test_the_checker_detects_a_write_acknowledged_before_it_is_durable():
+async def test_the_simulation_checker_detects_a_write_acknowledged_before_it_is_durable():
     disk = Disk("memory")
     writer, store = await opened(disk)
     requested = write(key(1), 1)

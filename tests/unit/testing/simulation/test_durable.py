@@ -64,7 +64,7 @@ async def born(disk: Disk) -> Lifecycle:
     return Lifecycle(writer, store, disk)
 
 
-async def test_the_checker_detects_deleted_data_that_reappears(disk: Disk):
+async def test_the_simulation_checker_detects_a_read_that_returns_deleted_data(disk: Disk):
     life = await born(disk)
     assert isinstance(await life.does(write(ONE, 1, 2)), Appended)
     page = await life.does(Read(ONE))
@@ -79,7 +79,7 @@ async def test_the_checker_detects_deleted_data_that_reappears(disk: Disk):
     await life.writer.close()
 
 
-async def test_the_checker_allows_a_read_concurrent_with_a_write_to_return_the_old_or_new_state(
+async def test_the_simulation_checker_allows_a_read_concurrent_with_a_write_to_return_old_or_new_state(
     disk: Disk,
 ):
     life = await born(disk)
@@ -95,7 +95,9 @@ async def test_the_checker_allows_a_read_concurrent_with_a_write_to_return_the_o
     await life.writer.close()
 
 
-async def test_the_checker_requires_trimmed_data_to_be_gone_and_the_rest_to_remain(disk: Disk):
+async def test_the_simulation_checker_detects_reads_that_return_trimmed_data_or_omit_untrimmed_data(
+    disk: Disk,
+):
     life = await born(disk)
     for seq in (1, 2, 3):
         await life.does(write(ONE, seq))
@@ -119,7 +121,9 @@ async def test_the_checker_requires_trimmed_data_to_be_gone_and_the_rest_to_rema
     await life.writer.close()
 
 
-async def test_the_checker_detects_a_sequence_reused_after_a_delete(disk: Disk):
+async def test_the_simulation_checker_detects_a_client_sequence_accepted_again_after_a_delete(
+    disk: Disk,
+):
     life = await born(disk)
     await life.does(write(ONE, 1))
     await life.does(delete(ONE, recreate=True))
@@ -132,7 +136,9 @@ async def test_the_checker_detects_a_sequence_reused_after_a_delete(disk: Disk):
     await life.writer.close()
 
 
-async def test_the_checker_detects_different_data_after_a_restart(disk: Disk, monkeypatch):
+async def test_the_simulation_checker_detects_a_store_that_loads_different_data_after_a_restart(
+    disk: Disk, monkeypatch
+):
     life = await born(disk)
     for seq in (1, 2):
         await life.does(write(ONE, seq))
@@ -153,7 +159,7 @@ async def test_the_checker_detects_different_data_after_a_restart(disk: Disk, mo
     await later.writer.close()
 
 
-async def test_the_checker_allows_a_file_to_lack_only_deleted_or_trimmed_data():
+async def test_the_simulation_checker_allows_a_log_file_to_lack_only_deleted_or_trimmed_data():
     disk = Disk("sqlite")
     life = await born(disk)
     for seq in (1, 2, 3):

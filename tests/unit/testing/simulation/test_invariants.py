@@ -103,30 +103,34 @@ def broken(history) -> set[str]:
     return {invariant.__name__ for invariant in INVARIANTS if list(invariant(history))}
 
 
-def test_a_correct_history_violates_no_invariant(history):
+def test_the_simulation_checker_accepts_a_history_that_violates_no_invariant(history):
     assert set() == broken(history)
 
 
-def test_a_duplicated_event_is_a_violation(history):
+def test_the_simulation_checker_reports_a_request_whose_event_was_committed_twice(history):
     twice = batch(3, deposited(50), seq=3)
     history.truth.batches[KEY_A] += (twice,)
     reported_feed(history)
     assert {"a_request_commits_at_most_once"} == broken(history)
 
 
-def test_an_event_id_reused_by_another_client_is_not_reported_as_a_duplicate(history):
+def test_the_simulation_checker_accepts_an_event_id_reused_by_another_client(history):
     history.truth.batches[KEY_A] += (batch(3, deposited(5), seq=1, client=CLIENT),)
     reported_feed(history)
     assert set() == broken(history)
 
 
-def test_a_half_committed_transfer_is_a_violation(history):
+def test_the_simulation_checker_reports_a_money_transfer_committed_to_only_one_of_its_two_accounts(
+    history,
+):
     history.truth.batches[KEY_B] = ()
     reported_feed(history)
     assert "a_transfer_is_atomic" in broken(history)
 
 
-def test_a_successful_command_whose_event_is_missing_from_the_log_is_a_violation(history):
+def test_the_simulation_checker_reports_a_successful_command_whose_event_is_missing_from_the_log(
+    history,
+):
     history.truth.batches[KEY_A] = history.truth.batches[KEY_A][1:]
     assert "every_success_is_in_the_log" in broken(history)
 
@@ -139,35 +143,41 @@ def test_a_successful_command_whose_event_is_missing_from_the_log_is_a_violation
         Done((answer(A, 50, 9),), (9,), ResponseSource.FRESH),
     ],
 )
-def test_a_success_with_a_wrong_balance_or_version_is_a_violation(history, reported):
+def test_the_simulation_checker_reports_a_success_response_with_a_wrong_account_balance_or_version(
+    history, reported
+):
     history.calls[0].outcome = reported
     assert "every_success_is_in_the_log" in broken(history)
 
 
-def test_a_response_with_a_version_older_than_its_event_is_a_violation(history):
+def test_the_simulation_checker_reports_a_response_with_a_version_older_than_its_event(history):
     history.calls[1].outcome = Done(
         (answer(A, 50, 1), answer(B, 20, 1)), (1, 1), ResponseSource.REBUILT
     )
     assert "every_success_is_in_the_log" in broken(history)
 
 
-def test_a_retry_with_a_different_response_is_a_violation(history):
+def test_the_simulation_checker_reports_a_retry_whose_response_differs_from_the_original(history):
     history.calls[2].outcome = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
     assert {"a_retry_gets_the_original_response"} == broken(history)
 
 
-def test_a_retry_after_the_idempotency_window_may_get_a_different_rebuilt_response(history):
+def test_the_simulation_checker_accepts_a_different_response_to_a_retry_after_the_key_expired(
+    history,
+):
     history.calls[2].outcome = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
     history.calls[2].ended_at = 100.0
     assert set() == broken(history)
 
 
-def test_rejecting_the_retry_of_a_successful_command_is_a_violation(history):
+def test_the_simulation_checker_reports_a_rejected_retry_of_a_successful_command(history):
     history.calls[2].outcome = CommandRejected(Reject("insufficient_funds"), (0,))
     assert {"a_retry_gets_the_original_response"} == broken(history)
 
 
-def test_a_committed_request_whose_every_call_reported_not_applied_is_a_violation(history):
+def test_the_simulation_checker_reports_a_committed_request_whose_callers_were_all_told_it_failed(
+    history,
+):
     history.calls[0].outcome = history.calls[2].outcome = Conflicted()
     assert {"a_request_reported_not_applied_has_no_event"} == broken(history)
     history.calls[2].outcome = Unresolved(Applied.UNKNOWN)
@@ -176,7 +186,9 @@ def test_a_committed_request_whose_every_call_reported_not_applied_is_a_violatio
     assert set() == broken(history)
 
 
-def test_a_call_that_reports_not_applied_although_its_own_write_committed_is_a_violation(history):
+def test_the_simulation_checker_reports_a_call_that_returned_a_conflict_although_its_write_committed(
+    history,
+):
     parts = ((KEY_A, 0, 1),)
     history.take(RecordedCall(4, history.requests[0], "replica-1", 0.9, 0.95, Conflicted()))
     history.entries = [TimelineEntry(0.9, "replica-1", "log.write", {**of(4), "parts": parts})]
@@ -201,7 +213,7 @@ def of(call):
     return {"call": call, "event_id": ONE}
 
 
-def test_a_negative_balance_is_a_violation(history):
+def test_the_simulation_checker_reports_a_negative_account_balance(history):
     history.truth.batches[KEY_B] += (
         batch(2, Movement(BankEventType.WITHDRAWN, 21), seq=2, event_id=EventId(UUID(int=9))),
     )
@@ -210,12 +222,14 @@ def test_a_negative_balance_is_a_violation(history):
 
 
 @pytest.mark.parametrize(("cents", "version"), [(31, 2), (0, 3)])
-def test_a_read_of_a_state_that_never_existed_is_a_violation(history, cents, version):
+def test_the_simulation_checker_reports_a_read_of_a_state_that_never_existed(
+    history, cents, version
+):
     history.looks.append(PlainRead(KEY_A, "replica-1", 0.0, 0.1, cents, version))
     assert {"balances_fold_from_the_log"} == broken(history)
 
 
-def test_a_read_that_misses_an_acknowledged_write_is_a_violation(history):
+def test_the_simulation_checker_reports_a_read_that_misses_an_acknowledged_write(history):
     history.looks.append(PlainRead(KEY_A, "replica-1", 2.6, 2.7, 50, 1))
     assert {"a_read_sees_acknowledged_writes"} == broken(history)
 
@@ -230,13 +244,13 @@ def test_a_read_that_misses_an_acknowledged_write_is_a_violation(history):
     ],
     ids=["version", "sequence", "event_seq", "stamp"],
 )
-def test_out_of_order_numbering_in_the_log_is_a_violation(history, wrong):
+def test_the_simulation_checker_reports_out_of_order_numbering_in_the_log(history, wrong):
     history.truth.batches[KEY_A] += (wrong,)
     reported_feed(history)
     assert "versions_have_no_gap" in broken(history)
 
 
-def test_a_feed_that_omits_or_reorders_entries_is_a_violation(history):
+def test_the_simulation_checker_reports_a_feed_that_omits_or_reorders_entries(history):
     history.truth.feed = history.truth.feed[:-1]
     assert {"the_feed_agrees_with_the_log"} == broken(history)
     reported_feed(history)
@@ -248,7 +262,9 @@ def test_a_feed_that_omits_or_reorders_entries_is_a_violation(history):
     assert {"the_feed_agrees_with_the_log"} == broken(history)
 
 
-def test_a_log_file_that_lacks_readable_or_acknowledged_events_is_a_violation(history):
+def test_the_simulation_checker_reports_a_log_file_that_lacks_readable_or_acknowledged_events(
+    history,
+):
     filed = {
         key.packed: [as_filed(each) for each in batches]
         for key, batches in history.truth.batches.items()
@@ -275,7 +291,7 @@ def action(history, *landed_on, is_reported=True):
     ]
 
 
-def test_a_partial_lost_or_duplicated_write_is_a_violation(history):
+def test_the_simulation_checker_reports_a_partial_lost_or_duplicated_write(history):
     action(history, KEY_A, KEY_B)
     assert set() == broken(history)
     action(history, is_reported=False)
@@ -285,7 +301,7 @@ def test_a_partial_lost_or_duplicated_write_is_a_violation(history):
         assert {"acknowledged_random_writes_are_stored"} == broken(history)
 
 
-def test_an_acknowledged_delete_missing_from_the_log_is_a_violation(history):
+def test_the_simulation_checker_reports_an_acknowledged_delete_missing_from_the_log(history):
     history.random_writes = [
         WriterOperation(Delete(CLIENT, (DeletePart(KEY_A, None, True, True),)), is_reported=True)
     ]
@@ -294,7 +310,7 @@ def test_an_acknowledged_delete_missing_from_the_log_is_a_violation(history):
     assert set() == broken(history)
 
 
-def test_a_write_that_reaches_the_engine_twice_is_a_violation(history):
+def test_the_simulation_checker_reports_a_write_submitted_once_that_reaches_the_log_twice(history):
     parts = ((KEY_A, 0, 1),)
     handed = TimelineEntry(
         1.0, "replica-1", "log.write", {"call": 1, "parts": parts, "event_id": ONE}
@@ -306,7 +322,9 @@ def test_a_write_that_reaches_the_engine_twice_is_a_violation(history):
     assert {"a_write_is_sent_at_most_once"} == broken(history)
 
 
-def test_reporting_a_taken_sequence_for_a_stale_expected_version_is_a_violation(history):
+def test_the_simulation_checker_reports_a_duplicate_sequence_error_where_a_version_conflict_was_due(
+    history,
+):
     def told(parts):
         fields = {"call": 1, "answer": "SequenceTaken", "parts": parts}
         return [TimelineEntry(1.0, "replica-1", "log.wrote", fields)]
@@ -317,7 +335,9 @@ def test_reporting_a_taken_sequence_for_a_stale_expected_version_is_a_violation(
     assert {"expected_version_is_checked_before_sequence"} == broken(history)
 
 
-def test_a_lost_or_duplicated_event_without_expected_version_is_a_violation(history):
+def test_the_simulation_checker_reports_a_lost_or_duplicated_write_that_had_no_expected_version(
+    history,
+):
     event_id = EventId(UUID(int=9))
     history.shipped = [Shipped(KEY_A, 1, event_id, 5)]
     assert {"an_unguarded_write_commits_once"} == broken(history)
@@ -332,7 +352,9 @@ def test_a_lost_or_duplicated_event_without_expected_version_is_a_violation(hist
     assert {"an_unguarded_write_commits_once"} == broken(history)
 
 
-def test_a_retry_may_get_the_original_response_after_an_earlier_retry_got_a_rebuilt_one(history):
+def test_the_simulation_checker_accepts_the_original_response_after_a_retry_got_a_recomputed_one(
+    history,
+):
     one = history.requests[0]
     history.calls[0].outcome = None
     rebuilt = Done((answer(A, 30, 2),), (2,), ResponseSource.REBUILT)
@@ -342,7 +364,9 @@ def test_a_retry_may_get_the_original_response_after_an_earlier_retry_got_a_rebu
     assert set() == broken(history)
 
 
-def test_a_missing_response_without_faults_is_a_violation(history):
+def test_the_simulation_checker_reports_a_request_that_gets_no_response_while_no_faults_are_injected(
+    history,
+):
     history.calls[2].is_last = True
     assert set() == broken(history)
     history.calls[2].outcome = None
@@ -353,7 +377,9 @@ def broken_of_a_subject(history) -> set[str]:
     return {invariant.__name__ for invariant in OF_A_SUBJECT if list(invariant(history))}
 
 
-def test_generic_invariants_detect_a_half_committed_command_in_a_custom_domain(history):
+def test_the_simulation_checker_reports_a_half_committed_command_of_a_user_defined_application(
+    history,
+):
     assert set() == broken_of_a_subject(history)
     history.truth.batches[KEY_B] = ()
     reported_feed(history)
@@ -362,7 +388,7 @@ def test_generic_invariants_detect_a_half_committed_command_in_a_custom_domain(h
     )
 
 
-def test_a_simulated_domain_can_report_its_own_invariant_violations(history):
+def test_the_simulation_checker_reports_failures_from_a_user_defined_invariant_check(history):
     class Subject:
         def check(self, log):
             yield f"{len(log)} aggregates are too many"

@@ -52,7 +52,7 @@ async def test_the_simulated_loop_discards_cancelled_timers_and_still_fires_the_
     assert seen == ["kept"] * len(kept)
 
 
-async def test_one_executor_thread_runs_and_completes_calls_in_order():
+async def test_a_simulated_single_thread_executor_runs_and_completes_calls_in_submission_order():
     loop = asyncio.get_running_loop()
     executor = ThreadPoolExecutor(max_workers=1)
     ran: list[int] = []
@@ -67,7 +67,7 @@ async def test_one_executor_thread_runs_and_completes_calls_in_order():
     assert not executor._threads  # nothing was started
 
 
-def test_several_executor_threads_complete_calls_in_seeded_order():
+def test_the_simulation_seed_determines_the_order_in_which_concurrent_thread_calls_complete():
     async def order() -> tuple[int, ...]:
         reported: list[int] = []
 
@@ -103,14 +103,14 @@ async def test_an_executor_call_cancelled_before_it_starts_never_runs():
     assert ran == ["first", "third"]
 
 
-async def test_a_shut_down_executor_accepts_no_call():
+async def test_the_simulated_loop_raises_on_a_call_submitted_to_an_executor_that_was_shut_down():
     executor = ThreadPoolExecutor(max_workers=1)
     executor.shutdown()
     with pytest.raises(RuntimeError, match="after shutdown"):
         asyncio.get_running_loop().run_in_executor(executor, print)
 
 
-async def test_an_error_in_a_thread_is_raised_where_it_is_awaited():
+async def test_the_simulated_loop_raises_an_exception_from_a_thread_call_in_the_awaiting_coroutine():
     with pytest.raises(ZeroDivisionError):
         await asyncio.to_thread(lambda: 1 / 0)
 
@@ -184,7 +184,7 @@ def test_an_endless_simulation_fails_at_its_time_limit():
         testing.run(ticks(), horizon_s=100)
 
 
-def test_an_error_in_the_main_coroutine_propagates():
+def test_running_a_simulation_raises_the_exception_of_its_main_coroutine():
     async def main() -> None:
         raise LookupError("mine")
 

@@ -81,33 +81,33 @@ def outcomes(faults: testing.FaultSettings, seeds: int = 100) -> list[Seen]:
     return every
 
 
-def test_a_network_without_faults_delivers_everything():
+def test_the_simulated_network_delivers_every_request_and_response_when_no_fault_is_configured():
     for seen in outcomes(testing.CALM):
         assert (seen.arrived, seen.response, seen.client_end) == (REQUEST, RESPONSE, "answered")
         assert set(seen.facts) == {"net.landed"}
 
 
-def test_a_request_lost_before_delivery_never_arrives():
+def test_a_request_that_the_simulated_network_drops_before_delivery_never_reaches_the_server():
     every = outcomes(testing.FaultSettings(lose_before=1.0))
     assert {seen.arrived for seen in every} == {b""}
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
-def test_a_request_lost_after_delivery_arrives_but_gets_no_response():
+def test_a_simulated_network_loss_after_delivery_lets_the_request_arrive_but_drops_the_response():
     every = outcomes(testing.FaultSettings(lose_after=1.0))
     assert {seen.arrived for seen in every} == {REQUEST}
     assert {seen.response for seen in every} == {b""}
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
-def test_the_silence_setting_decides_whether_a_lost_request_times_out_or_gets_a_reset():
+def test_the_simulated_network_turns_a_lost_request_into_a_timeout_or_a_reset_as_configured():
     loud = outcomes(testing.FaultSettings(lose_after=1.0, silence=0.0))
     assert {seen.client_end for seen in loud} == {"ConnectionResetError"}
     silent = outcomes(testing.FaultSettings(lose_before=1.0, silence=1.0))
     assert {seen.client_end for seen in silent} == {"TimeoutError"}
 
 
-def test_a_reset_can_occur_after_any_number_of_bytes_in_either_direction():
+def test_the_simulated_network_can_reset_a_connection_at_varying_points_of_a_request_or_after_it():
     every = outcomes(testing.FaultSettings(reset=0.5), seeds=400)
     cut = {len(seen.arrived) for seen in every}
     assert len(cut) > 50
@@ -123,7 +123,7 @@ def test_a_half_close_ends_only_one_direction_of_a_connection():
     assert {seen.client_end for seen in every} == {"IncompleteReadError"}
 
 
-def test_a_connection_attempt_may_be_refused_or_hang():
+def test_the_simulated_network_refuses_a_connection_attempt_or_lets_it_time_out_as_configured():
     rejected = outcomes(testing.FaultSettings(refuse=1.0))
     assert {seen.client_end for seen in rejected} == {"ConnectionRefusedError"}
     unanswered = outcomes(testing.FaultSettings(unanswered=1.0))
@@ -160,7 +160,7 @@ async def segments(seen: list[bytes]) -> None:
 @pytest.mark.parametrize(
     "faults", [testing.FaultSettings(split=0.5), testing.FaultSettings(merge=0.5)]
 )
-def test_segments_are_split_and_merged_but_bytes_keep_their_order(faults):
+def test_the_simulated_network_splits_and_merges_segments_but_keeps_the_byte_order(faults):
     cuts = set()
     for seed in range(100):
         seen: list[bytes] = []

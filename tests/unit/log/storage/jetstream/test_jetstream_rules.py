@@ -15,7 +15,7 @@ from landed.log.storage.jetstream.rules import Outcome, PublishResult, SequenceO
 MIB = 1 << 20
 
 
-def test_a_publish_with_unknown_outcome_fails_only_if_another_nodes_message_holds_its_sequence() -> (
+def test_a_retried_jetstream_publish_counts_as_failed_only_if_another_node_took_its_stream_sequence() -> (
     None
 ):
     """Guards against rejecting a write that an earlier attempt has stored or will store."""
@@ -27,7 +27,9 @@ def test_a_publish_with_unknown_outcome_fails_only_if_another_nodes_message_hold
     assert rejected is Outcome.NOT_STORED
 
 
-def test_a_publish_is_committed_if_its_own_message_is_at_the_expected_sequence() -> None:
+def test_a_retried_jetstream_publish_counts_as_committed_if_its_own_message_holds_the_stream_sequence() -> (
+    None
+):
     """Guards against a write that is sent again because the response to its first attempt was lost."""
     found = rules.classify_publish(
         PublishResult.OTHER_SEQUENCE, SequenceOwner.OURS, was_unknown=True
@@ -41,7 +43,9 @@ def test_a_node_may_claim_leadership_only_after_the_stream_was_silent_for_a_full
     assert rules.may_claim(newest_since_s=10.0, now_s=13.0, lease_s=3.0)
 
 
-def test_a_leader_whose_lease_expired_returns_commit_results_but_no_state_based_responses() -> None:
+def test_a_leader_near_lease_expiry_may_report_commit_results_but_not_conflicts_or_feed_pages() -> (
+    None
+):
     """Guards against a deposed writer that returns an old version, or rejects a write because of one."""
     late = {"committed_s": 10.0, "now_s": 12.75, "lease_s": 3.0}
     for proven in (Appended((1,)), Unknown("")):
@@ -65,7 +69,9 @@ def test_a_jetstream_configuration_that_may_drop_messages_is_rejected(
     assert fault == f"{name}={value!r} must be {rules.STREAM[name]!r}"
 
 
-def test_a_snapshot_is_triggered_by_change_volume_and_by_time() -> None:
+def test_a_jetstream_log_snapshot_is_due_after_enough_changed_bytes_or_enough_time_with_changes() -> (
+    None
+):
     """Guards against streams that grow without bound, and against copying a large file for a small change."""
     due = rules.is_snapshot_due
     assert due(64 * MIB, file_bytes=100 * MIB, since_s=1)
@@ -99,7 +105,9 @@ def test_an_invalid_jetstream_url_raises_a_helpful_error_without_leaking_credent
     assert "secret" not in str(caught.value)
 
 
-def test_a_jetstream_url_specifies_servers_stream_and_file() -> None:
+def test_parsing_a_jetstream_url_yields_the_server_addresses_stream_name_and_local_file_path() -> (
+    None
+):
     found = parse_address("//a,b:4333/orders", {"file": "orders.db"})
     assert found.hosts == ("a:4222", "b:4333")
     assert found.monitors == ("a:8222", "b:8222")

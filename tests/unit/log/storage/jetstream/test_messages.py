@@ -66,7 +66,9 @@ def largest(limits: Limits, kind: str) -> Write:
 
 
 @pytest.mark.parametrize("kind", ["value", "events", "parts"])
-async def test_the_largest_commit_group_fits_one_jetstream_message(kind: str) -> None:
+async def test_the_largest_group_of_writes_committed_together_fits_one_jetstream_message(
+    kind: str,
+) -> None:
     """Guards against writes that are taken, and then cannot be committed."""
     limits = fit_limits(Limits(), MIB)
     trial, store = await measured(limits)
@@ -80,7 +82,9 @@ async def test_the_largest_commit_group_fits_one_jetstream_message(kind: str) ->
     await trial.close()
 
 
-async def test_a_commit_group_round_trips_through_its_jetstream_message() -> None:
+async def test_writes_trims_and_deletes_are_decoded_unchanged_from_their_jetstream_message() -> (
+    None
+):
     """Guards against nodes whose files differ from the writer's."""
     trial, store = await measured(Limits())
     await trial.land(write(key(1), 1, 2, 7))

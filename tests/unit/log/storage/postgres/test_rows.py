@@ -54,7 +54,7 @@ def test_decoding_a_log_entry_row_with_any_corrupted_column_raises(column: str) 
 
 
 @pytest.mark.parametrize("column", HEAD_COLUMNS)
-def test_decoding_an_aggregate_head_row_with_any_corrupted_column_raises(column: str) -> None:
+def test_decoding_an_aggregate_metadata_row_with_any_corrupted_column_raises(column: str) -> None:
     assert decode_head(head()).head.version == 4
     at = HEAD_COLUMNS.index(column)
     for other in (changed(head()[at]), None):
@@ -71,7 +71,7 @@ def changed(value: object) -> object:
     return value[:-1] + bytes([value[-1] ^ 1])
 
 
-def test_statement_names_are_derived_from_their_sql() -> None:
+def test_postgres_prepared_statements_have_the_same_name_only_if_their_sql_is_the_same() -> None:
     assert Statement("SELECT 1").name == Statement("SELECT 1").name != Statement("SELECT 2").name
 
 

@@ -51,7 +51,7 @@ def test_every_pooled_connection_uses_full_synchronous_mode(path: Path) -> None:
             assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
 
-def test_deleted_data_is_overwritten_regardless_of_sqlite_defaults(
+def test_sqlite_connections_enable_secure_delete_even_if_it_is_off_by_default(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Guards against erased data that stands in the file on machines whose SQLite leaves it there."""
@@ -195,7 +195,7 @@ def test_two_processes_that_write_concurrently_wait_for_each_other(path: Path) -
         assert other.exitcode == 0
 
 
-def test_a_lookup_returns_no_stale_version_while_cached_aggregate_heads_are_persisted(
+def test_a_lookup_returns_no_stale_version_while_cached_aggregate_metadata_is_being_persisted(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whatever was durable when a lookup began is found by it, dirty or written back (rule I17)."""

@@ -129,7 +129,7 @@ def test_a_corrupt_byte_in_stored_log_entries_fails_only_the_reads_of_those_entr
 
 
 @pytest.mark.parametrize("at", [*range(0, 40, 3), -4, -1])
-def test_a_corrupt_byte_in_an_aggregate_head_is_detected_and_other_aggregates_stay_readable(
+def test_a_corrupt_byte_in_an_aggregates_metadata_is_detected_and_other_aggregates_stay_readable(
     path: Path, at: int
 ) -> None:
     sound = responses(path)
@@ -144,7 +144,7 @@ def test_a_corrupt_byte_in_an_aggregate_head_is_detected_and_other_aggregates_st
 
 
 @pytest.mark.parametrize("column", [0, 1, 2])
-def test_a_null_column_in_an_aggregate_head_row_is_reported_as_corruption(
+def test_decoding_an_aggregate_metadata_row_with_a_null_column_raises_a_corruption_error(
     path: Path, column: int
 ) -> None:
     """Guards against a check of a damaged file that ends in a traceback instead of a finding."""
@@ -194,7 +194,9 @@ def test_an_aggregate_with_a_corrupt_key_is_not_mistaken_for_a_new_one(
             find_heads_by_key(connection, [hidden] if is_alone else [hidden, new])
 
 
-def test_looking_up_aggregate_heads_in_bulk_returns_the_same_as_one_by_one(tmp_path: Path) -> None:
+def test_looking_up_aggregate_metadata_in_bulk_returns_the_same_as_one_by_one(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "log.db"
     with opened(path) as log:
         log.fill(*map(near, range(2, 1200, 2)), seqs=[1])
@@ -403,7 +405,9 @@ def test_a_feed_page_stops_before_a_corrupt_payload_and_the_next_page_raises(pat
             log.store.feed(FeedRead(6), BUDGET)
 
 
-def test_reading_an_aggregate_with_a_broken_chain_of_entries_raises(path: Path) -> None:
+def test_reading_an_aggregate_raises_if_an_entry_in_the_middle_of_its_history_is_missing(
+    path: Path,
+) -> None:
     """Rows with right checksums but wrong links, as only a bug could write them."""
     with raw(path) as connection:
         entries = [one for row in whole_packs(connection, 0) for one in DecodedPack(row).entries()]

@@ -102,7 +102,7 @@ def crash_everywhere(path: Path, monkeypatch: pytest.MonkeyPatch, *, seed: int, 
     return len(crashes)
 
 
-def test_a_crash_at_any_sql_statement_loses_no_aggregate_head_or_highest_sequence(
+def test_a_crash_at_any_sql_statement_loses_no_aggregate_metadata_or_highest_client_sequence(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert crash_everywhere(path, monkeypatch, seed=1, count=20) > 80
@@ -110,13 +110,13 @@ def test_a_crash_at_any_sql_statement_loses_no_aggregate_head_or_highest_sequenc
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(2, 6))
-def test_a_crash_at_any_sql_statement_of_a_long_run_loses_no_aggregate_head_or_highest_sequence(
+def test_a_crash_at_any_sql_statement_of_a_long_run_loses_no_aggregate_metadata_or_client_sequence(
     path: Path, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:
     assert crash_everywhere(path, monkeypatch, seed=seed, count=100) > 400
 
 
-def test_the_entries_to_replay_after_a_crash_are_bounded_and_zero_after_a_clean_close(
+def test_the_number_of_log_entries_that_crash_recovery_must_read_is_bounded_and_zero_after_close(
     path: Path,
 ) -> None:
     keys = [key(number) for number in range(1, 201)]
@@ -131,7 +131,7 @@ def test_the_entries_to_replay_after_a_crash_are_bounded_and_zero_after_a_clean_
     assert str(log.position) == setting(path)
 
 
-def test_the_crash_replay_backlog_stays_bounded_when_every_write_changes_a_different_aggregate(
+def test_crash_recovery_work_stays_bounded_when_every_write_changes_a_different_aggregate(
     path: Path,
 ) -> None:
     """Guards against a pass that begins too late for its pace."""
@@ -152,7 +152,7 @@ def setting(path: Path) -> str:
         return str(value)
 
 
-def test_a_failure_to_persist_aggregate_heads_fails_the_commit_and_later_commits_recover(
+def test_a_failure_to_persist_aggregate_metadata_fails_the_commit_and_later_commits_succeed(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("landed.log.storage.sqlite.writes.WRITE_BACK_SLICE", 1)
@@ -182,7 +182,7 @@ def test_a_failure_to_persist_aggregate_heads_fails_the_commit_and_later_commits
     assert {8} == set(expected[1].values())
 
 
-def test_closing_the_log_loses_nothing_when_persisting_cached_aggregate_heads_fails(
+def test_closing_the_log_loses_nothing_when_persisting_cached_aggregate_metadata_fails(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with opened(path) as log:

@@ -214,7 +214,7 @@ async def test_a_write_rolled_back_before_its_flush_returns_unknown_instead_of_s
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("on_each_thread")
 @pytest.mark.parametrize("lands", [False, True])
-async def test_an_unknown_commit_outcome_stops_the_engine_until_a_restart_resolves_it(
+async def test_an_unknown_commit_outcome_stops_the_log_writer_and_the_reopened_log_shows_the_outcome(
     path: Path, lands: bool
 ) -> None:
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())

@@ -62,7 +62,7 @@ async def test_no_write_is_lost_when_the_open_log_file_is_copied_and_read_by_ano
     ],
     ids=["remove the write-ahead log", "move the log", "remove the index"],
 )
-async def test_a_log_whose_files_are_removed_stops_and_returns_unknown(
+async def test_a_write_after_the_open_logs_files_are_removed_gets_an_unknown_outcome_and_stops_the_log(
     tmp_path: Path, take_away: Callable[[Path], object]
 ) -> None:
     """Guards against acknowledging writes that go into a file without a name."""

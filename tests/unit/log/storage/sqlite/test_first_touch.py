@@ -54,7 +54,7 @@ async def test_the_lookup_cost_of_a_clients_first_write_does_not_grow_with_earli
     assert old <= 1.3 * young
 
 
-async def test_a_write_to_an_uncached_aggregate_does_not_query_its_head_again_at_commit(
+async def test_a_write_to_an_uncached_aggregate_does_not_query_its_metadata_again_at_commit(
     tmp_path, monkeypatch
 ):
     """Guards against a commit that queries a row again that the validation has just read."""

@@ -42,7 +42,7 @@ def rows(count: int) -> list[HeadRow]:
     ]
 
 
-def test_aggregate_heads_are_read_back_from_sqlite_exactly_as_written(
+def test_aggregate_metadata_is_read_back_from_sqlite_exactly_as_written(
     file: sqlite3.Connection,
 ) -> None:
     """Guards against a field that loses its highest values, or takes no user for the user 0."""
@@ -51,7 +51,7 @@ def test_aggregate_heads_are_read_back_from_sqlite_exactly_as_written(
     assert written == [find_head_by_number(file, row.number) for row in written]
 
 
-def test_updating_an_aggregate_head_leaves_other_heads_in_the_same_row_unchanged(
+def test_updating_an_aggregates_metadata_leaves_other_aggregates_in_the_same_sqlite_row_unchanged(
     file: sqlite3.Connection,
 ) -> None:
     """Guards against a slot that reaches into the next one, and against damage that spreads or heals."""

@@ -80,7 +80,9 @@ def test_a_file_with_another_schema_version_is_rejected(path: Path, version: int
     )
 
 
-def test_reopening_a_log_with_different_shard_or_routing_settings_is_rejected(path: Path) -> None:
+def test_reopening_a_log_with_a_different_partition_count_or_routing_rule_is_rejected(
+    path: Path,
+) -> None:
     with opened(path, num_shards=4, routing_rule="org_id") as log:
         log.write(key(1), 1)
     message = rejection(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
@@ -142,7 +144,7 @@ def test_a_fifo_at_the_log_path_is_rejected_and_left_in_place(path: Path) -> Non
     assert path.is_fifo()
 
 
-def test_a_file_with_hard_links_is_rejected(
+def test_opening_a_log_file_that_has_several_hard_links_raises_a_configuration_error(
     path: Path,
 ) -> None:
     with opened(path):
@@ -187,7 +189,7 @@ def test_a_log_with_a_corrupt_newest_entry_is_not_opened(path: Path) -> None:
     assert "the pack at position 1 " in rejection(path, StorageDamagedError)
 
 
-def test_opening_a_log_whose_aggregate_head_is_older_than_its_entries_reports_corruption(
+def test_opening_a_log_whose_aggregate_metadata_is_older_than_its_entries_reports_corruption(
     path: Path,
 ) -> None:
     with opened(path) as log:
@@ -201,7 +203,9 @@ def test_opening_a_log_whose_aggregate_head_is_older_than_its_entries_reports_co
     assert "does not match its latest entry" in rejection(path, StorageDamagedError)
 
 
-def test_the_log_id_and_restore_epoch_are_unchanged_after_reopening(path: Path) -> None:
+def test_the_log_id_and_the_count_of_backup_restores_are_unchanged_after_reopening(
+    path: Path,
+) -> None:
     with opened(path) as log:
         identity = log.store.identity
         assert identity.restore_epoch == 0

@@ -161,7 +161,7 @@ def test_reclaiming_space_keeps_the_live_batches_of_recreated_and_unrelated_aggr
     assert count(path) == 1 + 5
 
 
-def test_an_empty_range_in_the_reclaim_queue_does_not_stop_other_ranges_from_being_reclaimed(
+def test_space_reclamation_frees_trimmed_batches_even_if_its_queue_holds_an_empty_version_range(
     path: Path,
 ) -> None:
     with opened(path) as log:

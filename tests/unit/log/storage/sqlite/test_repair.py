@@ -82,7 +82,9 @@ def test_the_highest_sequence_of_an_aggregates_last_writer_can_be_reset_to_zero(
         assert (log.stored_highest_seq(key(1), A), log.stored_highest_seq(key(1), B)) == (POISON, 1)
 
 
-def test_repairs_are_audited_with_their_reason(path: Path) -> None:
+def test_lowering_a_clients_highest_sequence_stores_an_audit_record_with_the_operators_reason(
+    path: Path,
+) -> None:
     trim_poison(path)
     lower(path, A, 3, reason="ticket 17")
     assert [
@@ -119,7 +121,9 @@ def test_repairing_an_open_log_raises_storage_in_use(path: Path) -> None:
         lower(path, A, 3)
 
 
-def test_recording_a_restore_increments_the_logs_restore_epoch_and_is_audited(path: Path) -> None:
+def test_recording_a_restore_from_backup_increments_the_logs_restore_count_and_is_audited(
+    path: Path,
+) -> None:
     with opened(path) as log:
         identity = log.store.identity
     assert Change(0, 1) == raise_restore_epoch(path, reason="backup of May", at_ms=AT)

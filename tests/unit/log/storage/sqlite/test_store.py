@@ -60,7 +60,7 @@ def test_event_fields_with_maximum_values_are_read_back_unchanged_after_a_restar
         assert (log.position, log.last_ms) == (1, NOW_MS + 1)
 
 
-def test_an_all_zero_user_id_differs_from_no_user(path: Path) -> None:
+def test_the_sqlite_log_reads_back_an_all_zero_user_id_as_distinct_from_no_user(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1, user=UUID(int=0))
         log.write(key(1), 2)
@@ -69,7 +69,7 @@ def test_an_all_zero_user_id_differs_from_no_user(path: Path) -> None:
         assert log.head(key(1)).last_user is None
 
 
-def test_a_commit_group_can_hold_several_batches_of_one_aggregate(path: Path) -> None:
+def test_one_sqlite_commit_can_store_several_writes_to_the_same_aggregate(path: Path) -> None:
     with opened(path) as log:
         group = Group()
         for seq in (1, 2, 3):
@@ -100,7 +100,9 @@ def test_feed_positions_continue_after_a_restart(path: Path) -> None:
         assert [1, 2, 3] == [entry.position for entry in log.feed()]
 
 
-def test_positions_are_not_used_again_after_the_newest_batch_was_reclaimed(path: Path) -> None:
+def test_log_positions_are_not_reused_after_a_deleted_aggregates_space_is_reclaimed(
+    path: Path,
+) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
         log.delete(key(1))
@@ -300,7 +302,7 @@ def test_read_filters_return_the_same_events_as_filtering_the_full_history(path:
             assert found
 
 
-def test_a_read_omits_batches_written_after_its_aggregate_head_was_loaded(path: Path) -> None:
+def test_a_read_omits_batches_written_after_it_loaded_the_aggregates_version(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
         head = log.head(key(1))
