@@ -648,7 +648,9 @@ async def test_a_write_cancelled_at_any_await_leaves_no_open_transaction_or_lock
             assert expect(Details, await submit_request(engine, GetDetails(key()))).version == seq
 
 
-async def test_closing_continues_when_its_caller_is_cancelled(postgres_place: LogDatabase) -> None:
+async def test_a_pending_log_write_still_commits_if_the_task_that_closes_the_log_is_cancelled(
+    postgres_place: LogDatabase,
+) -> None:
     async with opened(postgres_place.new_log()) as engine:
         writing = submit_request(engine, write(key(), 1))
         closing = asyncio.create_task(engine.close())

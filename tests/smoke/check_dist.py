@@ -90,7 +90,7 @@ def test_every_extra_has_a_smoke_test():
 
 
 @pytest.mark.parametrize("extra", SCRIPTS, ids=lambda extra: extra or "plain")
-def test_an_extra_works_alone(extra, tmp_path):
+def test_each_package_extra_passes_its_smoke_test_when_installed_alone(extra, tmp_path):
     binaries = install(extra, tmp_path)
     assert run(binaries / "landed", "--version", cwd=tmp_path) == f"{__version__}\n"
     for script in SCRIPTS[extra]:
@@ -111,7 +111,9 @@ def test_the_postgres_extra_works_alone(tmp_path, postgres_url):
 
 @pytest.mark.real_loop
 @pytest.mark.parametrize("extra", BROKERS)
-async def test_a_broker_extra_works_alone(extra, tmp_path):
+async def test_each_broker_extra_consumes_and_publishes_a_message_when_installed_alone(
+    extra, tmp_path
+):
     if extra not in os.environ.get("LANDED_TEST_BROKERS", "nats").split(","):
         pytest.skip(f"{extra} is not in LANDED_TEST_BROKERS")
     binaries = install(extra, tmp_path)

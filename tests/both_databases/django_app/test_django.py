@@ -31,7 +31,9 @@ PSYCOPG2 = f"{BASICS} or deadlock or 503"
         pytest.param("psycopg2", [], id="postgres-psycopg2-all", marks=pytest.mark.long),
     ],
 )
-def test_the_cases_pass(driver, arguments, tmp_path, request):
+def test_the_django_projects_webhook_job_and_effect_tests_pass(
+    driver, arguments, tmp_path, request
+):
     environ = {
         **os.environ,
         "DRIVER": driver,

@@ -21,7 +21,7 @@ DRIVERS = ("sqlite", "psycopg", "psycopg2", "server_side_binding", "repeatable_r
         *(pytest.param(each, 500, id=f"many-{each}", marks=pytest.mark.long) for each in DRIVERS),
     ],
 )
-def test_the_cases_pass(driver, shapes, tmp_path, request):
+def test_the_django_projects_idempotent_view_tests_pass(driver, shapes, tmp_path, request):
     environ = {
         **os.environ,
         "DRIVER": driver,

@@ -549,7 +549,7 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
         ),
     ],
 )
-async def test_an_option_that_cannot_be_applied_fails_at_startup(
+async def test_an_invalid_effect_option_raises_a_configuration_error_by_startup(
     tmp_path: Any, register: Callable[[Landed], Any], message: str
 ) -> None:
     landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.db")))

@@ -429,7 +429,7 @@ def run_check(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize("shape", SAMPLE, ids="-".join)
-def test_the_decorator_does_not_change_behavior(run_check, shape):
+def test_a_route_behaves_the_same_with_and_without_the_once_decorator(run_check, shape):
     run_check(shape)
 
 
@@ -441,13 +441,13 @@ def test_once_keeps_a_views_behavior_under_a_decorator_that_catches_every_except
     run_check(shape._replace(view=view))
 
 
-def test_the_sample_covers_every_option_value():
+def test_the_sampled_app_configurations_include_every_value_of_every_option():
     assert [set(values) for values in zip(*SAMPLE, strict=True)] == list(map(set, VALUES.values()))
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("batch", range(LONG_BATCHES))
-def test_the_decorator_does_not_change_behavior_in_many_app_configurations(
+def test_a_route_behaves_the_same_with_and_without_the_once_decorator_in_many_random_apps(
     run_check, postgres_cluster, batch
 ):
     failures = []
@@ -511,7 +511,7 @@ READS = WRITES._replace(steps="read", ending="return400", body="keyed_form")
         (use_up_a_forms_key, READS, "another body"),
     ],
 )
-def test_the_differential_check_detects_an_injected_bug(
+def test_comparing_routes_with_and_without_the_once_decorator_detects_an_injected_bug(
     run_check, monkeypatch, sabotage, shape, failure
 ):
     run_check(shape)

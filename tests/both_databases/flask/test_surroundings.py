@@ -85,7 +85,9 @@ def test_a_success_is_not_stored_if_the_commit_in_after_request_fails(small_shop
 
 
 @pytest.mark.parametrize("body", ["", "changed"])
-def test_a_duplicate_does_not_save_its_old_copy_of_the_session(small_shop, body):
+def test_a_duplicate_request_does_not_overwrite_the_user_session_with_its_stale_copy(
+    small_shop, body
+):
     shop, seen = small_shop, []
 
     @shop.blueprint.get("/orders")

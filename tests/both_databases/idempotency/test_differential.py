@@ -333,20 +333,20 @@ def run_check(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize("shape", SAMPLE, ids=str)
-def test_the_decorator_does_not_change_behavior(run_check, shape):
+def test_a_route_behaves_the_same_with_and_without_the_once_decorator(run_check, shape):
     if shape.style == "function_scope" and not HAS_SCOPES:
         pytest.skip("this FastAPI has no dependency scopes")
     run_check(shape)
 
 
-def test_the_sample_covers_every_option_value():
+def test_the_sampled_app_configurations_include_every_value_of_every_option():
     expected = DRIVERS, POSTGRES_LEVELS + SQLITE_LEVELS, *DIMENSIONS
     assert [set(values) for values in zip(*SAMPLE, strict=True)] == list(map(set, expected))
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("batch", range(LONG_BATCHES))
-def test_the_decorator_does_not_change_behavior_in_many_app_configurations(
+def test_a_route_behaves_the_same_with_and_without_the_once_decorator_in_many_random_apps(
     run_check, postgres_cluster, batch
 ):
     failures = []
@@ -444,7 +444,7 @@ POSTGRES = "postgres_asyncpg-read_committed"
         ),
     ],
 )
-def test_the_differential_check_detects_an_injected_bug(
+def test_comparing_routes_with_and_without_the_once_decorator_detects_an_injected_bug(
     run_check, monkeypatch, sabotage, name, failure
 ):
     shape = Shape(*name.split("-"))

@@ -205,7 +205,9 @@ def test_run_sync_writes_exactly_once_when_the_connection_is_lost_during_commit(
     assert rows(app_db) == ["before", "tea"]
 
 
-def test_an_old_response_is_erased_and_its_key_never_executes_again(app_db, landed):
+def test_a_retry_after_its_stored_response_was_purged_is_rejected_and_not_executed_again(
+    app_db, landed
+):
     """Guards against responses that outlive their retention, and against a key that becomes free again."""
     assert landed.run_sync(add, key="1", what="tea")["what"] == "tea"
     assert asyncio.run(landed.purge_responses(timedelta(days=1))) == 0

@@ -611,7 +611,7 @@ async def test_fingerprinting_a_large_upload_does_not_load_it_into_memory(shop):
 
 
 @given(st.lists(st.sampled_from([b"-", b"--", b"a", b"b", b"--ab", b"x"])))
-def test_a_fingerprint_does_not_depend_on_how_the_body_arrives(chunks):
+def test_the_hash_of_a_request_does_not_depend_on_how_its_body_is_split_into_chunks(chunks):
     kind = "multipart/form-data; boundary=ab"
     digest = BodyDigest(kind)
     for chunk in chunks:

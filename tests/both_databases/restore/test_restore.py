@@ -397,7 +397,9 @@ async def test_development_mode_does_not_look_for_restores(database, provider, m
         (["--nothing-lost", "--suspect-for", "5"], "cannot be combined"),
     ],
 )
-async def test_invalid_options_are_rejected(database, provider, capsys, arguments, message):
+async def test_the_restore_command_fails_with_a_message_for_invalid_options(
+    database, provider, capsys, arguments, message
+):
     async with Shop(database.url, provider):
         pass
     assert run(["restore", "--database", database.url, "--reason", "r", "--yes", *arguments]) != 0

@@ -437,7 +437,7 @@ def test_missing_secrets_do_not_fail_registration_and_are_all_listed_in_the_star
         assert name in str(raised.value)
 
 
-def test_an_invalid_function_is_rejected_at_registration() -> None:
+def test_a_misconfigured_webhook_source_or_handler_raises_at_registration() -> None:
     """Guards against mistakes that only show at a customer's request."""
     landed = Landed("shop", None)
     with pytest.raises(ConfigurationError, match="sessionmaker"):

@@ -508,7 +508,7 @@ async def test_posting_a_message_to_a_broker_inbox_over_http_gets_403(app_db):
         ),
     ],
 )
-async def test_an_option_that_cannot_be_applied_fails_at_startup(
+async def test_an_invalid_inbox_or_outbox_option_raises_by_startup_without_revealing_the_password(
     tmp_path, kind, url, options, problem
 ):
     landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.sqlite")))

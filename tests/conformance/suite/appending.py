@@ -52,7 +52,7 @@ async def a_first_write_is_read_back_unchanged(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def versions_follow_one_another(trial: EngineUnderTest) -> None:
+async def successive_writes_get_consecutive_versions(trial: EngineUnderTest) -> None:
     for seq in range(1, 26):
         await trial.land(write(key(), seq, value=b"%d" % seq))
     batches = await trial.batches(key())
@@ -61,7 +61,7 @@ async def versions_follow_one_another(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def one_write_is_one_version_however_many_events(trial: EngineUnderTest) -> None:
+async def a_write_of_several_events_advances_the_version_by_one(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 3, 1, 2))
     assert await trial.land(write(key(), 4)) == 2
     first, second = await trial.batches(key())
@@ -70,7 +70,7 @@ async def one_write_is_one_version_however_many_events(trial: EngineUnderTest) -
 
 
 @requirement(max_request_size=1000)
-async def an_oversized_write_is_rejected_from_any_source(
+async def a_write_above_the_size_limit_is_rejected(
     trial: EngineUnderTest,
 ) -> None:
     response = await trial.ask(write(key(), 1, value=bytes(1_000)))
@@ -87,7 +87,7 @@ async def a_write_with_too_many_events_is_rejected(
 
 
 @requirement()
-async def the_log_numbers_events_regardless_of_the_writer(trial: EngineUnderTest) -> None:
+async def the_log_overwrites_event_numbers_that_the_writer_supplies(trial: EngineUnderTest) -> None:
     nonsense = tuple(event._replace(event_seq=77) for event in events(1, 2))
     await trial.land(Write(A, (Part(key(), nonsense, ANY, True, True),)))
     (batch,) = await trial.batches(key())
@@ -95,14 +95,16 @@ async def the_log_numbers_events_regardless_of_the_writer(trial: EngineUnderTest
 
 
 @requirement()
-async def a_write_learns_the_version_of_each_part(trial: EngineUnderTest) -> None:
+async def a_write_returns_the_new_version_of_each_aggregate(trial: EngineUnderTest) -> None:
     await trial.land(write(key(1), 1))
     response = await trial.ask(Write(A, (part(key(1), 2), part(key(2), 1))))
     assert response == Appended((2, 1))
 
 
 @requirement()
-async def unguarded_writers_leave_no_gap(trial: EngineUnderTest) -> None:
+async def concurrent_writes_without_an_expected_version_get_consecutive_versions(
+    trial: EngineUnderTest,
+) -> None:
     writers = [UUID(int=100 + n) for n in range(50)]
     responses = await trial.submit_all(
         Write.to(key(), events(1), client_id=writer, expected_version=ANY) for writer in writers
@@ -114,7 +116,9 @@ async def unguarded_writers_leave_no_gap(trial: EngineUnderTest) -> None:
 
 
 @requirement(num_shards=8)
-async def many_aggregates_do_not_mix(trial: EngineUnderTest) -> None:
+async def interleaved_writes_to_many_aggregates_keep_their_events_separate(
+    trial: EngineUnderTest,
+) -> None:
     keys = [key(n) for n in range(24)]
     responses = await trial.submit_all(
         write(each, version + 1, at=version, value=b"%d" % n)
@@ -149,7 +153,9 @@ async def an_event_id_is_opaque_and_need_not_be_unique(trial: EngineUnderTest) -
 
 
 @requirement()
-async def the_largest_numbers_survive(trial: EngineUnderTest) -> None:
+async def maximum_values_of_an_events_numeric_fields_are_read_back_unchanged(
+    trial: EngineUnderTest,
+) -> None:
     top = 2**64 - 1
     event = Event(top, 0, None, top, 2**32 - 1, 2**32 - 1, b"")
     unenforced = Write(A, (Part(key(), (event,), ANY, True, False),))
@@ -159,7 +165,7 @@ async def the_largest_numbers_survive(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def all_three_parts_of_a_key_distinguish_aggregates(trial: EngineUnderTest) -> None:
+async def organization_type_and_id_each_distinguish_aggregates(trial: EngineUnderTest) -> None:
     keys = [key(), key(org=9), key(type=9), key(9), key(0, type=0, org=0)]
     for n, each in enumerate(keys, 1):
         await trial.land(write(each, n, client=B, value=b"%d" % n))

@@ -50,7 +50,7 @@ async def a_delete_with_a_stale_expected_version_changes_nothing(trial: EngineUn
 
 
 @requirement()
-async def a_missing_aggregate_beats_a_conflict_and_nothing_is_deleted(
+async def a_delete_reports_a_missing_aggregate_before_a_conflict_and_deletes_nothing(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(1), 1))
@@ -65,7 +65,7 @@ async def a_missing_aggregate_beats_a_conflict_and_nothing_is_deleted(
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def a_final_delete_closes_the_key_permanently(trial: EngineUnderTest) -> None:
+async def a_delete_that_forbids_recreation_rejects_all_later_writes(trial: EngineUnderTest) -> None:
     await _fill(trial, 1)
     await trial.delete(key(), go_on=True)
     for _ in range(2):
@@ -76,7 +76,7 @@ async def a_final_delete_closes_the_key_permanently(trial: EngineUnderTest) -> N
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def a_recreate_may_go_on_counting(trial: EngineUnderTest) -> None:
+async def a_recreated_aggregate_can_continue_its_version_numbers(trial: EngineUnderTest) -> None:
     await _fill(trial, 5)
     await trial.delete(key(), recreate=True, go_on=True)
     assert await trial.land(write(key(), 6, at=5)) == 6
@@ -89,7 +89,7 @@ async def a_recreate_may_go_on_counting(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
-async def a_recreate_may_start_again(trial: EngineUnderTest) -> None:
+async def a_recreated_aggregate_can_restart_at_version_one(trial: EngineUnderTest) -> None:
     await _fill(trial, 3)
     await trial.delete(key(), recreate=True)
     for version in (1, 2, 3):
@@ -104,7 +104,9 @@ async def a_recreate_may_start_again(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
-async def only_the_present_generation_is_readable(trial: EngineUnderTest) -> None:
+async def a_recreated_aggregates_events_from_before_the_delete_are_unreadable(
+    trial: EngineUnderTest,
+) -> None:
     seq = 0
     for generation in range(3):
         for _ in range(2):
@@ -120,7 +122,7 @@ async def only_the_present_generation_is_readable(trial: EngineUnderTest) -> Non
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def a_continued_aggregate_never_reuses_an_acknowledged_version(
+async def an_aggregate_recreated_with_continued_versions_never_reuses_one(
     trial: EngineUnderTest,
 ) -> None:
     await _fill(trial, 4)
@@ -135,7 +137,9 @@ async def a_continued_aggregate_never_reuses_an_acknowledged_version(
 
 
 @requirement()
-async def the_first_version_ends_with_a_delete(trial: EngineUnderTest) -> None:
+async def a_trim_no_longer_applies_after_the_aggregate_is_deleted_and_recreated(
+    trial: EngineUnderTest,
+) -> None:
     await _fill(trial, 4)
     await trial.trim(key(), 3)
     await trial.delete(key(), recreate=True)
@@ -144,7 +148,9 @@ async def the_first_version_ends_with_a_delete(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def a_recreate_is_an_ordinary_write(trial: EngineUnderTest) -> None:
+async def a_write_that_recreates_an_aggregate_is_subject_to_the_usual_preconditions(
+    trial: EngineUnderTest,
+) -> None:
     await _fill(trial, 3)
     await trial.delete(key(), recreate=True)
     assert await trial.ask(write(key(), 4, create=False)) == AggregateMissing(key())
@@ -154,7 +160,9 @@ async def a_recreate_is_an_ordinary_write(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def each_round_may_choose_its_flags_anew(trial: EngineUnderTest) -> None:
+async def each_delete_of_a_recreated_aggregate_may_use_different_options(
+    trial: EngineUnderTest,
+) -> None:
     versions = []
     for seq, go_on in enumerate((False, True, True, False, True), 1):
         versions.append(await trial.land(write(key(), seq)))
@@ -167,7 +175,7 @@ async def each_round_may_choose_its_flags_anew(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def a_final_delete_and_a_write_on_one_version_exclude_each_other(
+async def only_one_of_a_permanent_delete_and_a_write_with_the_same_expected_version_succeeds(
     trial: EngineUnderTest,
 ) -> None:
     for n, delete_first in ((1, True), (2, False)):
@@ -181,7 +189,7 @@ async def a_final_delete_and_a_write_on_one_version_exclude_each_other(
 
 
 @requirement(num_shards=4)
-async def a_delete_over_two_shards_is_rejected(trial: EngineUnderTest) -> None:
+async def a_delete_across_two_shards_is_rejected(trial: EngineUnderTest) -> None:
     await trial.land(write(key(1), 1))
     await trial.land(write(key(2), 1))
     rejection = expect(Misrouted, await trial.ask(delete(key(1), key(2))))
@@ -190,7 +198,9 @@ async def a_delete_over_two_shards_is_rejected(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_tombstone_records_what_was_in_flight_before_it(trial: EngineUnderTest) -> None:
+async def continued_numbering_after_a_delete_counts_writes_that_were_still_pending(
+    trial: EngineUnderTest,
+) -> None:
     await _fill(trial, 1)
     trial.hold()
     changes: list[Request] = [
@@ -206,7 +216,7 @@ async def a_tombstone_records_what_was_in_flight_before_it(trial: EngineUnderTes
 
 
 @requirement(controls=(EngineControl.FAIL,))
-async def a_delete_that_failed_to_flush_deleted_nothing(trial: EngineUnderTest) -> None:
+async def a_delete_that_fails_to_commit_deletes_nothing(trial: EngineUnderTest) -> None:
     await trial.ask(Write(A, (part(key(1), 1), part(key(2), 1))))
     trial.fail_next()
     expect(Unknown, await trial.ask(delete(key(1), key(2))))
@@ -215,7 +225,9 @@ async def a_delete_that_failed_to_flush_deleted_nothing(trial: EngineUnderTest) 
 
 
 @requirement(controls=(EngineControl.RECLAIM, EngineControl.RESTART))
-async def reclaiming_dead_data_changes_no_response(trial: EngineUnderTest) -> None:
+async def garbage_collection_of_trimmed_and_deleted_events_changes_no_response(
+    trial: EngineUnderTest,
+) -> None:
     for n in range(1, 7):
         await trial.submit_all(write(key(n), seq, value=bytes(100)) for seq in range(1, 6))
     await trial.trim(key(1), 4)

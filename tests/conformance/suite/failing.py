@@ -20,7 +20,9 @@ from tests.conformance.suite.trial import EngineUnderTest, expect, key, write
 
 
 @requirement(controls=(EngineControl.HOLD, EngineControl.FAIL, EngineControl.RESTART))
-async def a_failed_flush_leaves_the_old_state_and_free_numbers(trial: EngineUnderTest) -> None:
+async def a_failed_commit_changes_nothing_and_uses_up_no_version_or_client_sequence(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     before = await trial.details(key())
     trial.hold()
@@ -42,7 +44,7 @@ async def a_failed_flush_leaves_the_old_state_and_free_numbers(trial: EngineUnde
 
 
 @requirement(controls=(EngineControl.HOLD, EngineControl.FAIL), group_writes_max=1)
-async def what_was_accepted_on_top_of_a_failed_flush_fails_with_it(trial: EngineUnderTest) -> None:
+async def writes_that_depend_on_a_failed_commit_fail_too(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
     failing = trial.submit_all(write(key(), seq, at=seq - 1) for seq in (2, 3, 4))
@@ -59,7 +61,9 @@ async def what_was_accepted_on_top_of_a_failed_flush_fails_with_it(trial: Engine
 
 
 @requirement(controls=(EngineControl.FAIL,))
-async def many_flushes_may_fail_one_after_another(trial: EngineUnderTest) -> None:
+async def the_log_accepts_a_retry_after_each_of_several_failed_commits(
+    trial: EngineUnderTest,
+) -> None:
     for seq in range(1, 6):
         trial.fail_next()
         expect(Unknown, await trial.ask(write(key(), seq, at=seq - 1)))
@@ -68,7 +72,7 @@ async def many_flushes_may_fail_one_after_another(trial: EngineUnderTest) -> Non
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def responses_come_in_the_order_of_the_changes(trial: EngineUnderTest) -> None:
+async def writes_are_acknowledged_in_the_order_of_their_submission(trial: EngineUnderTest) -> None:
     order: list[int] = []
 
     def note(n: int) -> None:
@@ -85,7 +89,9 @@ async def responses_come_in_the_order_of_the_changes(trial: EngineUnderTest) -> 
 
 
 @requirement(controls=(EngineControl.RESTART,), num_shards=2)
-async def placement_is_frozen_by_the_first_start(trial: EngineUnderTest) -> None:
+async def the_log_refuses_to_reopen_with_different_sharding_settings(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     others = (
         replace(trial.limits, num_shards=3),
@@ -103,7 +109,7 @@ async def placement_is_frozen_by_the_first_start(trial: EngineUnderTest) -> None
 
 
 @requirement()
-async def closing_finishes_what_was_submitted(trial: EngineUnderTest) -> None:
+async def closing_the_log_completes_its_pending_requests(trial: EngineUnderTest) -> None:
     pending = trial.submit_all([*(write(key(), seq) for seq in (1, 2, 3)), Read(key(2))])
     await trial.engine.close()
     await trial.engine.close()

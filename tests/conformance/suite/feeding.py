@@ -47,7 +47,7 @@ async def the_feed_pages_without_loss_or_repetition(trial: EngineUnderTest) -> N
 
 
 @requirement()
-async def the_end_of_the_feed_is_reported(trial: EngineUnderTest) -> None:
+async def a_feed_read_reports_when_it_has_reached_the_end(trial: EngineUnderTest) -> None:
     assert await trial.ask(FeedRead(0)) == FeedPage((), 0, True)
     await trial.land(write(key(), 1))
     end = trial.engine.position
@@ -58,7 +58,9 @@ async def the_end_of_the_feed_is_reported(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def a_cursor_moves_past_entries_that_are_gone(trial: EngineUnderTest) -> None:
+async def a_feed_cursor_moves_past_the_writes_of_a_deleted_aggregate(
+    trial: EngineUnderTest,
+) -> None:
     await trial.submit_all(write(key(), seq) for seq in range(1, 11))
     await trial.delete(key())
     page = expect(FeedPage, await trial.ask(FeedRead(0)))
@@ -88,7 +90,7 @@ async def a_feed_read_waits_no_longer_than_requested(trial: EngineUnderTest) -> 
 
 
 @requirement(controls=(EngineControl.FAIL, EngineControl.RESTART))
-async def a_failed_flush_never_appears_in_the_feed(trial: EngineUnderTest) -> None:
+async def a_write_that_failed_to_commit_never_appears_in_the_feed(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     end = trial.engine.position
     waiting = trial.ask(FeedRead(end, wait_ms=30_000))
@@ -103,7 +105,9 @@ async def a_failed_flush_never_appears_in_the_feed(trial: EngineUnderTest) -> No
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def positions_are_never_reused(trial: EngineUnderTest) -> None:
+async def feed_positions_are_not_reused_after_a_delete_and_a_restart(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     await trial.ask(delete(key()))
     last = trial.engine.position

@@ -23,7 +23,9 @@ def _typed(seq: int, *types: tuple[int, int]) -> Write:
 
 
 @requirement()
-async def types_select_single_events_by_major_type(trial: EngineUnderTest) -> None:
+async def a_type_filter_selects_individual_events_whatever_their_minor_type(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(_typed(1, (1, 0)))
     await trial.land(_typed(2, (2, 0)))
     await trial.land(_typed(3, (1, 1), (2, 0), (3, 0), (1, 2)))
@@ -34,7 +36,9 @@ async def types_select_single_events_by_major_type(trial: EngineUnderTest) -> No
 
 
 @requirement()
-async def included_and_excluded_clients_are_complements(trial: EngineUnderTest) -> None:
+async def filters_that_include_and_exclude_a_client_return_complementary_writes(
+    trial: EngineUnderTest,
+) -> None:
     for seq in (1, 2):
         for client in (A, B, C):
             await trial.land(write(key(), seq, client=client))
@@ -45,7 +49,9 @@ async def included_and_excluded_clients_are_complements(trial: EngineUnderTest) 
 
 
 @requirement()
-async def a_batch_without_user_is_never_included_and_never_excluded(trial: EngineUnderTest) -> None:
+async def a_write_without_a_user_matches_no_user_in_an_include_or_exclude_filter(
+    trial: EngineUnderTest,
+) -> None:
     one, two = UserId(UUID(int=1)), UserId(UUID(int=2))
     for seq, user in enumerate((one, two, None), 1):
         await trial.land(write(key(), seq, user=user))
@@ -54,7 +60,7 @@ async def a_batch_without_user_is_never_included_and_never_excluded(trial: Engin
 
 
 @requirement()
-async def every_range_includes_both_ends(trial: EngineUnderTest) -> None:
+async def every_range_filter_includes_both_bounds(trial: EngineUnderTest) -> None:
     for n in range(5):
         event = Event(10 + n, 0, None, 1000 + 10 * n, 1, 0, b"")
         await trial.land(Write(A, (Part(key(), (event,), ANY, True, True),)))
@@ -73,7 +79,9 @@ async def every_range_includes_both_ends(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def an_event_must_satisfy_every_condition_itself(trial: EngineUnderTest) -> None:
+async def a_filtered_read_returns_an_event_only_if_that_event_matches_every_filter(
+    trial: EngineUnderTest,
+) -> None:
     low_early = Event(1, 0, None, 2_000, 1, 0, b"")
     high_late = Event(9, 0, None, 1_000, 1, 0, b"")
     await trial.land(Write(A, (Part(key(), (low_early, high_late), ANY, True, True),)))
@@ -83,7 +91,9 @@ async def an_event_must_satisfy_every_condition_itself(trial: EngineUnderTest) -
 
 
 @requirement()
-async def a_point_lookup_finds_the_clients_own_event(trial: EngineUnderTest) -> None:
+async def filtering_by_client_and_client_sequence_returns_exactly_that_event(
+    trial: EngineUnderTest,
+) -> None:
     for seq in (1, 2, 3):
         await trial.land(write(key(), seq, client=B, value=b"B"))
     await trial.land(write(key(), 1, 3, 2, value=b"A"))
@@ -93,7 +103,7 @@ async def a_point_lookup_finds_the_clients_own_event(trial: EngineUnderTest) -> 
 
 
 @requirement()
-async def all_conditions_are_combined(trial: EngineUnderTest) -> None:
+async def a_read_with_several_filters_applies_all_of_them(trial: EngineUnderTest) -> None:
     user = UserId(UUID(int=1))
     for seq in range(1, 7):
         client = A if seq % 2 else B
@@ -112,7 +122,9 @@ async def all_conditions_are_combined(trial: EngineUnderTest) -> None:
 
 
 @requirement(max_response_size=2000)
-async def filters_that_match_late_are_reached_by_the_cursor(trial: EngineUnderTest) -> None:
+async def a_paginated_filtered_read_reaches_a_match_after_many_other_events(
+    trial: EngineUnderTest,
+) -> None:
     for seq in range(1, 31):
         await trial.land(write(key(), seq, value=bytes(500)))
     rare = Event.new(9, b"rare", client_seq=31, event_id=None)
@@ -125,7 +137,7 @@ async def filters_that_match_late_are_reached_by_the_cursor(trial: EngineUnderTe
 
 
 @requirement(max_response_size=1000)
-async def the_same_filters_page_by_page_lose_and_repeat_nothing(trial: EngineUnderTest) -> None:
+async def a_paginated_filtered_read_returns_each_match_exactly_once(trial: EngineUnderTest) -> None:
     for seq in range(1, 31):
         to = write(key(), seq, client=A if seq % 3 else B, value=bytes(200))
         await trial.land(to._replace(parts=(*to.parts, part(key(2), seq))))

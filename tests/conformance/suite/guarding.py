@@ -36,7 +36,9 @@ from tests.conformance.suite.trial import (
 
 
 @requirement()
-async def a_malformed_part_is_rejected_before_any_state_is_read(trial: EngineUnderTest) -> None:
+async def a_malformed_write_is_rejected_before_its_expected_version_is_checked(
+    trial: EngineUnderTest,
+) -> None:
     assert await trial.ask(write(key())) == NoEvents(key())
     reserved = Event.new(0, b"", client_seq=6, event_id=None)
     bad = Write.to(key(), (reserved,), client_id=A, expected_version=5)
@@ -47,7 +49,9 @@ async def a_malformed_part_is_rejected_before_any_state_is_read(trial: EngineUnd
 
 
 @requirement()
-async def an_unknown_aggregate_is_not_created_unasked(trial: EngineUnderTest) -> None:
+async def a_write_that_forbids_creation_does_not_create_a_missing_aggregate(
+    trial: EngineUnderTest,
+) -> None:
     assert await trial.ask(write(key(), 1, create=False)) == AggregateMissing(key())
     assert await trial.ask(GetDetails(key())) == AggregateMissing(key())
 
@@ -59,7 +63,7 @@ async def existence_is_checked_before_the_expected_version(trial: EngineUnderTes
 
 
 @requirement()
-async def a_conflict_appends_nothing(trial: EngineUnderTest) -> None:
+async def a_write_with_a_version_conflict_appends_nothing(trial: EngineUnderTest) -> None:
     assert await trial.land(write(key(), 1, at=0)) == 1
     assert await trial.land(write(key(), 2, at=1)) == 2
     assert await trial.ask(write(key(), 3, at=1)) == VersionConflict(key(), 1, 2)
@@ -68,20 +72,26 @@ async def a_conflict_appends_nothing(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def create_only_fails_on_an_existing_aggregate(trial: EngineUnderTest) -> None:
+async def a_write_that_expects_version_zero_conflicts_with_an_existing_aggregate(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     assert await trial.ask(write(key(), 2, at=0)) == VersionConflict(key(), 0, 1)
 
 
 @requirement()
-async def an_unguarded_write_succeeds_at_any_version(trial: EngineUnderTest) -> None:
+async def a_write_without_an_expected_version_succeeds_at_any_version(
+    trial: EngineUnderTest,
+) -> None:
     for seq in range(1, 6):
         assert await trial.land(write(key(), seq)) == seq
     assert await trial.land(write(key(), 1, client=B, create=False)) == 6
 
 
 @requirement()
-async def of_writers_with_one_expected_version_one_succeeds(trial: EngineUnderTest) -> None:
+async def only_one_of_concurrent_writes_with_the_same_expected_version_succeeds(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     responses = await trial.submit_all(
         Write.to(
@@ -94,7 +104,9 @@ async def of_writers_with_one_expected_version_one_succeeds(trial: EngineUnderTe
 
 
 @requirement()
-async def of_creators_one_succeeds(trial: EngineUnderTest) -> None:
+async def only_one_of_concurrent_writes_that_create_an_aggregate_succeeds(
+    trial: EngineUnderTest,
+) -> None:
     responses = await trial.submit_all(
         Write.to(
             key(), write(key(), 1).parts[0].events, client_id=UUID(int=50 + n), expected_version=0
@@ -107,7 +119,9 @@ async def of_creators_one_succeeds(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def the_expected_version_is_checked_before_the_sequence(trial: EngineUnderTest) -> None:
+async def the_expected_version_is_checked_before_the_client_sequence(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     await trial.land(write(key(), 2))
     assert await trial.ask(write(key(), 2, at=1)) == VersionConflict(key(), 1, 2)
@@ -116,7 +130,7 @@ async def the_expected_version_is_checked_before_the_sequence(trial: EngineUnder
 
 
 @requirement()
-async def a_resend_of_a_landed_guarded_write_is_a_conflict_until_refreshed(
+async def a_retry_of_a_committed_write_conflicts_until_its_expected_version_is_updated(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 1, at=0))
@@ -126,7 +140,7 @@ async def a_resend_of_a_landed_guarded_write_is_a_conflict_until_refreshed(
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def the_expected_version_looks_at_what_is_in_flight(trial: EngineUnderTest) -> None:
+async def the_expected_version_check_counts_pending_writes(trial: EngineUnderTest) -> None:
     trial.hold()
     first = trial.ask(write(key(), 1, at=0))
     second = trial.ask(write(key(), 2, at=1))
@@ -138,7 +152,9 @@ async def the_expected_version_looks_at_what_is_in_flight(trial: EngineUnderTest
 
 
 @requirement(controls=(EngineControl.HOLD, EngineControl.FAIL))
-async def a_rejection_that_depends_on_a_failed_delete_is_withdrawn(trial: EngineUnderTest) -> None:
+async def a_write_queued_behind_a_delete_succeeds_if_the_delete_fails_to_commit(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
     gone = trial.ask(delete(key()))
@@ -153,7 +169,7 @@ async def a_rejection_that_depends_on_a_failed_delete_is_withdrawn(trial: Engine
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_rejection_that_depends_on_a_queued_delete_holds_once_it_is_durable(
+async def a_write_queued_behind_a_delete_is_rejected_if_the_delete_commits(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 1))
@@ -178,7 +194,9 @@ async def a_write_completes_after_its_caller_stops_waiting(trial: EngineUnderTes
 
 
 @requirement(num_shards=4)
-async def routing_is_checked_before_anything_else(trial: EngineUnderTest) -> None:
+async def an_empty_or_cross_shard_request_is_rejected_before_other_checks(
+    trial: EngineUnderTest,
+) -> None:
     nothing = expect(Misrouted, await trial.ask(Write(A, ())))
     assert (nothing.is_nothing, nothing.num_shards) == (True, 4)
     assert expect(Misrouted, await trial.ask(delete())).is_nothing
@@ -187,7 +205,9 @@ async def routing_is_checked_before_anything_else(trial: EngineUnderTest) -> Non
 
 
 @requirement()
-async def a_key_named_twice_is_rejected_and_changes_nothing(trial: EngineUnderTest) -> None:
+async def a_request_that_names_an_aggregate_twice_is_rejected_and_changes_nothing(
+    trial: EngineUnderTest,
+) -> None:
     expect(Misrouted, await trial.ask(Write(A, (part(key(), 1), part(key(), 2)))))
     assert await trial.ask(GetDetails(key())) == AggregateMissing(key())
     await trial.land(write(key(), 1))
@@ -196,7 +216,7 @@ async def a_key_named_twice_is_rejected_and_changes_nothing(trial: EngineUnderTe
 
 
 @requirement(controls=(EngineControl.HOLD,), queued_writes_max=3)
-async def a_full_queue_responds_busy_and_accepts_nothing(
+async def a_write_is_rejected_as_busy_while_the_write_queue_is_full(
     trial: EngineUnderTest,
 ) -> None:
     trial.hold()
@@ -209,7 +229,9 @@ async def a_full_queue_responds_busy_and_accepts_nothing(
 
 
 @requirement(controls=(EngineControl.HOLD,), queued_bytes_max=1000)
-async def the_queue_is_bounded_in_bytes_too(trial: EngineUnderTest) -> None:
+async def a_write_is_rejected_as_busy_while_the_write_queue_is_at_its_byte_limit(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
     large = trial.ask(write(key(), 2, value=bytes(1_000)))

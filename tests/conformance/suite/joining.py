@@ -41,7 +41,9 @@ async def two_aggregates_are_created_in_one_write(trial: EngineUnderTest) -> Non
 
 
 @requirement()
-async def a_stale_part_keeps_every_part_from_landing(trial: EngineUnderTest) -> None:
+async def one_version_conflict_rejects_a_whole_multi_aggregate_write(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(HERE, 1))
     await trial.land(write(THERE, 1))
     stale = Write(A, (part(HERE, 2, at=1), part(THERE, 2, at=0)))
@@ -52,7 +54,9 @@ async def a_stale_part_keeps_every_part_from_landing(trial: EngineUnderTest) -> 
 
 
 @requirement()
-async def of_two_writes_racing_for_one_part_one_lands_whole(trial: EngineUnderTest) -> None:
+async def only_one_of_two_multi_aggregate_writes_racing_for_an_aggregate_commits(
+    trial: EngineUnderTest,
+) -> None:
     shared, left, right = key(1), key(2), key(3)
     await trial.land(write(shared, 1))
     responses = await trial.submit_all(
@@ -66,7 +70,7 @@ async def of_two_writes_racing_for_one_part_one_lands_whole(trial: EngineUnderTe
 
 
 @requirement(num_shards=8)
-async def keys_on_different_shards_are_rejected_and_keys_on_one_are_not(
+async def a_multi_aggregate_write_is_accepted_only_within_one_shard(
     trial: EngineUnderTest,
 ) -> None:
     apart = Write(A, (part(key(1), 1), part(key(2), 1)))
@@ -79,7 +83,9 @@ async def keys_on_different_shards_are_rejected_and_keys_on_one_are_not(
 
 
 @requirement()
-async def a_part_without_events_keeps_every_part_from_landing(trial: EngineUnderTest) -> None:
+async def a_write_is_rejected_if_one_aggregate_has_neither_events_nor_an_expected_version(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(HERE, 1))
     assert await trial.ask(Write(A, (part(HERE, 2), part(THERE)))) == NoEvents(THERE)
     assert await trial.written(HERE) == [(A, 1)]
@@ -87,7 +93,9 @@ async def a_part_without_events_keeps_every_part_from_landing(trial: EngineUnder
 
 
 @requirement()
-async def a_part_without_events_only_expects_a_version(trial: EngineUnderTest) -> None:
+async def a_write_can_check_the_version_of_an_aggregate_that_it_does_not_change(
+    trial: EngineUnderTest,
+) -> None:
     def guarded(seq: int, version: int) -> Write:
         return Write(A, (part(HERE, seq), Part(THERE, (), version, False, False)))
 
@@ -105,7 +113,7 @@ async def a_part_without_events_only_expects_a_version(trial: EngineUnderTest) -
 
 
 @requirement()
-async def of_writers_that_expect_what_the_other_changes_one_succeeds(
+async def only_one_of_two_writes_that_each_check_what_the_other_changes_succeeds(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(HERE, 1))
@@ -118,7 +126,9 @@ async def of_writers_that_expect_what_the_other_changes_one_succeeds(
 
 
 @requirement()
-async def the_first_failing_part_determines_the_response(trial: EngineUnderTest) -> None:
+async def a_multi_aggregate_write_returns_the_error_of_its_first_failing_aggregate(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(HERE, 1))
     await trial.land(write(THERE, 1))
     taken_then_stale = Write(A, (part(HERE, 1), part(THERE, 2, at=0)))
@@ -138,7 +148,9 @@ async def all_version_conflicts_are_reported_at_once(trial: EngineUnderTest) -> 
 
 
 @requirement()
-async def a_transfer_resent_with_fresh_expected_versions_is_taken(trial: EngineUnderTest) -> None:
+async def a_multi_aggregate_retry_with_updated_expected_versions_is_rejected_as_a_duplicate(
+    trial: EngineUnderTest,
+) -> None:
     transfer = Write(A, (part(HERE, 1, at=0), part(THERE, 1, at=0)))
     await trial.ask(transfer)
     assert await trial.ask(transfer) == VersionConflict(HERE, 0, 1, ((THERE, 0, 1),))
@@ -148,7 +160,7 @@ async def a_transfer_resent_with_fresh_expected_versions_is_taken(trial: EngineU
 
 
 @requirement()
-async def parts_become_visible_together(trial: EngineUnderTest) -> None:
+async def a_multi_aggregate_write_becomes_visible_atomically(trial: EngineUnderTest) -> None:
     for seq in range(1, 21):
         pending = trial.ask(Write(A, (part(HERE, seq), part(THERE, seq))))
 
@@ -163,7 +175,9 @@ async def parts_become_visible_together(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.FAIL, EngineControl.RESTART))
-async def parts_fail_together(trial: EngineUnderTest) -> None:
+async def a_multi_aggregate_write_that_fails_to_commit_changes_no_aggregate(
+    trial: EngineUnderTest,
+) -> None:
     await trial.ask(Write(A, (part(HERE, 1), part(THERE, 1))))
     trial.fail_next()
     expect(Unknown, await trial.ask(Write(A, (part(HERE, 2), part(THERE, 2)))))
@@ -173,7 +187,7 @@ async def parts_fail_together(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def a_write_of_many_parts_lands_whole(trial: EngineUnderTest) -> None:
+async def a_write_to_200_aggregates_commits_to_all_of_them(trial: EngineUnderTest) -> None:
     keys = [key(n) for n in range(200)]
     response = await trial.ask(Write(A, tuple(part(each, 1, 2, at=0) for each in keys)))
     assert response == Appended((1,) * 200)

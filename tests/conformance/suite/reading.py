@@ -27,7 +27,9 @@ def _range(low: int, high: int | None = None) -> Read:
 
 
 @requirement()
-async def an_unknown_key_is_missing_for_every_request(trial: EngineUnderTest) -> None:
+async def reads_deletes_and_trims_report_a_nonexistent_aggregate_as_missing(
+    trial: EngineUnderTest,
+) -> None:
     missing = AggregateMissing(key())
     assert await trial.ask(Read(key())) == missing
     assert await trial.ask(GetDetails(key())) == missing
@@ -38,7 +40,9 @@ async def an_unknown_key_is_missing_for_every_request(trial: EngineUnderTest) ->
 
 
 @requirement()
-async def a_range_is_cut_to_what_there_is(trial: EngineUnderTest) -> None:
+async def a_read_of_a_version_range_returns_only_the_versions_that_exist(
+    trial: EngineUnderTest,
+) -> None:
     await trial.submit_all(write(key(), seq) for seq in range(1, 11))
     expected = {
         (3, 6): [3, 4, 5, 6],
@@ -55,7 +59,9 @@ async def a_range_is_cut_to_what_there_is(trial: EngineUnderTest) -> None:
 
 
 @requirement(max_response_size=MIB)
-async def pages_are_bounded_and_lose_nothing(trial: EngineUnderTest) -> None:
+async def a_paginated_read_respects_the_page_size_and_returns_every_version(
+    trial: EngineUnderTest,
+) -> None:
     await trial.submit_all(write(key(), seq, value=bytes(65_536)) for seq in range(1, 41))
     pages = await trial.pages(key(), ReadFilters())
     assert len(pages) > 1
@@ -67,7 +73,9 @@ async def pages_are_bounded_and_lose_nothing(trial: EngineUnderTest) -> None:
 
 
 @requirement(max_response_size=1000)
-async def a_batch_above_the_page_budget_is_returned_alone(trial: EngineUnderTest) -> None:
+async def a_write_larger_than_the_page_size_is_read_on_a_page_of_its_own(
+    trial: EngineUnderTest,
+) -> None:
     for seq, size in enumerate((10, 5_000, 10), 1):
         await trial.land(write(key(), seq, value=bytes(size)))
     page = expect(Page, await trial.ask(_range(2)))
@@ -109,7 +117,7 @@ async def paging_while_a_writer_appends_gives_a_prefix_without_a_gap(
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def what_is_in_flight_is_not_visible(trial: EngineUnderTest) -> None:
+async def uncommitted_changes_are_invisible_to_reads_and_the_feed(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     position = trial.engine.position
     before = await trial.details(key())
@@ -133,13 +141,13 @@ async def what_is_in_flight_is_not_visible(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def version_zero_is_below_every_first_version(trial: EngineUnderTest) -> None:
+async def a_read_from_version_zero_is_rejected(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     assert await trial.ask(_range(0)) == BelowFirstVersion(0, 1)
 
 
 @requirement()
-async def details_of_a_live_aggregate(trial: EngineUnderTest) -> None:
+async def an_aggregates_details_report_its_versions_and_last_writer(trial: EngineUnderTest) -> None:
     user = UserId(UUID(int=8))
     await trial.land(write(key(), 1, 2))
     await trial.land(write(key(), 7, client=B, user=user))
@@ -150,7 +158,9 @@ async def details_of_a_live_aggregate(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def details_of_a_deleted_aggregate(trial: EngineUnderTest) -> None:
+async def a_deleted_aggregates_details_report_who_deleted_it_and_with_which_options(
+    trial: EngineUnderTest,
+) -> None:
     user = UserId(UUID(int=8))
     await trial.land(write(key(), 1, 2))
     for n, flags in enumerate(((False, False), (False, True), (True, False), (True, True)), 2):
@@ -161,7 +171,7 @@ async def details_of_a_deleted_aggregate(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def the_newest_record_of_any_kind_is_the_last(trial: EngineUnderTest) -> None:
+async def an_aggregates_details_report_a_trim_as_its_last_change(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     await trial.land(write(key(), 2))
     user = UserId(UUID(int=9))
@@ -175,7 +185,9 @@ async def the_newest_record_of_any_kind_is_the_last(trial: EngineUnderTest) -> N
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def server_time_never_goes_back(trial: EngineUnderTest) -> None:
+async def server_timestamps_of_writes_never_decrease_across_restarts(
+    trial: EngineUnderTest,
+) -> None:
     for seq in range(1, 6):
         await trial.land(write(key(), seq))
         await trial.restart()

@@ -15,7 +15,9 @@ def _client(n: int) -> ClientId:
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def highest_sequences_survive_a_trim_of_all_their_batches(trial: EngineUnderTest) -> None:
+async def client_sequences_are_remembered_after_their_events_are_trimmed(
+    trial: EngineUnderTest,
+) -> None:
     for client in (A, B):
         for seq in (1, 2, 3):
             await trial.land(write(key(), seq, client=client))
@@ -30,7 +32,7 @@ async def highest_sequences_survive_a_trim_of_all_their_batches(trial: EngineUnd
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def highest_sequences_survive_a_recreate_that_goes_on_counting(
+async def client_sequences_survive_recreating_an_aggregate_with_continued_versions(
     trial: EngineUnderTest,
 ) -> None:
     for seq in (1, 2, 3):
@@ -44,7 +46,9 @@ async def highest_sequences_survive_a_recreate_that_goes_on_counting(
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def highest_sequences_survive_a_recreate_that_starts_again(trial: EngineUnderTest) -> None:
+async def client_sequences_survive_recreating_an_aggregate_from_version_one(
+    trial: EngineUnderTest,
+) -> None:
     for seq in (1, 2, 3):
         await trial.land(write(key(), seq))
     await trial.delete(key(), recreate=True)
@@ -56,7 +60,9 @@ async def highest_sequences_survive_a_recreate_that_starts_again(trial: EngineUn
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def the_oldest_of_many_clients_is_remembered(trial: EngineUnderTest) -> None:
+async def a_retry_by_the_earliest_of_many_clients_is_recognized_after_a_restart(
+    trial: EngineUnderTest,
+) -> None:
     for n in range(24):
         await trial.land(write(key(), 1, client=_client(n)))
         await trial.submit_all(write(key(1_000 + 20 * n + m), 1) for m in range(20))
@@ -66,7 +72,9 @@ async def the_oldest_of_many_clients_is_remembered(trial: EngineUnderTest) -> No
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def cold_resends_of_many_clients_at_once_are_all_taken(trial: EngineUnderTest) -> None:
+async def concurrent_retries_by_many_clients_are_all_recognized_after_a_restart(
+    trial: EngineUnderTest,
+) -> None:
     def wave(seq: int) -> list[Write]:
         return [write(key(n % 4), seq, client=_client(n)) for n in range(32)]
 
@@ -82,7 +90,9 @@ async def cold_resends_of_many_clients_at_once_are_all_taken(trial: EngineUnderT
 
 
 @requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
-async def early_clients_are_remembered_behind_much_data(trial: EngineUnderTest) -> None:
+async def a_retry_is_recognized_after_many_later_writes_and_garbage_collection(
+    trial: EngineUnderTest,
+) -> None:
     early = [write(key(n), 1, client=_client(n)) for n in range(8)]
     await trial.submit_all(early)
     for n in range(40):
@@ -98,7 +108,7 @@ async def early_clients_are_remembered_behind_much_data(trial: EngineUnderTest) 
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def a_low_batch_does_not_lower_the_highest_sequence_after_a_restart(
+async def a_low_client_sequence_does_not_replace_the_highest_one_after_a_restart(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 10))
@@ -113,7 +123,7 @@ async def a_low_batch_does_not_lower_the_highest_sequence_after_a_restart(
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def an_unenforced_write_raises_a_highest_sequence_that_was_never_looked_up(
+async def a_write_without_deduplication_records_its_client_sequence_right_after_a_restart(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 3))
@@ -139,7 +149,9 @@ async def small_caches_change_no_response(trial: EngineUnderTest) -> None:
 
 
 @requirement(cached_sequences_max=4)
-async def a_new_client_id_a_request_is_legal(trial: EngineUnderTest) -> None:
+async def every_write_may_use_a_new_client_id_and_is_still_deduplicated(
+    trial: EngineUnderTest,
+) -> None:
     responses = await trial.submit_all(write(key(), 1, client=_client(n)) for n in range(200))
     assert responses == [Appended((n,)) for n in range(1, 201)]
     again = await trial.submit_all(write(key(), 1, client=_client(n)) for n in range(200))
@@ -147,7 +159,9 @@ async def a_new_client_id_a_request_is_legal(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def everything_goes_on_after_a_restart(trial: EngineUnderTest) -> None:
+async def a_restart_preserves_events_numbering_and_the_feed_position(
+    trial: EngineUnderTest,
+) -> None:
     for seq in (1, 2, 3):
         await trial.land(write(key(), seq, seq * 10, enforce=False))
     before = await trial.batches(key())

@@ -25,7 +25,9 @@ def _with_id(write: Write, n: int) -> Write:
 
 
 @requirement()
-async def the_log_never_looks_into_event_ids(trial: EngineUnderTest) -> None:
+async def the_log_deduplicates_by_client_sequence_and_not_by_event_id(
+    trial: EngineUnderTest,
+) -> None:
     for seq in (5, 6, 7):
         await trial.land(write(key(), seq))
     first = _with_id(write(key(), 8, at=3), 1)
@@ -38,7 +40,9 @@ async def the_log_never_looks_into_event_ids(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def writes_that_overlap_repeat_or_disorder_their_sequences(trial: EngineUnderTest) -> None:
+async def a_write_may_repeat_or_reorder_new_client_sequences_but_not_reuse_a_committed_one(
+    trial: EngineUnderTest,
+) -> None:
     one, two = key(1), key(2)
     await trial.land(write(one, 8))
     await trial.land(write(two, 3))
@@ -56,7 +60,7 @@ async def writes_that_overlap_repeat_or_disorder_their_sequences(trial: EngineUn
 
 
 @requirement(controls=(EngineControl.RESTART,))
-async def a_write_after_a_delete_is_never_acknowledged_and_invisible(
+async def a_write_after_a_delete_is_either_rejected_or_readable(
     trial: EngineUnderTest,
 ) -> None:
     for seq in (1, 2, 3):
@@ -75,7 +79,7 @@ async def a_write_after_a_delete_is_never_acknowledged_and_invisible(
 
 
 @requirement()
-async def a_read_below_the_first_version_is_rejected_and_skips_nothing(
+async def a_read_of_trimmed_versions_is_rejected_instead_of_skipping_them(
     trial: EngineUnderTest,
 ) -> None:
     for seq in range(1, 11):
@@ -91,7 +95,7 @@ async def a_read_below_the_first_version_is_rejected_and_skips_nothing(
 
 
 @requirement(controls=(EngineControl.RECLAIM, EngineControl.RESTART))
-async def neighbours_in_a_group_neither_complete_nor_undo_each_other(
+async def multi_aggregate_writes_in_one_group_commit_succeed_or_fail_independently(
     trial: EngineUnderTest,
 ) -> None:
     """Half of the writes fail at their second part while housekeeping runs between them."""

@@ -16,28 +16,32 @@ from tests.conformance.suite.trial import A, B, EngineUnderTest, count, expect, 
 
 
 @requirement()
-async def a_sequence_that_landed_is_taken(trial: EngineUnderTest) -> None:
+async def a_write_that_repeats_a_committed_client_sequence_is_rejected(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     assert await trial.ask(write(key(), 1)) == SequenceTaken(key(), 1, 1)
     assert await trial.written(key()) == [(A, 1)]
 
 
 @requirement()
-async def highest_sequences_belong_to_one_client_on_one_aggregate(trial: EngineUnderTest) -> None:
+async def client_sequences_are_tracked_per_client_and_aggregate(trial: EngineUnderTest) -> None:
     assert await trial.land(write(key(1), 1, client=A)) == 1
     assert await trial.land(write(key(1), 1, client=B)) == 2
     assert await trial.land(write(key(2), 1, client=A)) == 1
 
 
 @requirement()
-async def unenforced_writes_raise_the_highest_sequence_too(trial: EngineUnderTest) -> None:
+async def a_write_without_deduplication_still_records_its_client_sequence(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1, enforce=False))
     await trial.land(write(key(), 2, enforce=False))
     assert await trial.ask(write(key(), 1)) == SequenceTaken(key(), 2, 1)
 
 
 @requirement()
-async def unenforced_writes_are_never_rejected_and_never_lower_the_highest_sequence(
+async def a_write_without_deduplication_may_repeat_a_client_sequence_but_never_lowers_it(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 10))
@@ -48,14 +52,14 @@ async def unenforced_writes_are_never_rejected_and_never_lower_the_highest_seque
 
 
 @requirement()
-async def skipped_sequences_are_skipped_permanently(trial: EngineUnderTest) -> None:
+async def a_skipped_client_sequence_cannot_be_used_later(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 5))
     await trial.land(write(key(), 9))
     assert await trial.ask(write(key(), 7)) == SequenceTaken(key(), 9, 7)
 
 
 @requirement()
-async def a_write_is_checked_by_its_lowest_and_recorded_by_its_highest(
+async def the_log_checks_a_writes_lowest_client_sequence_and_records_its_highest(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 3))
@@ -68,14 +72,16 @@ async def a_write_is_checked_by_its_lowest_and_recorded_by_its_highest(
 
 
 @requirement()
-async def a_rejected_write_leaves_its_sequence_free(trial: EngineUnderTest) -> None:
+async def the_client_sequence_of_a_rejected_write_can_be_used_again(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     assert await trial.ask(write(key(), 2, at=0)) == VersionConflict(key(), 0, 1)
     assert await trial.land(write(key(), 2, at=1)) == 2
 
 
 @requirement()
-async def of_copies_of_one_sequence_one_succeeds(trial: EngineUnderTest) -> None:
+async def only_one_of_concurrent_writes_with_the_same_client_sequence_succeeds(
+    trial: EngineUnderTest,
+) -> None:
     responses = await trial.submit_all(write(key(), 1) for _ in range(16))
     assert count(Appended, responses) == 1
     assert count(SequenceTaken, responses) + count(SequenceInFlight, responses) == 15
@@ -83,7 +89,9 @@ async def of_copies_of_one_sequence_one_succeeds(trial: EngineUnderTest) -> None
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_sequence_in_flight_is_not_called_taken(trial: EngineUnderTest) -> None:
+async def a_duplicate_of_a_pending_write_is_reported_as_in_flight_instead_of_committed(
+    trial: EngineUnderTest,
+) -> None:
     trial.hold()
     first = trial.ask(write(key(), 5))
     second = trial.ask(write(key(), 5))
@@ -94,7 +102,9 @@ async def a_sequence_in_flight_is_not_called_taken(trial: EngineUnderTest) -> No
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_client_may_pipeline_rising_sequences(trial: EngineUnderTest) -> None:
+async def a_client_may_pipeline_writes_with_increasing_client_sequences(
+    trial: EngineUnderTest,
+) -> None:
     trial.hold()
     responses = trial.submit_all(write(key(), seq) for seq in (5, 6, 7))
     trial.release()
@@ -115,7 +125,7 @@ async def a_resend_after_a_lost_response_is_not_duplicated(trial: EngineUnderTes
 
 
 @requirement()
-async def replicas_with_one_client_id_can_identify_the_owner_of_a_sequence(
+async def replicas_that_share_a_client_id_can_read_which_event_used_a_client_sequence(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 1))
@@ -128,7 +138,9 @@ async def replicas_with_one_client_id_can_identify_the_owner_of_a_sequence(
 
 
 @requirement()
-async def zero_is_no_sequence(trial: EngineUnderTest) -> None:
+async def client_sequence_zero_may_repeat_until_a_higher_one_commits(
+    trial: EngineUnderTest,
+) -> None:
     assert await trial.land(write(key(), 0)) == 1
     assert await trial.land(write(key(), 0)) == 2
     assert await trial.land(write(key(), 0, 1)) == 3
@@ -136,7 +148,7 @@ async def zero_is_no_sequence(trial: EngineUnderTest) -> None:
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def an_enforced_zero_is_rejected_while_a_batch_of_the_pair_is_in_flight(
+async def client_sequence_zero_is_rejected_while_the_same_client_has_a_pending_write(
     trial: EngineUnderTest,
 ) -> None:
     trial.hold()
@@ -151,7 +163,9 @@ async def an_enforced_zero_is_rejected_while_a_batch_of_the_pair_is_in_flight(
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def an_old_sequence_is_in_flight_while_a_newer_one_is(trial: EngineUnderTest) -> None:
+async def an_old_client_sequence_is_reported_as_in_flight_while_a_newer_one_is_pending(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 3))
     trial.hold()
     newer = trial.ask(write(key(), 4))
@@ -163,7 +177,7 @@ async def an_old_sequence_is_in_flight_while_a_newer_one_is(trial: EngineUnderTe
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_low_sequence_in_flight_does_not_hide_the_highest_sequence(
+async def a_pending_low_client_sequence_does_not_hide_a_higher_committed_one(
     trial: EngineUnderTest,
 ) -> None:
     await trial.land(write(key(), 10))
@@ -178,7 +192,7 @@ async def a_low_sequence_in_flight_does_not_hide_the_highest_sequence(
 
 
 @requirement(controls=(EngineControl.HOLD,), group_writes_max=1)
-async def what_is_in_flight_is_exact_while_flushes_follow_one_another(
+async def a_client_sequence_stops_being_in_flight_as_soon_as_its_own_write_commits(
     trial: EngineUnderTest,
 ) -> None:
     trial.hold()
@@ -194,7 +208,9 @@ async def what_is_in_flight_is_exact_while_flushes_follow_one_another(
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_guarded_resend_in_flight_is_a_conflict_first(trial: EngineUnderTest) -> None:
+async def a_retry_of_a_pending_write_conflicts_until_its_expected_version_is_updated(
+    trial: EngineUnderTest,
+) -> None:
     trial.hold()
     first = trial.ask(write(key(), 1, at=0))
     same = trial.ask(write(key(), 1, at=0))
@@ -206,7 +222,9 @@ async def a_guarded_resend_in_flight_is_a_conflict_first(trial: EngineUnderTest)
 
 
 @requirement(controls=(EngineControl.FAIL,))
-async def a_write_that_failed_to_flush_leaves_its_sequence_free(trial: EngineUnderTest) -> None:
+async def the_client_sequence_of_a_write_that_failed_to_commit_can_be_used_again(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 1))
     trial.fail_next()
     expect(Unknown, await trial.ask(write(key(), 2)))
@@ -214,7 +232,7 @@ async def a_write_that_failed_to_flush_leaves_its_sequence_free(trial: EngineUnd
 
 
 @requirement()
-async def trims_and_deletes_touch_no_highest_sequence(trial: EngineUnderTest) -> None:
+async def trims_and_deletes_do_not_reset_client_sequences(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     await trial.land(write(key(), 2))
     await trial.trim(key(), 2)
@@ -224,7 +242,9 @@ async def trims_and_deletes_touch_no_highest_sequence(trial: EngineUnderTest) ->
 
 
 @requirement(client_seq_jump_max=100)
-async def a_highest_sequence_is_not_poisoned_by_one_absurd_number(trial: EngineUnderTest) -> None:
+async def a_client_sequence_that_jumps_too_far_is_rejected_unless_deduplication_is_off(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(), 5))
     assert await trial.ask(write(key(), 6, 106)) == SequenceJump(key(), 5, 106)
     assert await trial.land(write(key(), 105)) == 2
@@ -233,7 +253,7 @@ async def a_highest_sequence_is_not_poisoned_by_one_absurd_number(trial: EngineU
 
 
 @requirement(controls=(EngineControl.HOLD,), client_seq_jump_max=100)
-async def a_jump_is_measured_from_what_is_in_flight(trial: EngineUnderTest) -> None:
+async def the_limit_on_client_sequence_jumps_counts_pending_writes(trial: EngineUnderTest) -> None:
     trial.hold()
     responses = trial.submit_all(write(key(), seq) for seq in (100, 200, 301))
     trial.release()
@@ -241,7 +261,9 @@ async def a_jump_is_measured_from_what_is_in_flight(trial: EngineUnderTest) -> N
 
 
 @requirement()
-async def every_part_has_its_own_highest_sequence(trial: EngineUnderTest) -> None:
+async def a_multi_aggregate_write_records_a_client_sequence_for_each_aggregate(
+    trial: EngineUnderTest,
+) -> None:
     await trial.land(write(key(1), 5))
     response = await trial.ask(Write(A, (part(key(1), 6), part(key(2), 1))))
     assert response == Appended((2, 1))

@@ -26,7 +26,9 @@ async def _ten(trial: EngineUnderTest) -> None:
 
 
 @requirement()
-async def a_trim_makes_older_versions_unreadable_and_nothing_else(trial: EngineUnderTest) -> None:
+async def a_trim_makes_older_versions_unreadable_and_changes_nothing_else(
+    trial: EngineUnderTest,
+) -> None:
     await _ten(trial)
     before = await trial.batches(key())
     await trial.trim(key(), 5)
@@ -40,7 +42,9 @@ async def a_trim_makes_older_versions_unreadable_and_nothing_else(trial: EngineU
 
 
 @requirement()
-async def a_trim_is_bounded_by_the_newest_version_and_never_lowers(trial: EngineUnderTest) -> None:
+async def a_trim_cannot_remove_the_newest_version_or_restore_trimmed_ones(
+    trial: EngineUnderTest,
+) -> None:
     await _ten(trial)
     for keep_from in (0, 1):
         assert await trial.ask(Trim(key(), keep_from, A)) == Trimmed()
@@ -57,7 +61,9 @@ async def a_trim_is_bounded_by_the_newest_version_and_never_lowers(trial: Engine
 
 
 @requirement(controls=(EngineControl.RESTART, EngineControl.RECLAIM))
-async def a_first_version_survives_writes_reclaim_and_restart(trial: EngineUnderTest) -> None:
+async def a_trim_stays_in_effect_after_writes_garbage_collection_and_a_restart(
+    trial: EngineUnderTest,
+) -> None:
     await _ten(trial)
     await trial.trim(key(), 5)
     await trial.land(write(key(), 11))
@@ -88,7 +94,7 @@ async def a_trim_between_pages_is_reported_with_the_version_to_resume_at(
 
 
 @requirement(controls=(EngineControl.HOLD,))
-async def a_trim_is_bounded_by_what_is_in_flight(trial: EngineUnderTest) -> None:
+async def the_upper_limit_of_a_trim_counts_pending_writes(trial: EngineUnderTest) -> None:
     await trial.land(write(key(), 1))
     trial.hold()
     responses = trial.submit_all([write(key(), 2), Trim(key(), 2, A), Trim(key(), 3, A)])
@@ -98,7 +104,7 @@ async def a_trim_is_bounded_by_what_is_in_flight(trial: EngineUnderTest) -> None
 
 
 @requirement(controls=(EngineControl.HOLD, EngineControl.FAIL))
-async def a_trim_without_effect_returns_only_when_its_first_version_is_durable(
+async def a_trim_queued_behind_a_larger_one_takes_effect_if_that_one_fails_to_commit(
     trial: EngineUnderTest,
 ) -> None:
     await _ten(trial)

@@ -300,7 +300,7 @@ async def test_loading_a_renamed_aggregate_class_raises_until_a_class_declares_t
     await log.close()
 
 
-async def test_an_old_response_is_erased_and_its_key_never_executes_again():
+async def test_a_retry_after_its_stored_response_was_purged_is_rejected_and_not_executed_again():
     """Guards against responses that outlive their retention, and against a key that becomes free again."""
     log = await open_log()
     store = AggregateStore("shop", log)

@@ -106,7 +106,9 @@ def test_fastapi_routes_with_or_without_the_once_decorator_can_return_aggregates
         assert http.get("/openapi.json").status_code == 200
 
 
-def test_an_invalid_function_is_rejected_at_registration(landed):
+def test_the_once_decorator_rejects_a_function_whose_arguments_do_not_fit_the_configured_storage(
+    landed,
+):
     """Guards against applications that start, and fail at a customer's request."""
 
     def both(card: Card, db: Session) -> None: ...

@@ -35,10 +35,13 @@ def test_the_requirements_page_lists_every_conformance_requirement():
 def test_the_conform_command_prints_the_number_of_passed_requirements_for_each_storage_engine(
     capsys,
 ):
-    code, out, err = run(capsys, "--only", "versions follow one another")
+    code, out, err = run(capsys, "--only", "successive writes get consecutive versions")
     assert (0, "") == (code, err)
-    assert out == "versions follow one another: held\nheld: memory 1 of 1, SQLite 1 of 1\n"
-    _, out, _ = run(capsys, "--only", "versions follow one another", "--json")
+    assert (
+        out
+        == "successive writes get consecutive versions: held\nheld: memory 1 of 1, SQLite 1 of 1\n"
+    )
+    _, out, _ = run(capsys, "--only", "successive writes get consecutive versions", "--json")
     assert [(found["engine"], found["held"]) for found in json.loads(out)] == [
         ("memory", True),
         ("SQLite", True),
@@ -52,7 +55,9 @@ def test_the_conform_command_runs_on_a_given_postgres_database_and_leaves_no_sch
     url = postgres_place.new_log()
     with postgres_place.admin() as admin:
         before = admin.execute("SELECT count(*) FROM pg_namespace").fetchone()
-        code, out, _ = run(capsys, "--only", "versions follow one another", "--database", url)
+        code, out, _ = run(
+            capsys, "--only", "successive writes get consecutive versions", "--database", url
+        )
         assert admin.execute("SELECT count(*) FROM pg_namespace").fetchone() == before
     assert code == 0
     assert "PostgreSQL 1 of 1" in out
@@ -65,12 +70,12 @@ def test_conform_prints_a_failed_requirement_with_its_source_location(capsys, mo
     async def broken(trial):
         assert trial.engine.position > 0, "nothing was written"
 
-    name = "versions_follow_one_another"
+    name = "successive_writes_get_consecutive_versions"
     wrong = registry.Requirement(name, frozenset(), {}, broken)
     monkeypatch.setattr(registry, "_requirements", {**requirements, name: wrong})
-    code, out, _ = run(capsys, "--only", "versions follow one another")
+    code, out, _ = run(capsys, "--only", "successive writes get consecutive versions")
     assert code == 1
-    assert "versions follow one another: FAILED on memory, SQLite\n" in out
+    assert "successive writes get consecutive versions: FAILED on memory, SQLite\n" in out
     assert "test_conform.py:" in out
     assert "nothing was written" in out
     assert "held: memory 0 of 1, SQLite 0 of 1" in out

@@ -82,7 +82,7 @@ def test_explore_runs_on_sqlite_with_the_engine_option(capsys):
 @pytest.mark.parametrize(
     "arguments", [("--seeds", "0"), ("--replicas", "9"), ("--engine", "paper"), ("--seed", "x")]
 )
-def test_invalid_options_are_rejected(capsys, arguments):
+def test_the_explore_command_exits_with_2_and_names_the_invalid_option(capsys, arguments):
     code, _, err = run(capsys, *arguments)
     assert code == 2
     assert arguments[0] in err

@@ -105,7 +105,7 @@ def test_composed_and_decomposed_unicode_have_different_fingerprints() -> None:
 
 
 @given(st.lists(st.binary()), st.lists(st.binary()))
-def test_different_lists_of_parts_never_join_to_the_same_bytes(
+def test_different_lists_of_byte_strings_never_encode_to_the_same_hash_input(
     one: list[bytes], other: list[bytes]
 ) -> None:
     assert (one == other) == (join_parts(one) == join_parts(other))

@@ -72,7 +72,9 @@ def work(until=lambda: True):
     asyncio.run(run())
 
 
-def test_probes_need_no_login_and_a_scrape_needs_the_token(monkeypatch, settings):
+def test_health_checks_need_no_login_and_the_metrics_endpoint_needs_its_token(
+    monkeypatch, settings
+):
     settings.MIDDLEWARE = [
         *settings.MIDDLEWARE,
         "django.contrib.auth.middleware.LoginRequiredMiddleware",
@@ -136,7 +138,9 @@ def incidents():
     return json.loads(out.getvalue())["incidents"]
 
 
-def test_a_webhook_leads_to_one_refund_and_its_done_function(live_server, refunds):
+def test_a_duplicated_webhook_leads_to_at_most_one_refund_and_runs_its_done_function(
+    live_server, refunds
+):
     orders = {payment: new_order() for payment in ("pi_good", "pi_lost", "pi_bad")}
     with httpx.Client(base_url=live_server.url) as http:
         for payment, order in orders.items():
@@ -151,7 +155,7 @@ def test_a_webhook_leads_to_one_refund_and_its_done_function(live_server, refund
     assert +refunds == {"pi_good": 1, "pi_lost": 1}
 
 
-def test_webhooks_under_asgi_have_the_limit_of_their_source(refunds):
+def test_webhooks_under_asgi_use_the_body_size_limit_of_their_source_instead_of_djangos(refunds):
     order = new_order()
     headers, body = signed("trial", order=order, how="large", padding="x" * 2_800_000)
 
@@ -165,7 +169,9 @@ def test_webhooks_under_asgi_have_the_limit_of_their_source(refunds):
     assert (count("large"), refunds[f"pi_{order}"]) == (1, 1)
 
 
-def test_later_and_cancel_belong_to_the_current_transaction(refunds):
+def test_enqueueing_and_cancelling_an_effect_commit_or_roll_back_with_the_current_transaction(
+    refunds,
+):
     autocommit, committed, rolled_back, savepoint, cancelled = (new_order() for _ in range(5))
     with suppress(ZeroDivisionError), transaction.atomic():
         refund.later(rolled_back, payment="pi_rolled_back")
@@ -188,7 +194,7 @@ def test_later_and_cancel_belong_to_the_current_transaction(refunds):
     assert (count("job"), expire.get_sync(committed).state) == (1, "done")
 
 
-def test_later_many_belongs_to_the_current_transaction():
+def test_jobs_enqueued_in_bulk_commit_or_roll_back_with_the_current_transaction():
     rolled_back, first, second = (new_order() for _ in range(3))
     with suppress(ZeroDivisionError), transaction.atomic():
         expire.later_many([(rolled_back,), (first,)])
@@ -214,7 +220,9 @@ def test_workers_are_woken_once_and_only_after_a_commit(monkeypatch):
     assert woken == [1, 1]
 
 
-def test_a_rollback_of_the_first_transaction_does_not_undo_the_startup(refunds):
+def test_api_contracts_are_still_stored_after_a_rollback_of_the_first_enqueueing_transaction(
+    refunds,
+):
     with transaction.atomic(), borrow("default") as conn:
         schema = "landed." if connection.vendor == "postgresql" else ""
         conn.exec_driver_sql(f"DELETE FROM {schema}landed_contracts")
@@ -231,7 +239,7 @@ def test_a_rollback_of_the_first_transaction_does_not_undo_the_startup(refunds):
     assert refunds == {"pi_2": 1}
 
 
-def test_later_rejects_a_transaction_that_it_cannot_join():
+def test_enqueueing_raises_in_a_transaction_on_another_database_or_one_marked_for_rollback():
     with transaction.atomic(using="other"), pytest.raises(ConfigurationError, match="using="):
         expire.later(1)
     with transaction.atomic():
@@ -241,7 +249,7 @@ def test_later_rejects_a_transaction_that_it_cannot_join():
     assert expire.get_sync(1) is None
 
 
-def test_a_failed_statement_of_later_requires_a_rollback():
+def test_a_database_error_while_enqueueing_marks_the_atomic_block_for_rollback():
     expire.later(new_order())
     with transaction.atomic(), connection.cursor() as cursor:
         schema = "landed." if connection.vendor == "postgresql" else ""
@@ -254,7 +262,7 @@ def test_a_failed_statement_of_later_requires_a_rollback():
 @pytest.mark.parametrize(
     "how", ["raises_once", "closes_once", "hook_raises", "hook_closes", "unprotected"]
 )
-def test_a_handler_commits_once(how, refunds):
+def test_a_handlers_writes_commit_once_despite_errors_and_closed_connections(how, refunds):
     order = new_order()
     deliver("trial", how=how, order=order)
     work(until=lambda: state_of(order) == "refunded")
@@ -262,7 +270,9 @@ def test_a_handler_commits_once(how, refunds):
     assert incidents() == []
 
 
-def test_an_effect_enqueued_in_on_commit_inherits_its_events_time(refunds):
+def test_an_effect_enqueued_in_a_handlers_on_commit_hook_records_the_time_of_the_handled_event(
+    refunds,
+):
     """After a restore, that date decides whether the effect may have been executed."""
     order = new_order()
     deliver("trial", how="hook_enqueues", order=order)
@@ -292,7 +302,7 @@ def test_a_handler_that_cannot_commit_leaves_nothing_and_opens_an_incident(how, 
     assert error in json.dumps(incident).lower()
 
 
-def test_the_listed_commands_resolve_incidents_of_one_subject():
+def test_the_commands_printed_by_incidents_list_resolve_two_failed_jobs_with_the_same_key():
     for job in (effects.orphan, effects.deadlocked):
         job.later(0)  # there is no such order
     work()
@@ -322,14 +332,14 @@ def test_a_timeout_stops_a_job_at_its_next_query():
 
 
 @pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has one writer")
-def test_a_deadlock_does_not_use_up_a_retry():
+def test_a_deadlock_in_a_job_does_not_count_against_its_retry_limit():
     effects.deadlocked.later(order := new_order())
     work()
     assert (count("deadlocked"), effects.deadlocked.get_sync(order).state) == (1, "done")
 
 
 @pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no server")
-def test_a_connection_that_was_lost_while_idle_causes_no_503(client, monkeypatch):
+def test_a_webhook_gets_no_503_after_idle_database_connections_were_terminated(client, monkeypatch):
     monkeypatch.setattr(landed.runtime.wakeup, "notify", lambda: None)  # it might notice first
     deliver("trial", how="fine", order=new_order())
     with connection.cursor() as cursor:
@@ -344,14 +354,14 @@ def test_a_connection_that_was_lost_while_idle_causes_no_503(client, monkeypatch
     assert count("fine") == 2
 
 
-def test_an_async_effect_does_not_inherit_a_broken_connection():
+def test_an_async_effect_does_not_reuse_an_orm_connection_that_the_previous_one_broke():
     for order in (1, 2):
         effects.read_async.later(order)
         work()
         assert effects.read_async.get_sync(order).succeeded
 
 
-def test_a_dry_run_rolls_back_orm_writes_and_drops_commit_hooks(admin_client):
+def test_a_dry_run_of_a_handler_rolls_back_orm_writes_and_drops_commit_hooks(admin_client):
     deliver("trial", how="fine", order=(order := new_order()))
     work()
     found = admin_client.get(f"{ADMIN}0/api/find?q=evt_{order}").json()["found"]
@@ -362,7 +372,9 @@ def test_a_dry_run_rolls_back_orm_writes_and_drops_commit_hooks(admin_client):
     assert (count("fine"), count("hook"), count("job")) == (1, 1, 1)
 
 
-def test_the_development_page_sends_events(admin_client, monkeypatch):
+def test_events_sent_from_the_dashboard_in_development_mode_reach_their_handler(
+    admin_client, monkeypatch
+):
     monkeypatch.setattr(landed.runtime, "is_dev", True)
     landed.intake.app_sync()
     for source in landed.intake.sources.values():
@@ -383,7 +395,9 @@ def manage(*arguments):
 
 
 @pytest.mark.parametrize("how", ["kill_in_handler", "kill_before_commit", "kill_after_commit"])
-def test_a_killed_worker_leaves_one_row_and_one_refund(how, refunds):
+def test_a_handler_whose_worker_is_killed_writes_once_and_its_effect_runs_once_after_recovery(
+    how, refunds
+):
     order = new_order()
     deliver("trial", how=how, order=order)
     killed = manage("landed", "worker", "--queues", "handle", "--settings", "settings")
@@ -405,7 +419,9 @@ def test_a_process_that_is_killed_in_atomic_enqueues_nothing(refunds):
     assert refunds == {}
 
 
-def test_now_sync_waits_for_the_worker_but_not_in_a_transaction(refunds):
+def test_now_sync_returns_an_effects_result_from_the_worker_and_raises_inside_a_transaction(
+    refunds,
+):
     order = new_order()
     with transaction.atomic(), pytest.raises(ConfigurationError, match="transaction is open"):
         refund.now_sync(order, payment="pi_1")
@@ -416,14 +432,14 @@ def test_now_sync_waits_for_the_worker_but_not_in_a_transaction(refunds):
     assert refunds == {"pi_1": 1}
 
 
-def test_an_async_wait_releases_the_connection_of_the_orm():
+def test_awaiting_an_effects_outcome_releases_the_orms_database_connection():
     refund.later(order := new_order(), payment="pi_1")
     assert connection.connection is not None
     assert async_to_sync(refund.wait)(order, timeout=0.01).succeeded is None
     assert connection.connection is None
 
 
-def test_run_sync_twice_writes_one_row():
+def test_run_sync_called_twice_with_one_idempotency_key_writes_one_row():
     def ship(order: int) -> int:
         return Entry.objects.create(order_id=order, what="task").pk
 
@@ -433,7 +449,7 @@ def test_run_sync_twice_writes_one_row():
     assert asyncio.run(landed.purge_responses(timedelta(0))) == 1
 
 
-def test_the_admin_applies_permissions_and_csrf():
+def test_the_dashboard_in_django_admin_enforces_permissions_and_csrf_protection():
     doubtful.later(7)
     work()
     client, user = Client(enforce_csrf_checks=True), User.objects.create(username="ann")
@@ -468,7 +484,7 @@ def test_the_admin_applies_permissions_and_csrf():
     assert client.get(pages[2]).json()["ended"][0]["by"] == "ann"
 
 
-def test_flush_empties_the_tables_only_after_the_confirmation(monkeypatch):
+def test_djangos_flush_command_empties_landeds_tables_only_if_it_is_confirmed(monkeypatch):
     calls = []
 
     def task():
@@ -538,7 +554,7 @@ def test_the_using_option_puts_tables_and_transactions_on_another_database():
     assert (Order.objects.using("other").count(), failures) == (1, [])
 
 
-def test_djangos_connection_is_left_unchanged():
+def test_djangos_notice_handlers_and_sql_functions_are_left_unchanged_by_enqueueing_a_job():
     order = new_order()
     handlers = len(getattr(connection.connection, "_notice_handlers", ()))
     expire.later(order)

@@ -53,7 +53,7 @@ class HarnessInTestCase(TestCase):
     test_again_after_the_rollback = test_an_enqueued_effect_is_rolled_back_with_the_test
 
 
-def test_a_rendered_template_is_an_argument_and_a_result(db):
+def test_a_django_safe_string_is_accepted_as_an_effects_argument_and_as_a_stored_result(db):
     text = mark_safe("<b>pi_1</b>")
     with harness_sync(landed) as h:
         refund.later(Order.objects.create(pk=1).pk, payment=text)
@@ -66,7 +66,7 @@ def echo(text: str) -> str:
     return text
 
 
-def test_the_harness_advances_time_for_jobs_and_schedules(db):
+def test_the_test_harness_advances_time_so_that_delayed_and_scheduled_jobs_run(db):
     order = Order.objects.create(state="stale")
     with harness_sync(landed, now=datetime(2030, 1, 1, tzinfo=UTC)) as h:
         expire.later(order.pk, after=timedelta(hours=1))
@@ -76,7 +76,7 @@ def test_the_harness_advances_time_for_jobs_and_schedules(db):
         assert (Entry.objects.count(), Order.objects.get().state) == (1, "closed at 3")
 
 
-def test_the_harness_records_messages_and_runs_now_sync(db):
+def test_the_test_harness_records_committed_outbox_messages_and_fakes_an_awaited_effect(db):
     order = Order.objects.create()
     with harness_sync(landed) as h:
         orders.publish("placed", {"id": 1}, key=1)
@@ -89,7 +89,7 @@ def test_the_harness_records_messages_and_runs_now_sync(db):
         assert h.published(orders) == [("placed", {"id": 1}, "1")]
 
 
-def test_the_harness_raises_a_handlers_error_and_stays_usable(db):
+def test_the_test_harness_raises_a_handlers_error_and_leaves_the_tests_transaction_usable(db):
     order = Order.objects.create()
     with harness_sync(landed) as h:
         h.receive(events, "trial", {"how": "fine", "order": order.pk})
@@ -114,7 +114,7 @@ def test_a_webhook_from_the_test_client_is_rolled_back_with_the_test(db, client,
 
 
 @pytest.mark.django_db(databases="__all__")
-def test_the_project_has_no_missing_migration_and_can_be_dumped(settings):
+def test_landeds_django_app_has_no_missing_migration_and_works_with_dumpdata(settings):
     settings.MIGRATION_MODULES = {}  # despite --nomigrations
     call_command("makemigrations", "landed", check=True, dry_run=True, verbosity=0)
     call_command("dumpdata", "landed", "--all", stdout=(out := io.StringIO()))
@@ -134,11 +134,11 @@ def problems():
     return {one.id: one.msg for one in checks.run_checks(tags=["landed"])}
 
 
-def test_the_project_passes_the_checks():
+def test_a_correctly_configured_project_passes_landeds_django_system_checks():
     assert problems() == {}
 
 
-def test_a_job_that_would_write_outside_the_transaction_fails_the_checks(alone):
+def test_a_job_that_would_write_outside_landeds_transaction_fails_djangos_system_checks(alone):
     async def is_async(order: int): ...
 
     def takes_session(db: Session, order: int): ...
@@ -152,7 +152,9 @@ def test_a_job_that_would_write_outside_the_transaction_fails_the_checks(alone):
             _ = app.runtime.registry  # the worker's startup
 
 
-def test_orm_writes_beside_a_sessionmaker_fail_the_checks_and_never_commit(alone, tmp_path, db):
+def test_django_orm_writes_in_a_sqlalchemy_job_fail_the_system_checks_and_never_commit(
+    alone, tmp_path, db
+):
     engine = create_engine(f"sqlite:///{tmp_path}/rows.sqlite")
     app = Landed("mixed", sessions := sessionmaker(engine))
 
@@ -179,7 +181,7 @@ def test_orm_writes_beside_a_sessionmaker_fail_the_checks_and_never_commit(alone
     assert Order.objects.count() == 0
 
 
-def test_mysql_is_rejected_with_one_message(alone):
+def test_mysql_is_rejected_with_the_same_message_by_the_system_checks_and_at_registration(alone):
     with patch.multiple(connections["other"], vendor="mysql", display_name="MySQL"):
         app = Landed("shop", using="other")
         ((code, message),) = problems().items()
@@ -189,14 +191,14 @@ def test_mysql_is_rejected_with_one_message(alone):
         assert str(raised.value) == message
 
 
-def test_an_inbox_needs_no_url_pattern(alone, settings):
+def test_the_system_checks_do_not_require_a_url_pattern_for_a_broker_inbox(alone, settings):
     app = Landed("a", using="other")
     app.inbox("orders")
     settings.ROOT_URLCONF = "django.contrib.auth.urls"
     assert "landed.W002" not in problems()
 
 
-def test_the_checks_find_mistakes_in_the_settings(alone, settings):
+def test_the_system_checks_report_misconfigured_databases_routers_and_urls(alone, settings):
     class Router:
         def allow_migrate(self, db, app_label):
             return False
@@ -212,7 +214,9 @@ def test_the_checks_find_mistakes_in_the_settings(alone, settings):
         ]
 
 
-def test_landeds_variables_can_be_django_settings(alone, settings, client, db, monkeypatch):
+def test_django_settings_can_replace_and_override_landeds_environment_variables(
+    alone, settings, client, db, monkeypatch
+):
     monkeypatch.setattr(keys, "_HELD", [])
     monkeypatch.setenv("LANDED_DEV", "1")
     monkeypatch.setenv("LANDED_METRICS_TOKEN", "variable")
@@ -236,7 +240,9 @@ def test_landeds_variables_can_be_django_settings(alone, settings, client, db, m
 
 
 @pytest.mark.parametrize("secret", ["", "changeme"])
-def test_a_placeholder_secret_works_only_in_tests_and_development(alone, settings, db, secret):
+def test_a_placeholder_webhook_secret_is_accepted_only_in_tests_and_development_mode(
+    alone, settings, db, secret
+):
     def create():
         runtime._APPLICATIONS.clear()
         app = Landed("shop")

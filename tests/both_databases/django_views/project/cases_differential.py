@@ -238,11 +238,11 @@ def check_duplicates(app, expected):
 
 
 @pytest.mark.parametrize("shape", SAMPLE, ids=str)
-def test_the_decorator_does_not_change_behavior(shape):
+def test_a_route_behaves_the_same_with_and_without_the_once_decorator(shape):
     check(shape)
 
 
-def test_the_sample_covers_every_option_value():
+def test_the_sampled_app_configurations_include_every_value_of_every_option():
     kinds, modes, steps, endings, bodies = map(set, zip(*SAMPLE, strict=True))
     assert [kinds, modes, endings, bodies] == [*map(set, (KINDS, MODES, ENDINGS, BODIES))]
     assert set(".".join(steps).split(".")) >= set(STEPS)
@@ -307,7 +307,9 @@ def replace(owner, name, value):
         ),
     ],
 )
-def test_the_differential_check_detects_an_injected_bug(monkeypatch, sabotage, name, failure):
+def test_comparing_routes_with_and_without_the_once_decorator_detects_an_injected_bug(
+    monkeypatch, sabotage, name, failure
+):
     shape = Shape(*name.split("-"))
     check(shape)
     sabotage(monkeypatch)

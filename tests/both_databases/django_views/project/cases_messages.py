@@ -158,7 +158,9 @@ def test_the_suggested_fix_for_an_outer_decorator_that_catches_the_exception_wor
     follow(catch(landed.once(view)), message, landed.once(catch(view)), status=302)
 
 
-def test_a_redirect_after_a_rollback_is_rejected_even_with_an_invalid_form(route):
+def test_a_view_that_redirects_after_swallowing_a_database_error_raises_even_with_an_invalid_form(
+    route,
+):
     def view(request):
         assert not RowForm({}).is_valid()
         with suppress(IntegrityError):
@@ -170,7 +172,7 @@ def test_a_redirect_after_a_rollback_is_rejected_even_with_an_invalid_form(route
 
 
 @pytest.mark.parametrize("mixins", [(), (UserPassesTestMixin,)])
-def test_the_suggested_fix_for_an_override_of_a_protected_dispatch_works(follow, mixins):
+def test_the_suggested_fix_for_overriding_an_idempotent_dispatch_method_works(follow, mixins):
     class Prepaid(on_dispatch(Add)):
         def dispatch(self, request):
             return add(request) and super().dispatch(request)
@@ -210,13 +212,17 @@ WRITES = {
 
 
 @pytest.mark.parametrize("write", WRITES)
-def test_a_blocked_write_fails_a_get_request(route, write):
+def test_a_write_in_an_idempotent_get_request_raises_even_if_the_view_catches_the_error(
+    route, write
+):
     view = landed.once(key=lambda: "k", name=uuid4().hex)(lambda request: WRITES[write]())
     with pytest.raises(ConfigurationError, match="writes during a GET"):
         route(view)(method="get")
 
 
-def test_the_suggested_fix_for_a_context_that_changes_after_the_page_was_stored_works(follow):
+def test_the_suggested_fix_for_changing_a_template_context_after_the_response_was_stored_works(
+    follow,
+):
     class Page(View):
         def dispatch(self, request):
             response = super().dispatch(request)
@@ -258,7 +264,9 @@ def test_the_suggested_fix_for_a_drf_view_that_writes_before_its_handler_works(
 
 @pytest.mark.parametrize("name", ["post", "create"])
 @pytest.mark.parametrize("is_derived", [False, True])
-def test_the_suggested_fix_for_an_override_of_a_protected_method_works(route, name, is_derived):
+def test_the_suggested_fix_for_an_undecorated_override_in_an_idempotent_drf_view_works(
+    route, name, is_derived
+):
     once = landed.once(key=(lambda request: request.data["name"]) if is_derived else "required")
 
     class Base(generics.CreateAPIView):
@@ -287,7 +295,9 @@ def test_the_suggested_fix_for_an_override_of_a_protected_method_works(route, na
     assert (summary(send(data), send(data)), len(names())) == ([FIRST, REPLAYED], 2)
 
 
-def test_a_query_with_the_name_of_a_protected_method_is_not_reported(route):
+def test_the_system_checks_do_not_mistake_an_orm_create_call_for_a_viewsets_idempotent_create(
+    route,
+):
     class Orders(Rows):
         def note(self, request):
             return HttpResponse(Row.objects.create(name="note").pk)
@@ -344,13 +354,13 @@ def test_the_suggested_fix_for_a_job_in_a_get_request_works(route):
         transaction.set_rollback(True)
 
 
-def test_a_durable_block_raises_before_it_runs(route):
+def test_a_durable_atomic_block_in_an_idempotent_view_raises_before_it_runs(route):
     with pytest.raises(RuntimeError, match="durable"):
         route(landed.once(transaction.atomic(durable=True)(add)))()
     assert names() == []
 
 
-def test_an_undecorated_view_can_read_the_key_and_reject_an_invalid_one(route, settings):
+def test_an_undecorated_view_can_read_the_idempotency_key_and_reject_a_missing_one(route, settings):
     def view(request):
         raise Rejected("seen", key=str(idempotency_key(request)))
 

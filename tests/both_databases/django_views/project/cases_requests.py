@@ -138,7 +138,9 @@ def test_a_retry_by_the_same_caller_gets_its_response_despite_a_failed_precondit
 
 
 @pytest.mark.parametrize("options", [{"caller": "anonymous"}, {"key": lambda request: "7"}])
-def test_a_failed_access_check_is_not_replayed_if_another_user_could_send_the_retry(route, options):
+def test_a_retry_that_dispatch_rejects_gets_no_stored_response_if_another_user_could_send_it(
+    route, options
+):
     view = on_dispatch(checking(lambda _request: fail(Http404())), name=uuid4().hex, **options)
     send = route(view.as_view())
     assert summary(send(), send()) == [FIRST, (404, None)]
@@ -146,7 +148,9 @@ def test_a_failed_access_check_is_not_replayed_if_another_user_could_send_the_re
 
 @pytest.mark.parametrize("error", [KeyError, Row.DoesNotExist])
 @pytest.mark.parametrize("caller", [{}, {"caller": "anonymous"}])
-def test_only_a_known_callers_retry_survives_missing_state_in_dispatch(route, caller, error):
+def test_a_lookup_error_in_dispatch_yields_the_stored_response_only_to_an_authenticated_retry(
+    route, caller, error
+):
     send = route(on_dispatch(checking(lambda _request: fail(error())), **caller).as_view())
     assert summary(send()) == [FIRST]
     with pytest.raises(error) if caller else nullcontext():
@@ -156,7 +160,7 @@ def test_only_a_known_callers_retry_survives_missing_state_in_dispatch(route, ca
             send(**other)
 
 
-def test_a_permission_of_drf_can_hide_the_stored_response(route):
+def test_a_retry_that_a_drf_permission_check_denies_with_404_gets_no_stored_response(route):
     class Hiding(APIView, Add):
         def check_permissions(self, request):
             assert not access.denied or fail(Http404())
@@ -167,7 +171,7 @@ def test_a_permission_of_drf_can_hide_the_stored_response(route):
     assert summary(send()) == [(404, None)]
 
 
-def test_a_denial_from_get_object_hides_the_stored_response(route):
+def test_a_retry_that_get_object_denies_gets_403_instead_of_the_stored_response(route):
     class Guarded(View):
         def get_object(self):
             return fail(Rejected("suspended", status=403)) if access.denied else True
@@ -200,7 +204,9 @@ class ForbiddenError(PermissionDenied, LookupError):
     ],
 )
 @pytest.mark.parametrize("base", [View, APIView])
-def test_missing_state_hides_the_stored_response_if_it_is_a_denial(route, base, error, expected):
+def test_a_retry_whose_get_object_raises_gets_the_stored_response_unless_the_error_means_403(
+    route, base, error, expected
+):
     class Guarded(base):
         def get_object(self):
             return fail(error) if names() else True
@@ -214,7 +220,9 @@ def test_missing_state_hides_the_stored_response_if_it_is_a_denial(route, base, 
 
 
 @pytest.mark.parametrize("name", ["post", "dispatch"])
-def test_a_denial_from_the_exception_handler_of_drf_hides_the_stored_response(route, name):
+def test_a_retry_that_drfs_exception_handler_denies_gets_403_instead_of_the_stored_response(
+    route, name
+):
     class Guarded(APIView):
         def get_object(self):
             return fail(Row.DoesNotExist()) if access.denied else True
@@ -233,7 +241,9 @@ def test_a_denial_from_the_exception_handler_of_drf_hides_the_stored_response(ro
     assert summary(send()) == [(403, None)]
 
 
-def test_a_retry_checks_the_row_of_a_get_object_that_needs_its_handler(route):
+def test_a_retry_rechecks_object_permissions_even_if_get_object_needs_state_that_the_view_sets(
+    route,
+):
     class Guarded(APIView):
         def get_object(self):
             self.check_object_permissions(self.request, self.row)
@@ -250,7 +260,7 @@ def test_a_retry_checks_the_row_of_a_get_object_that_needs_its_handler(route):
     assert summary(send()) == [(403, None)]
 
 
-def test_a_denial_that_crashes_is_not_replaced(route):
+def test_a_retry_gets_no_stored_response_if_handle_no_permission_crashes(route):
     class Crashing(Mixed):
         def handle_no_permission(self):
             return redirect(self.request.headers["Referer"])
@@ -262,7 +272,7 @@ def test_a_denial_that_crashes_is_not_replaced(route):
         send()
 
 
-def test_a_stranger_who_crashes_get_object_gets_no_stored_response_of_a_delete(route):
+def test_an_unauthenticated_retry_of_a_delete_gets_no_stored_response_if_get_object_crashes(route):
     class Remove(View):
         def get_object(self):
             return self.request.user.id.upper()
@@ -278,7 +288,9 @@ def test_a_stranger_who_crashes_get_object_gets_no_stored_response_of_a_delete(r
         send(headers=key)
 
 
-def test_a_redirect_from_middleware_is_replaced_under_atomic_requests(route, monkeypatch):
+def test_a_retry_gets_the_stored_response_instead_of_a_middleware_redirect_under_atomic_requests(
+    route, monkeypatch
+):
     monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", True)
     send = route(on_dispatch(checking(lambda _request: fail(access.OwnError(302)))).as_view())
     assert summary(send(), send(), send(key="2")) == [FIRST, REPLAYED, (302, None)]
@@ -289,7 +301,7 @@ def test_a_redirect_from_middleware_is_replaced_under_atomic_requests(route, mon
 
 @pytest.mark.usefixtures("sessions")
 @pytest.mark.parametrize("caught", [Exception, BaseException])
-def test_a_retry_runs_only_the_code_before_the_handler_and_stores_nothing(route, caught):
+def test_a_retry_runs_dispatch_only_up_to_the_view_method_and_discards_its_writes(route, caught):
     class Around(Add):
         def dispatch(self, request):
             ran.append("before")
@@ -313,7 +325,7 @@ def test_a_retry_runs_only_the_code_before_the_handler_and_stores_nothing(route,
     )
 
 
-def test_writes_in_a_dispatch_that_skips_the_handler_are_not_repeated(route):
+def test_a_retry_does_not_repeat_the_writes_of_a_dispatch_that_skips_the_view_method(route):
     class Skipping(Add):
         def dispatch(self, request):
             return add(request)
@@ -326,7 +338,9 @@ def test_writes_in_a_dispatch_that_skips_the_handler_are_not_repeated(route):
 @pytest.mark.parametrize("has_id", [False, True])
 @pytest.mark.parametrize("is_derived", [False, True])
 @pytest.mark.parametrize("caller", [{}, {"caller": "anonymous"}])
-def test_a_dispatch_that_writes_and_redirects_writes_once(route, caller, is_derived, has_id):
+def test_a_retry_does_not_repeat_the_write_of_a_dispatch_that_writes_and_redirects(
+    route, caller, is_derived, has_id
+):
     class Express(Add):
         def dispatch(self, request):
             row = Row.objects.create(name=uuid4().hex)
@@ -359,7 +373,9 @@ def test_another_user_with_the_owners_key_does_not_receive_the_owners_redirect(r
     assert (send().url, send(headers=BOB).status_code, len(names())) == ("/secret", 422, 1)
 
 
-def test_a_logged_denial_does_not_consume_a_derived_key_and_is_returned_unchanged(route):
+def test_a_denial_that_writes_an_audit_row_does_not_use_up_the_owners_derived_idempotency_key(
+    route,
+):
     class Owned(Add):
         def dispatch(self, request):
             if request.user.id != "ann":
@@ -373,7 +389,7 @@ def test_a_logged_denial_does_not_consume_a_derived_key_and_is_returned_unchange
 
 
 @pytest.mark.parametrize("name", ["post", "dispatch"])
-def test_authentication_runs_outside_the_atomic_block(route, name):
+def test_drf_authentication_runs_outside_the_transaction_of_an_idempotent_view(route, name):
     class Counting(access.Token):
         def authenticate(self, request):
             assert not connection.in_atomic_block
@@ -413,7 +429,9 @@ def test_failed_authentication_attempts_are_recorded_on_every_retry(route):
 
 
 @pytest.mark.parametrize("error", [Http404(), Rejected("closed")])
-def test_an_error_rolls_back_the_whole_atomic_request(route, error):
+def test_a_raised_client_error_rolls_back_the_whole_atomic_request_and_is_replayed_to_a_retry(
+    route, error
+):
     view = landed.once(lambda request: fail(error))
     connection.settings_dict["ATOMIC_REQUESTS"] = True
     send = route(lambda request: add(request) and view(request))
@@ -421,7 +439,7 @@ def test_an_error_rolls_back_the_whole_atomic_request(route, error):
     assert send()["Idempotent-Replayed"] == "true"
 
 
-def test_a_handler_that_only_calls_another_needs_no_decorator(route):
+def test_a_view_method_that_only_calls_an_idempotent_one_is_idempotent_without_a_decorator(route):
     class Alias(View):
         @landed.once
         def post(self, request):
@@ -447,7 +465,7 @@ def browser(settings, sessions):
     return client
 
 
-def test_the_session_commits_with_the_response(route, browser):
+def test_changes_to_the_django_session_commit_together_with_the_stored_response(route, browser):
     @landed.once
     def checkout(request):
         request.session["order"] = request.session.pop("basket")
@@ -462,7 +480,7 @@ def test_the_session_commits_with_the_response(route, browser):
 @pytest.mark.parametrize("engine", ["db", "cached_db"])
 @pytest.mark.parametrize("saves", ["always", "before", "after"])
 @pytest.mark.parametrize("is_changed", [False, True])
-def test_a_duplicate_does_not_save_its_old_copy_of_the_session(
+def test_a_duplicate_request_does_not_overwrite_the_user_session_with_its_stale_copy(
     route, browser, settings, engine, saves, is_changed
 ):
     @landed.once
@@ -487,7 +505,7 @@ def test_a_duplicate_does_not_save_its_old_copy_of_the_session(
 
 
 @pytest.mark.parametrize("is_atomic", [False, True])
-def test_a_change_to_the_session_is_not_repeated_if_middleware_responds(
+def test_a_retry_does_not_repeat_a_session_change_if_middleware_turned_an_error_into_a_redirect(
     route, browser, monkeypatch, is_atomic
 ):
     monkeypatch.setitem(connection.settings_dict, "ATOMIC_REQUESTS", is_atomic)
@@ -502,12 +520,12 @@ def test_a_change_to_the_session_is_not_repeated_if_middleware_responds(
     assert dict(browser.session) == {"basket": "tea tea"}
 
 
-def test_a_rejection_after_a_login_keeps_the_old_session(route, browser):
+def test_a_view_that_rotates_the_session_key_and_then_rejects_keeps_the_old_session(route, browser):
     route(landed.once(lambda request: request.session.cycle_key() or fail(Rejected("sold_out"))))
     assert (browser.post("/rows").status_code, dict(browser.session)) == (409, {"basket": "tea"})
 
 
-def test_a_retry_keeps_a_session_that_it_began(route, browser):
+def test_a_retry_saves_a_session_that_was_rotated_before_the_idempotent_view_ran(route, browser):
     view = landed.once(add)
 
     def with_login(request):
@@ -521,7 +539,9 @@ def test_a_retry_keeps_a_session_that_it_began(route, browser):
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-def test_middleware_prepares_each_page_once(route, is_async):
+def test_template_response_middleware_is_applied_once_to_first_replayed_and_get_responses(
+    route, is_async
+):
     view = landed.once(lambda request: TemplateResponse(request, "form.html", {}))
     route(lambda request: view(request) if request.method == "POST" else view.__wrapped__(request))
     client, headers = (
@@ -537,7 +557,9 @@ def test_middleware_prepares_each_page_once(route, is_async):
     "error",
     [Http404(), BadRequest(), Rejected("not_payable", status=409), KeyError(), AttributeError()],
 )
-def test_a_retry_survives_an_object_that_its_original_closed(route, error):
+def test_a_retry_gets_the_stored_response_although_the_first_request_made_get_object_fail(
+    route, error
+):
     class Pay(View):
         def get_object(self):
             return fail(error) if names() else None
@@ -550,13 +572,13 @@ def test_a_retry_survives_an_object_that_its_original_closed(route, error):
     assert summary(send(), send()) == [FIRST, REPLAYED]
 
 
-def test_a_dispatch_denies_access_although_the_caller_is_missing(route):
+def test_a_redirect_from_dispatch_is_returned_even_if_the_caller_cannot_be_determined(route):
     page = on_dispatch(checking(lambda _: redirect("/join")), caller=lambda r: r.GET["account"])
     Row.objects.create(name="tea")
     assert summary(route(page.as_view())()) == [(302, None)]
 
 
-def test_a_replayed_page_keeps_its_nonce(route):
+def test_a_replayed_page_has_the_same_csp_nonce_in_its_body_and_its_header(route):
     view = landed.once(lambda request: HttpResponse(request._csp_nonce))
 
     def with_policy(request):  # as Django 6 and django-csp do
@@ -583,7 +605,7 @@ def test_a_late_duplicate_of_a_rejected_request_does_not_succeed(route, in_form)
     assert send({**form, "card": 2}, **options).status_code == (201 if in_form else 422)
 
 
-def test_a_rejection_with_a_temporary_status_is_not_stored(route):
+def test_a_429_rejection_is_not_stored_so_a_retry_runs_the_view_again(route):
     errors = [Rejected("slow_down", status=429)]
     send = route(landed.once(lambda request: fail(errors.pop()) if errors else add(request)))
     assert [send().status_code for _ in range(2)] == [429, 201]
@@ -601,13 +623,13 @@ def test_a_form_can_be_resubmitted_corrected_although_the_view_locks_a_row(route
     assert (sent, len(names())) == ([200, 201, 201, 422, 422], 2)
 
 
-def test_a_form_that_succeeded_without_writing_cannot_be_changed(route):
+def test_resubmitting_a_successful_form_with_other_values_gets_422_even_if_it_wrote_nothing(route):
     send = partial(route(landed.once(lambda request: HttpResponse("Sent"))), key=None)
     key = uuid4().hex
     assert [send({"idempotency_key": key, "n": n}).status_code for n in "12"] == [200, 422]
 
 
-def test_an_advisory_lock_is_not_a_write(route):
+def test_a_retryable_409_is_not_stored_if_the_view_only_took_an_advisory_lock(route):
     @landed.once
     def view(request):
         connection.cursor().execute("SELECT pg_try_advisory_xact_lock(7)")
@@ -620,7 +642,9 @@ def test_an_advisory_lock_is_not_a_write(route):
 
 
 @pytest.mark.parametrize("is_raised", [False, True])
-def test_a_caught_error_can_become_a_client_error(route, settings, is_raised):
+def test_a_view_that_catches_an_integrity_error_can_respond_with_403_or_409(
+    route, settings, is_raised
+):
     @landed.once
     def view(request):
         with suppress(IntegrityError):
@@ -633,7 +657,9 @@ def test_a_caught_error_can_become_a_client_error(route, settings, is_raised):
     assert [send().status_code for _ in range(2)] == [403 if is_raised else 409] * 2
 
 
-def test_a_double_click_on_a_rejected_form_has_one_outcome(route, monkeypatch):
+def test_a_rejected_form_submission_gets_the_response_of_a_concurrent_duplicate_that_succeeded(
+    route, monkeypatch
+):
     """The rejection's rollback unlocks the key, and the second click succeeds in that moment."""
 
     def overtake(request, rejection):
@@ -653,7 +679,9 @@ def test_a_double_click_on_a_rejected_form_has_one_outcome(route, monkeypatch):
 
 
 @pytest.mark.parametrize("is_view", [False, True])
-def test_a_database_error_after_the_commit_is_raised(route, is_view):
+def test_a_database_error_in_an_on_commit_hook_propagates_and_the_writes_stay_committed(
+    route, is_view
+):
     def place():
         Row.objects.create(name="tea")
         transaction.on_commit(partial(fail, OperationalError("database is locked")))
@@ -665,7 +693,7 @@ def test_a_database_error_after_the_commit_is_raised(route, is_view):
     assert names() == ["tea"]
 
 
-def test_a_hook_in_a_mixin_does_not_make_a_page_accept_a_post(route):
+def test_an_idempotent_form_valid_in_a_mixin_does_not_make_a_view_without_post_accept_one(route):
     class Saving:
         @landed.once
         def form_valid(self, form): ...
@@ -673,7 +701,7 @@ def test_a_hook_in_a_mixin_does_not_make_a_page_accept_a_post(route):
     assert route(type("Page", (Saving, View), {}).as_view())().status_code == 405
 
 
-def test_a_handler_that_is_called_without_the_request_is_reported(route):
+def test_a_dispatch_that_calls_post_without_the_request_raises_a_configuration_error(route):
     class Bare(Add):
         def dispatch(self, _request):
             return self.post()
@@ -682,7 +710,7 @@ def test_a_handler_that_is_called_without_the_request_is_reported(route):
         route(on_dispatch(Bare).as_view())()
 
 
-def test_the_log_of_a_server_error_is_not_rolled_back(route):
+def test_a_row_that_a_logging_handler_writes_for_a_server_error_is_not_rolled_back(route):
     handler, logger = logging.Handler(), logging.getLogger("django.request")
     handler.emit = lambda _record: Row.objects.create(name="logged")
     logger.addHandler(handler)
@@ -719,7 +747,7 @@ def test_concurrent_async_requests_on_one_thread_do_not_share_a_transaction(rout
 
 
 @pytest.mark.parametrize("has_one_key", [False, True])
-def test_a_serializable_view_sells_the_last_seat_once(route, has_one_key):
+def test_only_one_of_two_conflicting_requests_commits_in_a_serializable_view(route, has_one_key):
     if connection.vendor != "postgresql":
         pytest.skip("SQLite is always serializable")
 
@@ -746,6 +774,6 @@ def test_a_serializable_view_sells_the_last_seat_once(route, has_one_key):
 
 
 @pytest.mark.django_db
-def test_isolation_is_accepted_in_a_test_case(route):
+def test_a_view_with_the_isolation_option_works_inside_a_django_test_transaction(route):
     send = route(landed.once(isolation="serializable")(add))
     assert summary(send(), send()) == [FIRST, REPLAYED]

@@ -87,7 +87,7 @@ class RowSerializer(serializers.ModelSerializer):
 # --- Keys and callers ---------------------------------------------------------------------------
 
 
-def test_invalid_requests_do_not_run(route):
+def test_a_view_does_not_run_for_a_reused_key_a_missing_key_or_an_unauthenticated_caller(route):
     send = route(landed.once(add))
     assert summary(send({"a": 1})) == [(201, "false")]
     rejected = [send({"a": 2}), send(key=None), send(headers={}), send({"a": 1}, url="/rows?x")]
@@ -99,7 +99,9 @@ def test_invalid_requests_do_not_run(route):
 
 
 @pytest.mark.parametrize("is_atomic", [False, True])
-def test_a_rejection_is_rolled_back_and_stored(route, is_atomic):
+def test_a_view_that_raises_rejected_has_its_writes_rolled_back_and_its_response_replayed(
+    route, is_atomic
+):
     @landed.once
     def view(request):
         add(request)
@@ -112,7 +114,7 @@ def test_a_rejection_is_rolled_back_and_stored(route, is_atomic):
     assert (retry.json()["left"], names()) == (0, [])
 
 
-def test_a_key_is_derived_from_the_request_or_the_url(route):
+def test_an_idempotency_key_can_be_derived_from_form_fields_and_url_parameters(route):
     @method_decorator(landed.once(key=lambda request, cart: (cart, request.POST["n"])), name="post")
     class Pay(View):
         def post(self, request, *args, **kwargs):
@@ -123,7 +125,7 @@ def test_a_key_is_derived_from_the_request_or_the_url(route):
     assert [replayed for _, replayed in summary(*sent)] == ["false", "true", "false", "false"]
 
 
-def test_annotations_may_exist_only_for_the_type_checker(route):
+def test_an_idempotent_view_may_have_annotations_that_are_undefined_at_runtime(route):
     @landed.once
     def view(request: "OnlyChecked") -> "AlsoChecked":  # noqa: F821
         return add(request)
@@ -229,7 +231,9 @@ class FormDispatch(FormView): ...
 
 
 @pytest.mark.parametrize("view", [form_function, FormHook.as_view(), FormDispatch.as_view()])
-def test_a_form_is_displayed_corrected_and_submitted_twice(route, view):
+def test_an_invalid_form_can_be_corrected_under_the_same_key_and_a_double_submit_saves_once(
+    route, view
+):
     send = partial(route(view), key=None, headers={**ANN, "Accept": "text/html"})
     pages = [send(method="get").content.decode() for _ in range(2)]
     key, other = (re.search('name="idempotency_key" value="(.*?)"', page)[1] for page in pages)
@@ -248,7 +252,7 @@ def test_a_form_is_displayed_corrected_and_submitted_twice(route, view):
     assert names() == ["tea"]
 
 
-def test_a_form_that_only_sends_mail_is_stored(route):
+def test_a_form_view_that_makes_no_database_write_still_runs_once_per_key(route):
     sent = []
     send = route(landed.once(lambda request: sent.append(1) or HttpResponse("Thank you")))
     form = {"idempotency_key": uuid4().hex}
@@ -286,7 +290,9 @@ def plain_upload(request):
 
 @pytest.mark.parametrize("view", [plain_upload, rest_upload, ninja_upload()])
 @pytest.mark.parametrize("in_form", [False, True])
-def test_an_upload_above_the_limit_for_bodies_is_fingerprinted(route, view, in_form):
+def test_a_key_reused_with_another_file_gets_422_even_above_djangos_body_size_limit(
+    route, view, in_form
+):
     send, content = route(view, "rows" if callable(view) else ""), b"x" * 3_000_000
     form, options = ({"idempotency_key": uuid4().hex}, {"key": None}) if in_form else ({}, {})
     first, retry, other = (
@@ -298,7 +304,7 @@ def test_an_upload_above_the_limit_for_bodies_is_fingerprinted(route, view, in_f
 
 
 @pytest.mark.parametrize("content_type", ["application/octet-stream", "application/json"])
-def test_a_raw_body_is_not_held_in_memory(content_type):
+def test_an_idempotent_view_does_not_load_a_large_raw_request_body_into_memory(content_type):
     @landed.once
     def view(request):
         return JsonResponse({"size": sum(map(len, iter(partial(request.read, 65536), b"")))})
@@ -323,7 +329,7 @@ def test_a_raw_body_is_not_held_in_memory(content_type):
 
 
 @pytest.mark.parametrize("is_read_before", [False, True])
-def test_a_raw_upload_to_drf_is_fingerprinted(route, is_read_before):
+def test_a_key_reused_with_another_raw_upload_to_a_drf_view_gets_422(route, is_read_before):
     class Upload(APIView):
         parser_classes = (parsers.FileUploadParser,)
 
@@ -340,7 +346,7 @@ def test_a_raw_upload_to_drf_is_fingerprinted(route, is_read_before):
     assert first.json() == {"sha256": hashlib.sha256(b"1").hexdigest()}
 
 
-def test_the_body_of_a_put_is_fingerprinted_although_django_does_not_parse_it():
+def test_a_key_reused_with_another_multipart_put_body_gets_422_although_django_does_not_parse_it():
     view, key = landed.once(add), {"Idempotency-Key": uuid4().hex}
 
     def put(body):
@@ -375,7 +381,7 @@ class Rows(viewsets.ModelViewSet):
         instance.delete()
 
 
-def test_the_retry_of_a_create_is_not_validated_again(route):
+def test_the_retry_of_a_drf_create_gets_the_stored_response_without_being_validated_again(route):
     send = route(Rows.as_view({"post": "create"}))
     first, retry = send({"name": "tea"}), send({"name": "tea"})
     assert summary(first, retry) == [(201, "false"), (201, "true")]
@@ -409,7 +415,9 @@ def test_a_retry_repeats_an_explicit_check_of_object_permissions(route):
     assert summary(send()) == [(403, None)]
 
 
-def test_a_response_that_changes_after_it_was_stored_is_never_sent(route):
+def test_an_outer_decorator_that_edits_an_already_stored_response_causes_a_configuration_error(
+    route,
+):
     def filtered(view):
         def without_name(request):
             response = view(request)
@@ -429,7 +437,7 @@ def test_a_response_that_changes_after_it_was_stored_is_never_sent(route):
     assert [list(send().json()) for _ in range(2)] == [["id"], ["id"]]
 
 
-def test_a_protected_view_hook_does_not_run_outside_of_its_handler(route):
+def test_an_idempotent_perform_create_raises_if_an_undecorated_override_of_create_calls_it(route):
     class Bypass(Rows):
         def create(self, request):
             self.perform_create(None)
@@ -438,7 +446,7 @@ def test_a_protected_view_hook_does_not_run_outside_of_its_handler(route):
         route(Bypass.as_view({"post": "create"}))()
 
 
-def test_a_hook_that_another_decorator_hides_does_not_run(route):
+def test_an_idempotent_perform_create_raises_if_another_decorator_wraps_it(route):
     class Hidden(viewsets.ModelViewSet):
         serializer_class = RowSerializer
 
@@ -451,14 +459,14 @@ def test_a_hook_that_another_decorator_hides_does_not_run(route):
         route(Hidden.as_view({"post": "create"}))({"name": "tea"})
 
 
-def test_a_caller_that_ignores_ninjas_authentication_is_reported(route):
+def test_a_caller_function_that_ignores_django_ninjas_authentication_raises_an_error(route):
     api = ninja.NinjaAPI(auth=lambda request: "token", docs_url=None)
     api.post("rows")(landed.once(caller=lambda request: request.user)(add))
     with pytest.raises(ConfigurationError, match="request: request"):
         route(api.urls, "")(headers={})
 
 
-def test_ninjas_test_client_works():
+def test_a_retry_through_django_ninjas_test_client_gets_the_stored_response():
     api, key = ninja.NinjaAPI(docs_url=None), {"Idempotency-Key": uuid4().hex}
     api.post("rows")(landed.once(caller="anonymous")(lambda request: {"id": uuid4().hex}))
     first, retry = (TestClient(api).post("rows", json={"a": 1}, headers=key) for _ in range(2))
@@ -500,7 +508,7 @@ def test_a_view_that_returns_a_streaming_response_is_rolled_back(route):
 
 
 @pytest.mark.parametrize("decorate", [lambda once: once, method_decorator])
-def test_handler_options_override_class_options(route, decorate):
+def test_once_options_on_a_view_method_override_those_on_its_class(route, decorate):
     @method_decorator(landed.once, name="dispatch")
     class Pay(View):
         @decorate(landed.once(key=lambda cart: cart))
@@ -520,14 +528,18 @@ def test_handler_options_override_class_options(route, decorate):
         (landed.once, Landed("other", using="other", caller="anonymous").once, "Landed object"),
     ],
 )
-def test_the_options_of_an_inner_view_are_not_ignored(route, outer, inner, option):
+def test_nested_idempotent_views_with_conflicting_options_raise_a_configuration_error(
+    route, outer, inner, option
+):
     view = inner(add)
     with pytest.raises(ConfigurationError, match=f"its own {option}"):
         route(outer(lambda request: view(request)))()  # noqa: PLW0108
     assert names() == []
 
 
-def test_a_second_call_in_one_request_is_not_mistaken_for_a_retry(route):
+def test_calling_an_idempotent_view_twice_in_one_request_raises_unless_the_outer_is_idempotent(
+    route,
+):
     one = landed.once(add)
 
     def both(request):
@@ -540,7 +552,7 @@ def test_a_second_call_in_one_request_is_not_mistaken_for_a_retry(route):
     assert (summary(send(), send()), len(names())) == ([(201, "false"), (201, "true")], 3)
 
 
-def test_a_function_without_a_request_or_a_key_is_rejected(route):
+def test_an_idempotent_function_raises_if_it_has_neither_a_request_nor_a_derived_key(route):
     class Saving(RowSerializer):
         @landed.once
         def create(self, validated_data):
@@ -562,7 +574,9 @@ def test_a_function_without_a_request_or_a_key_is_rejected(route):
 
 
 @pytest.mark.parametrize("is_atomic", [False, True])
-def test_a_request_adds_three_statements_and_a_retry_two(route, is_atomic):
+def test_the_once_decorator_adds_three_sql_statements_and_a_retry_runs_two_besides_savepoints(
+    route, is_atomic
+):
     def view(request):
         Row.objects.exists()
         return add(request)
@@ -593,7 +607,7 @@ def test_a_request_adds_three_statements_and_a_retry_two(route, is_atomic):
     assert ((5, 5) if is_atomic else (3, 2)) in counts  # a savepoint, and the end of it
 
 
-def test_a_caught_error_keeps_a_job_and_a_server_error_discards_it(route):
+def test_a_job_enqueued_by_a_view_survives_a_caught_database_error_but_not_a_500_response(route):
     @landed.once
     def view(request):
         restock.later(request.POST["name"] + " 1")
@@ -617,7 +631,7 @@ def test_a_caught_error_keeps_a_job_and_a_server_error_discards_it(route):
     assert count_jobs() == before + 2
 
 
-def test_a_failing_commit_hook_does_not_repeat_the_view(route):
+def test_a_retry_gets_the_stored_response_after_an_on_commit_hook_raised(route):
     send = route(landed.once(lambda request: transaction.on_commit(lambda: 1 / 0) or add(request)))
     with pytest.raises(ZeroDivisionError):
         send()
@@ -625,7 +639,9 @@ def test_a_failing_commit_hook_does_not_repeat_the_view(route):
 
 
 @pytest.mark.django_db
-def test_a_view_works_inside_a_test_case(route, django_capture_on_commit_callbacks):
+def test_an_idempotent_view_replays_and_rolls_back_inside_a_django_test_transaction(
+    route, django_capture_on_commit_callbacks
+):
     @landed.once
     def view(request):
         with transaction.atomic():
@@ -660,7 +676,7 @@ def test_the_using_option_selects_the_database_and_other_writes_are_rejected(rou
 
 
 @pytest.mark.django_db(databases=["default", "other"])
-def test_a_rejected_write_to_another_database_cannot_be_ignored(route):
+def test_a_view_that_writes_to_another_database_fails_even_if_it_catches_the_error(route):
     def view(request):
         with suppress(Exception):
             Row.objects.using("other").bulk_create([Row(name="lost")])
@@ -672,7 +688,7 @@ def test_a_rejected_write_to_another_database_cannot_be_ignored(route):
 
 
 @pytest.mark.django_db(databases=["default", "other"])
-def test_a_session_may_be_in_another_database(route):
+def test_an_idempotent_view_may_write_django_sessions_to_another_database(route):
     def view(request):
         SessionRow.objects.using("other").create(pk="key", expire_date=timezone.now())
         return add(request)
@@ -680,7 +696,7 @@ def test_a_session_may_be_in_another_database(route):
     assert route(landed.once(view))().status_code == 201
 
 
-def test_a_key_can_be_derived_from_the_arguments_of_any_classs_method(route):
+def test_an_idempotency_key_can_be_derived_from_the_arguments_of_a_method_of_a_plain_class(route):
     class Step:
         shop = uuid4().hex
 
@@ -693,7 +709,7 @@ def test_a_key_can_be_derived_from_the_arguments_of_any_classs_method(route):
     assert summary(send(), send(), send()) == [(201, "false"), (201, "false"), (201, "true")]
 
 
-def test_a_raised_error_rolls_back_every_atomic_request(route, monkeypatch):
+def test_a_raised_404_also_rolls_back_the_atomic_request_on_another_database(route, monkeypatch):
     @landed.once
     def view(request):
         with landed.unprotected():
@@ -705,7 +721,7 @@ def test_a_raised_error_rolls_back_every_atomic_request(route, monkeypatch):
 
 
 @pytest.mark.parametrize("has_written", [False, True])
-def test_a_deadlock_returns_a_retryable_error(route, has_written):
+def test_a_deadlock_in_a_view_returns_503_and_a_retry_succeeds(route, has_written):
     @api_view(["POST"])
     @landed.once
     def view(request):
@@ -723,7 +739,7 @@ def test_a_deadlock_returns_a_retryable_error(route, has_written):
     assert len(names()) == has_written
 
 
-def test_a_task_runs_once_for_each_key():
+def test_an_idempotent_function_outside_a_request_runs_once_for_each_key():
     @landed.once(key=lambda name: name)
     def ship(name: str) -> int:
         return Row.objects.create(name=name).id

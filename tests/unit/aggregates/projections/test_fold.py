@@ -126,7 +126,7 @@ def test_a_multi_event_commands_result_is_the_state_after_its_last_event() -> No
 
 
 @given(st.lists(st.integers(0, 300_000), min_size=1, max_size=30), st.data())
-def test_folding_in_two_steps_equals_folding_at_once(
+def test_projecting_events_in_two_steps_gives_the_same_state_as_in_one(
     stamps: list[int], data: st.DataObject
 ) -> None:
     batches = [_batch(n, ms=ms, cents=n) for n, ms in enumerate(stamps, 1)]

@@ -93,7 +93,7 @@ async def test_the_memory_projection_discards_expired_results_as_new_ones_are_st
 
 
 @pytest.mark.parametrize(("log", "epoch", "left"), [(1, 0, 1), (2, 0, 0), (1, 1, 0)])
-async def test_a_different_or_restored_log_is_projected_again(
+async def test_a_projection_discards_its_state_when_the_event_log_is_replaced_or_restored(
     log: int, epoch: int, left: int
 ) -> None:
     projection: MemoryProjection[int] = MemoryProjection(clock=HandClock())

@@ -187,7 +187,7 @@ async def test_a_projection_never_lowers_an_aggregates_minimum_client_sequence(p
 
 
 @pytest.mark.parametrize(("log", "epoch", "version"), [(1, 0, 1), (2, 0, 0), (1, 1, 0)])
-async def test_a_different_or_restored_log_is_projected_again(
+async def test_a_projection_discards_its_state_when_the_event_log_is_replaced_or_restored(
     projection, log, epoch, version
 ) -> None:
     await (await met(projection)).advance(step())

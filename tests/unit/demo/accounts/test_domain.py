@@ -103,7 +103,7 @@ def test_an_account_commands_fingerprint_is_the_sha256_of_its_operation_accounts
 
 
 @given(orders, st.integers(0, BALANCE_CENTS_MAX))
-def test_an_orders_fingerprint_can_be_recomputed_from_each_of_its_events(order, balance):
+def test_the_hash_of_an_account_command_can_be_recomputed_from_each_of_its_events(order, balance):
     command = command_of(order, KEY)
     decision = command.decide(tuple(balance for _ in command.targets))
     if isinstance(decision, Reject):
@@ -119,7 +119,7 @@ def test_an_orders_fingerprint_can_be_recomputed_from_each_of_its_events(order, 
 
 
 @given(st.lists(orders, min_size=2, max_size=2, unique=True))
-def test_different_orders_have_different_fingerprints(pair):
+def test_different_account_commands_have_different_hashes(pair):
     first, second = pair
     assert fingerprint_of(first) != fingerprint_of(second)
 

@@ -110,7 +110,7 @@ def test_a_missing_idempotency_key_is_rejected_when_keys_are_required():
 
 
 @given(st.text(alphabet=st.characters(min_codepoint=0x20, max_codepoint=0x7E), max_size=255))
-def test_every_printable_string_can_be_a_quoted_key(text):
+def test_a_quoted_printable_idempotency_key_is_accepted_unless_it_is_blank_or_the_nil_uuid(text):
     quoted = '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
     if not text.strip() or text == str(UUID(int=0)):
         with pytest.raises(BadKeyError):
@@ -120,7 +120,9 @@ def test_every_printable_string_can_be_a_quoted_key(text):
 
 
 @given(st.text(max_size=300))
-def test_any_header_value_is_accepted_as_a_key_or_rejected(value):
+def test_any_idempotency_key_header_is_rejected_or_yields_1_to_255_printable_ascii_characters(
+    value,
+):
     try:
         text = key_text(value)
     except BadKeyError:

@@ -117,7 +117,7 @@ def test_a_contract_that_allows_no_resends_rejects_the_sends_max_option():
 
 
 @given(st.text(max_size=5))
-def test_an_unlisted_status_is_an_unknown_outcome(code):
+def test_a_status_that_the_apis_contract_does_not_list_is_an_unknown_outcome(code):
     assert isinstance(Contract().classify_status(code), results.Ambiguous)
 
 
@@ -181,7 +181,7 @@ CONTRACTS = st.builds(
 
 
 @given(CONTRACTS)
-def test_a_contract_is_parsed_from_its_declaration_unchanged(contract):
+def test_an_api_contract_is_unchanged_after_it_is_serialized_and_parsed(contract):
     again = contract_of(contract.declaration())
     assert again == contract
     assert again.digest() == contract.digest()

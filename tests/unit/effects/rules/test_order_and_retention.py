@@ -28,7 +28,9 @@ def test_the_version_that_a_fence_accepts_never_decreases(requests):
 
 
 @given(st.tuples(*[st.text(max_size=5)] * 4))
-def test_an_apis_key_depends_on_installation_api_type_and_key_alone(parts):
+def test_the_key_sent_to_an_api_depends_only_on_the_installation_api_effect_type_and_effect_key(
+    parts,
+):
     made = idempotency_key(*parts)
     assert made == idempotency_key(*parts)
     assert made.version == 8

@@ -41,7 +41,7 @@ EVIDENCE = {
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_every_cell_of_the_state_table_has_a_transition(
+def test_every_trigger_in_every_effect_state_either_makes_a_transition_or_keeps_the_state(
     happening: Trigger, situation: EffectSituation
 ) -> None:
     verdict = decide(happening, situation)
@@ -49,13 +49,15 @@ def test_every_cell_of_the_state_table_has_a_transition(
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_nothing_leaves_a_terminal_state(happening: Trigger, situation: EffectSituation) -> None:
+def test_an_effect_never_leaves_a_terminal_state(
+    happening: Trigger, situation: EffectSituation
+) -> None:
     if situation.state in TERMINAL:
         assert decide(happening, situation).to is situation.state
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_an_unknown_effect_becomes_terminal_only_by_evidence(
+def test_an_effect_with_an_unknown_outcome_finishes_only_on_conclusive_evidence_or_a_decision(
     happening: Trigger, situation: EffectSituation
 ) -> None:
     if situation.state is EffectState.UNKNOWN and decide(happening, situation).to in TERMINAL:
@@ -68,7 +70,7 @@ def test_an_unknown_effect_becomes_terminal_only_by_evidence(
 
 
 @given(HAPPENINGS, STANDINGS)
-def test_only_the_begin_trigger_starts_an_attempt(
+def test_an_effect_enters_the_sending_state_only_when_an_attempt_begins(
     happening: Trigger, situation: EffectSituation
 ) -> None:
     if (
@@ -111,7 +113,7 @@ def test_the_expected_effect_transitions_table_covers_every_trigger_and_has_seve
 
 
 @given(HAPPENINGS, st.sampled_from(EffectState), st.booleans(), st.booleans())
-def test_a_late_outcome_never_changes_a_terminal_state(
+def test_a_late_outcome_of_an_attempt_never_changes_an_effects_terminal_state(
     happening: Trigger, state: EffectState, is_newest: bool, is_same_result: bool
 ) -> None:
     move = late(happening, state, is_newest=is_newest, is_same_result=is_same_result)

@@ -115,7 +115,7 @@ def test_a_rejected_resend_resolves_an_effects_earlier_unknown_attempt_only_if_t
     st.integers(1, 4),
     st.none() | st.integers(1, 4),
 )
-def test_a_terminal_state_never_has_an_unknown_attempt(
+def test_a_response_never_finishes_an_effect_while_an_attempts_outcome_remains_unknown(
     answer, contract, attempt_no, first_unknown_attempt
 ):
     unknown_outcome = sending(attempt_no, first_unknown_attempt)
@@ -159,7 +159,7 @@ def test_resends_stop_after_the_retry_window_when_the_apis_key_retention_is_unkn
 
 
 @given(st.lists(st.none() | st.sampled_from(Certainty), max_size=4))
-def test_certainty_is_that_of_the_weakest_evidence(steps):
+def test_the_combined_certainty_of_an_effects_outcome_is_that_of_its_weakest_evidence(steps):
     order = list(Certainty)
     known = [order.index(step) for step in steps if step is not None]
     assert weakest(*steps) is order[max(known, default=0)]

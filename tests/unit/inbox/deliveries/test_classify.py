@@ -73,7 +73,7 @@ def test_each_kind_of_unprocessable_event_is_quarantined_with_its_own_reason(giv
 
 
 @given(st.binary(max_size=60), st.sampled_from(["paid", "blob", "viewed", "other"]))
-def test_every_payload_has_a_disposition_and_a_fingerprint(data, type):
+def test_any_received_payload_is_accepted_ignored_or_quarantined_and_can_be_hashed(data, type):
     assert isinstance(
         classify(event(data, type), SHOP), AcceptedEvent | IgnoredEvent | QuarantinedEvent
     )

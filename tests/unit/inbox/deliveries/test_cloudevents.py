@@ -125,7 +125,7 @@ VALUES = st.sampled_from(["1.0", STRUCTURED, BATCH, "application/json", "", "%ff
 
 
 @given(st.dictionaries(NAMES, st.lists(VALUES, max_size=2)), st.binary(max_size=60))
-def test_arbitrary_request_is_parsed_or_rejected_without_raising(headers, body):
+def test_the_cloudevents_parser_accepts_or_rejects_any_request_without_raising(headers, body):
     result = read(headers, body)
     assert isinstance(result, RejectedDelivery) or all(
         isinstance(event, DeliveredEvent) for event in result
@@ -142,7 +142,7 @@ def test_arbitrary_request_is_parsed_or_rejected_without_raising(headers, body):
         max_leaves=8,
     )
 )
-def test_arbitrary_document_is_parsed_or_rejected(document):
+def test_the_cloudevents_parser_accepts_or_rejects_any_json_document_without_raising(document):
     for kind in (STRUCTURED, BATCH):
         result = structured(document, kind)
         assert isinstance(result, tuple | RejectedDelivery)

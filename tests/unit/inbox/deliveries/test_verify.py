@@ -124,13 +124,15 @@ def test_a_webhook_body_is_hashed_once_per_signing_key_however_many_signatures_a
 
 
 @given(st.text(max_size=200), st.text(max_size=40), st.text(max_size=20), st.binary(max_size=80))
-def test_random_input_never_verifies_and_never_raises(signature, id, time, body):
+def test_webhook_signature_verification_rejects_random_input_without_raising(
+    signature, id, time, body
+):
     assert isinstance(standard(signature, body, id=id, time=time), RejectedDelivery)
     assert isinstance(vendor(signature, body), RejectedDelivery)
 
 
 @given(st.binary(max_size=80), st.integers(0, 79), st.integers(1, 255))
-def test_one_changed_byte_breaks_the_signature(body, at, flip):
+def test_webhook_signature_verification_rejects_a_body_with_one_changed_byte(body, at, flip):
     signed = b"1767225600." + body
     value = hmac.digest(ONE.secret, signed, hashlib.sha256).hex()
     assert key_of(vendor(f"t=1767225600,v1={value}", body)) == "one"

@@ -47,7 +47,7 @@ def write(*events: Event, key: AggregateKey = KEY) -> Write:
 
 @relaxed
 @given(any_request, correlations)
-def test_every_request_round_trips(sent, correlation):
+def test_every_log_request_is_unchanged_after_encoding_and_decoding(sent, correlation):
     operation, request = sent
     body = codec.encode_request(request, correlation)
     assert codec.decode_request(operation, body) == (request, correlation)
@@ -55,7 +55,7 @@ def test_every_request_round_trips(sent, correlation):
 
 @relaxed
 @given(any_success, correlations)
-def test_every_success_response_round_trips(sent, correlation):
+def test_every_successful_log_response_is_unchanged_after_encoding_and_decoding(sent, correlation):
     operation, response = sent
     body = codec.encode_response(response, correlation)
     assert codec.decode_response(operation, body) == (response, correlation)
@@ -88,7 +88,7 @@ def test_decoding_bytes_that_are_not_an_encoded_event_list_raises(data):
 
 @relaxed
 @given(any_request, correlations)
-def test_both_decoders_read_the_same_request(sent, correlation):
+def test_the_fast_and_fallback_decoders_agree_on_every_log_request(sent, correlation):
     operation, request = sent
     body = codec.encode_request(request, correlation)
     fast = reader(operation, is_request=True).read_canonical(body)
@@ -98,7 +98,7 @@ def test_both_decoders_read_the_same_request(sent, correlation):
 
 @relaxed
 @given(any_success, correlations)
-def test_both_decoders_read_the_same_response(sent, correlation):
+def test_the_fast_and_fallback_decoders_agree_on_every_log_response(sent, correlation):
     operation, response = sent
     body = codec.encode_response(response, correlation)
     fast = reader(operation, is_request=False).read_canonical(body)
@@ -108,7 +108,7 @@ def test_both_decoders_read_the_same_response(sent, correlation):
 
 @relaxed
 @given(st.sampled_from(BODIES), st.data())
-def test_every_accepted_encoding_decodes_to_the_same_value(known, data):
+def test_every_alternative_encoding_of_a_log_message_decodes_to_the_same_value(known, data):
     is_request, operation, body = known
     tree = loose.parse(body)
     written = loose.write(tree, lambda forms: data.draw(st.sampled_from(forms)))
@@ -119,7 +119,7 @@ def test_every_accepted_encoding_decodes_to_the_same_value(known, data):
 
 @relaxed
 @given(st.sampled_from(BODIES), st.data())
-def test_a_corrupted_body_is_rejected_or_both_decoders_agree(known, data):
+def test_a_corrupted_log_message_is_rejected_or_the_fast_and_fallback_decoders_agree(known, data):
     is_request, operation, body = known
     position = data.draw(st.integers(0, len(body) - 1))
     spoiled = bytearray(body)
@@ -137,7 +137,9 @@ def test_a_corrupted_body_is_rejected_or_both_decoders_agree(known, data):
 
 @relaxed
 @given(st.booleans(), st.sampled_from([*codec._RESPONSES]), st.binary(max_size=200))
-def test_random_bytes_are_rejected_or_both_decoders_agree(is_request, operation, body):
+def test_random_bytes_are_rejected_or_the_fast_and_fallback_decoders_agree(
+    is_request, operation, body
+):
     agree(is_request, operation, body)
 
 

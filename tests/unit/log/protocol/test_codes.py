@@ -372,7 +372,9 @@ def frame_body(failure: Failure, *, has_correlation: bool) -> bytes:
     st.booleans(),
     st.sampled_from([100, 255, 2022, 2**16 - 1, 2**16, 2**32 - 1]),
 )
-def test_truncated_error_text_stays_valid_json_and_keeps_its_numbers(texts, has_correlation, code):
+def test_a_truncated_log_error_response_stays_valid_json_and_keeps_its_numeric_fields(
+    texts, has_correlation, code
+):
     numbers = {"client_seq": 2**64 - 1, "num_shards": 3, "leader_address": "h" * 100 + ":1"}
     failure = Failure(code, {**texts, **numbers})
     assert len(frame_body(failure, has_correlation=has_correlation)) <= 1007

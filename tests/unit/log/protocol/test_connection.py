@@ -407,7 +407,7 @@ def test_a_corrupted_frame_never_crashes_the_request_parser(frame, data):
 
 @settings(deadline=None, max_examples=300)
 @given(st.sampled_from([v for v in section("canonical") if not v.is_request]), st.data())
-def test_a_corrupt_response_raises_only_a_protocol_error(vector, data):
+def test_the_log_client_raises_nothing_but_a_protocol_error_for_a_corrupted_response(vector, data):
     spoiled = bytearray(vector.frame)
     for _ in range(data.draw(st.integers(1, 3))):
         spoiled[data.draw(st.integers(0, len(spoiled) - 1))] = data.draw(st.integers(0, 255))

@@ -101,7 +101,9 @@ def assert_same_state(uncommitted: SimpleState, model: Model) -> None:
 
 @given(histories())
 @settings(max_examples=60, deadline=None)
-def test_the_rules_agree_with_a_naive_model(history: list[Mutation | int | None]) -> None:
+def test_the_logs_validation_of_random_changes_agrees_with_a_simple_reference_model(
+    history: list[Mutation | int | None],
+) -> None:
     compare(history)
 
 

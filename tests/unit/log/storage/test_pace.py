@@ -336,7 +336,9 @@ def test_a_commit_waits_only_while_writes_keep_arriving_and_are_fewer_than_in_th
     assert not company.is_arriving(1)
 
 
-async def test_closing_continues_when_its_caller_is_cancelled() -> None:
+async def test_a_pending_log_write_still_commits_if_the_task_that_closes_the_log_is_cancelled() -> (
+    None
+):
     async with opened(Disk()) as writer:
         writing = asyncio.create_task(write(writer, 1))
         closing = asyncio.create_task(writer.close())

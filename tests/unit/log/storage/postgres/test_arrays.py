@@ -22,17 +22,21 @@ def read_back(data: bytes, oid: int) -> object:
 
 
 @given(st.lists(st.integers(-(2**63), 2**63 - 1)))
-def test_number_arrays_round_trip(values: list[int]) -> None:
+def test_integer_arrays_round_trip_through_the_postgresql_array_encoding(values: list[int]) -> None:
     assert read_back(ints(values), INTS) == values
 
 
 @given(st.lists(st.none() | st.binary()))
-def test_byte_string_arrays_round_trip(values: list[bytes | None]) -> None:
+def test_byte_string_arrays_round_trip_through_the_postgresql_array_encoding(
+    values: list[bytes | None],
+) -> None:
     assert read_back(blobs(values), BLOBS) == values
 
 
 @given(st.lists(st.none() | st.uuids()))
-def test_uuid_arrays_round_trip(values: list[UUID | None]) -> None:
+def test_uuid_arrays_round_trip_through_the_postgresql_array_encoding(
+    values: list[UUID | None],
+) -> None:
     assert read_back(uuids([value and value.bytes for value in values]), UUIDS) == values
 
 
