@@ -44,7 +44,6 @@ from landed.db.connection import (
     sqlstate_of,
 )
 from landed.db.database import Database
-from landed.db.release_candidate import reject_release_candidate
 from landed.db.tables import (
     DIGEST_KEY,
     INSTALLATION,
@@ -157,14 +156,9 @@ def _apply_missing(conn: Connection, tables: TableSet) -> int:
 
 
 def version(conn: Connection, tables: TableSet = CORE) -> int:
-    """Return the schema version of Landed's tables, or 0 if they do not exist.
-
-    Raises:
-        IncompatibleStorageError: The tables are those of the release candidate.
-    """
+    """Return the schema version of Landed's tables, or 0 if they do not exist."""
     if not inspect(conn).has_table(applied.name, schema_on(conn)):
         return 0
-    reject_release_candidate(conn, _migrate_command(conn))
     newest = select(func.max(applied.c.version)).where(applied.c.tables == tables.name)
     return conn.execute(newest).scalar() or 0
 

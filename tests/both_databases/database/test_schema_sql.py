@@ -425,24 +425,3 @@ async def test_migrating_a_saved_database_finishes_its_pending_work_and_repeats_
             assert (await shop.landed.aggregates.get(Card, "gift")).cents == 500
     finally:
         await shop.close()
-
-
-async def test_startup_rejects_a_release_candidates_schema_without_changing_it_and_suggests_a_working_fix(
-    databases, capsys
-):
-    url = databases.create()
-    databases.execute(url, (ROWS / f"candidate.{databases.dialect}.sql").read_text())
-    before = databases.dump(url)
-    for auto_migrate in (True, False):
-        shop = Shop(url, auto_migrate=auto_migrate)
-        with pytest.raises(IncompatibleStorageError, match="release candidate") as raised:
-            await shop.landed.start()
-        await shop.close()
-    for command in (["migrate"], ["migrate", "--check"], ["doctor"], ["incidents", "list"]):
-        capsys.readouterr()
-        assert await asyncio.to_thread(run, [*command, "--database", url]) != 0
-        assert "release candidate" in "".join(capsys.readouterr())
-    assert databases.dump(url) == before
-    databases.execute(url, str(raised.value).rpartition(": ")[2])
-    assert await asyncio.to_thread(run, ["migrate", "--database", url]) == 0
-    assert databases.catalog(url) == databases.catalog(await asyncio.to_thread(migrated, databases))
