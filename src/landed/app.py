@@ -162,7 +162,6 @@ class Landed:
         using: With Django, the alias in ``DATABASES`` with your rows and Landed's, if not ``"default"``.
         tenants: How to read and activate the current tenant. Work then runs as the tenant that
             enqueued it, and all keys are separate per tenant. See docs/guides/tenants.md.
-        second_operator: Whether an action that can repeat a payment needs two operators in the dashboard.
 
     Raises:
         ConfigurationError: An argument is invalid. The message shows the fix.
@@ -182,7 +181,6 @@ class Landed:
         worker_engine: Engine | AsyncEngine | None = None,
         using: str | None = None,
         tenants: Tenants | None = None,
-        second_operator: bool = False,
     ) -> None:
         self._effects: dict[str, Effect[Any]] = {}
         self._jobs: dict[str, Job[Any]] = {}
@@ -216,7 +214,6 @@ class Landed:
             if worker_engine is not None:
                 check_worker_engine(worker_engine, engine)
         self._retention = retention
-        self._second_operator = second_operator
         self._worker_engine = worker_engine
         self.name = name
         self._auto_migrate = auto_migrate
@@ -1228,7 +1225,6 @@ class Landed:
         return Intake(self.runtime)
 
     def _declare_settings(self, registry: Registry) -> None:
-        registry.needs_second_operator = self._second_operator
         registry.retention_s = self._retention.total_seconds() if self._retention else None
 
     @property

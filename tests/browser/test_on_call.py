@@ -27,7 +27,7 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
             path=tmp_path / f"{name}.png", full_page=not page.get_by_role("dialog").count()
         )
 
-    shop = Shop(tmp_path, second_operator=True)
+    shop = Shop(tmp_path)
     with served(shop) as url:
         for order in (71, 72, 73):
             shop.ask(order)
@@ -61,23 +61,20 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         expect(first).to_contain_text("ann marked it as succeeded")
 
         bob, again = visit(url, who="bob"), "Mark all 2 as failed and send again"
-        for page in (ann, bob):
-            group = card(page, "2 effects have an unknown outcome")
-            if page is bob:
-                expect(group).to_contain_text("ann has chosen to mark as failed and send again")
-            press(group, again)
-            group.get_by_label("How did you verify this?").fill("neither is in the bank's list")
-            expect(group.get_by_label("Second approver")).to_have_count(0)
-            save(page, "4-decision" if page is ann else "5-second-operator")
-            press(group, again)
+        group = card(bob, "2 effects have an unknown outcome")
+        press(group, again)
+        group.get_by_label("How did you verify this?").fill("neither is in the bank's list")
+        group.get_by_label("Second approver").fill("ann")
+        save(bob, "4-decision")
+        press(group, again)
         expect(group).to_contain_text("bob marked them as failed and retried them")
         retried = card(bob, "2 effects were not executed")
         expect(retried).to_contain_text("0 of 2 are done")
-        save(bob, "6-resolved")
+        save(bob, "5-resolved")
         assert len(shop.charged) == 3, "the function is paused"
 
         shop.is_responding = True
         press(card(bob, "function/charge is paused"), "Resume")
         expect(bob.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
-        save(bob, "7-done")
+        save(bob, "6-done")
     assert sorted(shop.charged) == [f"/charges/{order}" for order in (71, 72, 72, 73, 73)]

@@ -63,7 +63,6 @@ SEEDS: Final[dict[str, int]] = {
     "old-life-is-shown": 7,
     "one-message-at-a-time": 3,
     "other-id-counts-as-own": 311,
-    "own-request-confirmed": 48,
     "ownership-of-anyone": 659,
     "pause-ignored": 7,
     "pending-job-ignored": 98,

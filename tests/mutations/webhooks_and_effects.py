@@ -26,7 +26,7 @@ from landed.effects.transitions import TABLE, Trigger
 from landed.idempotency.guard import Guard
 from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
-from landed.ops import approvals, erasure, incident_text, releases, resolution
+from landed.ops import erasure, incident_text, releases, resolution
 from landed.ops.replays import execution
 from landed.outbox.publisher import Publisher
 from landed.outbox.sinks import Delivered, NotDelivered
@@ -391,15 +391,6 @@ def retry_always_offered(swap: Swap) -> None:
 )
 def action_repeated(swap: Swap) -> None:
     swap(resolution, "_action_id", lambda actor, key: uuid4())
-
-
-@_rule(
-    "Only another operator can confirm a requested action",
-    "its requester can",
-    "repeats_need_two_operators",
-)
-def own_request_confirmed(swap: Swap) -> None:
-    swap.edit(approvals.find_approvers, " and one.by.casefold() != actor.casefold()", "")
 
 
 @_rule("A replay handles every selected event", "it skips the first", "replay_is_complete")

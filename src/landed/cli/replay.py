@@ -296,13 +296,8 @@ def approve(
 
     Example: landed replay approve 0198… --plan 3f2a… --database sqlite:///app.db --actor ann
     """
-    from landed._internal.errors import ConfigurationError
-    from landed.ops.approvals import NEEDS_DASHBOARD, are_required
     from landed.ops.replays import plans
 
-    registry = None if db.app is None else db.registry
-    if db.read_sync(lambda tx: are_required(tx.conn, registry)):
-        raise ConfigurationError(NEEDS_DASHBOARD)
     db.act(plans.approve, id, by=actor_of(by), plan_digest=digest_in(plan, "--plan"))
     is_file = db.read_sync(lambda tx: plans.load(tx.conn, id))["kind"] == ReplayKind.BACKFILL.value
     where = f"start it on the machine that has its file: landed replay start {id} --app MODULE:APP"

@@ -300,7 +300,6 @@ class Dashboard:
         match path.split("/"):
             case ["api", "incidents"]:
                 document = await self._read(lambda t: t.document(self._name, actor, after))
-                document["second_operator"] = self._runtime.registry.needs_second_operator
                 return JSONResponse({**document, "is_dev": self._runtime.is_dev})
             case ["api", "activity"]:
                 return await self._with_header(actor, lambda db: activity.activity_page(db, query))
@@ -355,7 +354,6 @@ class Dashboard:
                         key=key,
                         seen_us=int(body["version"]),
                         expected_count=int(body["count"]) if "count" in body else None,
-                        is_authenticated=True,
                         approver=check_text("approver", body.get("approver", "")) or None,
                         no_approver=body.get("no_approver") is True,
                         result=str(body.get("result") or "").strip() or None,
@@ -426,7 +424,7 @@ class Dashboard:
         except ActionRejectedError as e:
             return 409, {"title": str(e)}
         runtime.notify()
-        return 200, {"by": actor, "reason": why, "is_draft": runtime.registry.needs_second_operator}
+        return 200, {"by": actor, "reason": why}
 
     async def _audit_access(self, actor: str, at: Callable[[Connection], Collection[UUID]]) -> None:
         """Record in the audit log that ``actor`` viewed the history of events, jobs or effects.

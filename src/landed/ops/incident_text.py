@@ -51,8 +51,6 @@ class ActionOption(NamedTuple):
     """Whether this is the primary button. It is set only for actions that are safe to repeat."""
     is_quiet: bool = False
     """Whether the action discards work. Such a button is placed away from the primary one."""
-    can_repeat: bool = False
-    """Whether a mistake can repeat a payment. See ``Landed(second_operator=True)``."""
 
 
 class IncidentText(NamedTuple):
@@ -120,14 +118,13 @@ _MARK_SUCCEEDED: Final = ActionOption(
     "mark-succeeded", "Mark as succeeded", "Mark all {count} as succeeded", prompt=_HOW
 )
 _MARK_FAILED_ONLY: Final = ActionOption(
-    "mark-failed-only", "Mark as failed", "Mark all {count} as failed", prompt=_HOW, can_repeat=True
+    "mark-failed-only", "Mark as failed", "Mark all {count} as failed", prompt=_HOW
 )
 _MARK_FAILED: Final = ActionOption(
     "mark-failed",
     "Mark as failed and send again",
     "Mark all {count} as failed and send again",
     prompt=_HOW,
-    can_repeat=True,
 )
 _RESOLVE: Final = (_MARK_SUCCEEDED, _MARK_FAILED, _MARK_FAILED_ONLY, _DISCARD)
 _RELEASE: Final = (_MARK_FAILED, _MARK_FAILED_ONLY, _MARK_SUCCEEDED, _DISCARD)
@@ -330,7 +327,6 @@ KINDS: Final[Mapping[str, IncidentText]] = {
                 "Handle the second too",
                 "Handle all {count} a second time",
                 prompt=_WHY,
-                can_repeat=True,
             ),
         ),
     ),
@@ -351,14 +347,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "webhook providers resend that interval. "
         "Duplicates are discarded. Until you acknowledge this, an event without a time may be one of "
         "the lost events, so its effects are not sent unless that is safe.",
-        (
-            ActionOption(
-                "acknowledge",
-                "Acknowledge",
-                prompt="How were the events recovered?",
-                can_repeat=True,
-            ),
-        ),
+        (ActionOption("acknowledge", "Acknowledge", prompt="How were the events recovered?"),),
     ),
     "catch_up_failed": IncidentText(
         "cannot read its provider's event list",
@@ -383,7 +372,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "is waiting for approval",
         "{detail}. It has not started.",
         (
-            ActionOption("approve", "Approve", can_repeat=True),
+            ActionOption("approve", "Approve"),
             ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),
         ),
     ),
@@ -478,8 +467,6 @@ def _format_action(
 ) -> dict[str, Any]:
     label = option.many.format(count=words["count"]) if is_many and option.many else option.label
     document: dict[str, Any] = {"action": option.action, "label": label}
-    if option.can_repeat:
-        document["can_repeat"] = True
     if option.prompt:
         document["prompt"] = option.prompt
     if option.action == "mark-succeeded" and not is_many:

@@ -41,7 +41,6 @@ from landed.db.tables import (
 )
 from landed.effects.records import EFFECT, reconcile_queue
 from landed.inbox.receipts import RECEIPT
-from landed.ops import approvals
 from landed.ops.audit import details_of
 from landed.ops.incident_text import (
     KIND_OF,
@@ -322,7 +321,6 @@ def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, no
         "command": subject.words.get("command", command) + options,
         "timeline": None,
         "note": None,
-        "requests": [],
         **texts,
     }
 
@@ -623,7 +621,7 @@ class IncidentList:
                 last is not None and last.at < row.since
             ):  # about an earlier incident with this cause
                 last = None
-            entries[row.cause] = self._with_requests(formatted, row.cause) | _progress(
+            entries[row.cause] = formatted | _progress(
                 last, running=int(row.running), decided=int(row.decided), size=size
             )
         return entries
@@ -633,25 +631,8 @@ class IncidentList:
         subjects, found = Subjects(self.db.conn, rows, self.now_us), []
         for row in rows:
             id, subject = f"{ITEM}{row['incident_id']}", subjects.describe(row)
-            formatted = format_incident(id, row["opened_at"], 1, subject, now_us=self.now_us)
-            found.append(self._with_requests(formatted, row["cause"], row["incident_id"]))
+            found.append(format_incident(id, row["opened_at"], 1, subject, now_us=self.now_us))
         return found
-
-    def _with_requests(self, entry: Json, cause: str, item: UUID | None = None) -> Json:
-        """Add the actions that one operator has requested, and that wait for a second one."""
-        if not any(option.get("can_repeat") for option in entry["actions"]):
-            return entry
-        requests = [
-            {
-                "by": one.by,
-                "action": one.action,
-                "reason": one.reason,
-                "count": len(one.items) if item is None else 1,
-            }
-            for one in approvals.list_pending(self.db, cause)
-            if item is None or str(item) in one.items
-        ]
-        return {**entry, "requests": requests}
 
     def _representative(self, cause: str) -> SubjectInfo | None:
         """Describe an effect that waits for a decision, if possible one that may still be sent.
@@ -695,7 +676,6 @@ class IncidentList:
 
     def _other(self, one: DerivedIncident) -> Json:
         formatted = format_incident(one.id, one.since, one.size, one.info, now_us=self.now_us)
-        formatted = self._with_requests(formatted, one.id)
         # A resolution closes a device's incident, so an open one has failed again.
         is_back = one.info.kind == "device" and self.decisions([one.id])
         return {**formatted, "note": _FAILED_AGAIN} if is_back else formatted

@@ -32,7 +32,6 @@ from landed.effects.models import TERMINAL, EffectState
 from landed.effects.records import effect_queue, is_not_terminal, views
 from landed.effects.registry import effects_of
 from landed.inbox.registry import sources_of
-from landed.ops import approvals
 from landed.worker import incidents, subscriptions, tasks
 from landed.worker.incidents import UNREADABLE, report_unrunnable
 from landed.worker.pauses import read_pauses, scope_of
@@ -124,7 +123,6 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
         for name, declaration in release.items():
             is_same = meta.c.name == _RETIRED + name, meta.c.value == _encode(declaration)
             conn.execute(delete(meta).where(*is_same))
-    approvals.store_option(conn, registry)
     subscriptions.register(conn, registry.subscriptions)
     subscriptions.store_abouts(conn, {name: one.about for name, one in registry.arguments.items()})
     has_work = len(release) > 1

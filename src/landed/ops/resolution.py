@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import inspect
 import json
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
@@ -32,7 +32,7 @@ from landed.inbox import quarantine
 from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import Routes
 from landed.inbox.registry import routes_of, sources_of
-from landed.ops import approvals, effect_actions, pauses
+from landed.ops import effect_actions, pauses
 from landed.ops.audit import (
     Action,
     Details,
@@ -84,8 +84,6 @@ class ResolutionRequest:
 
     Subjects added later are not discarded or marked.
     """
-    is_authenticated: bool = False
-    """The dashboard's ``auth`` has identified the actor."""
     approver: str | None = None
     """The second operator, for a decision about an unknown outcome."""
     no_approver: bool = False
@@ -111,8 +109,7 @@ def decide(
 ) -> Json:
     """Apply an operator's resolution to an incident, and return the incident's updated JSON.
 
-    The JSON has the key ``ended`` if the incident is now closed. If the action needs a second operator
-    and none has requested it, it is only added to the incident's ``requests``.
+    The JSON has the key ``ended`` if the incident is now closed.
 
     Args:
         db: A connection in a durable transaction.
@@ -144,11 +141,7 @@ def decide(
     option = next(option for option in entry["actions"] if option["action"] == request.action)
     if option.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
         raise ReasonMissingError(REASON_MISSING)
-    needs_two = bool(option.get("can_repeat")) and approvals.are_required(db.conn, registry)
-    if not needs_two:
-        _check_approval(request, is_needed=bool(option.get("needs_approver")))
-    elif not request.is_authenticated:
-        raise ActionRejectedError(approvals.NEEDS_DASHBOARD)
+    _check_approval(request, is_needed=bool(option.get("needs_approver")))
     if request.expected_count not in (None, entry["count"]):
         raise ActionRejectedError(
             f"The incident now affects {entry['count']} items, not {request.expected_count}. "
@@ -163,29 +156,21 @@ def decide(
         actor=request.actor,
         reason=request.reason or PAST_TENSE[request.action],
     )
-    items = {str(row["incident_id"]): row["subject_id"] for row in chosen} or {id: id}
-    approvers = dict.fromkeys(items.values(), request.approver)
-    if needs_two:
-        cause = rows[0]["cause"] if rows else id
-        found = approvals.find_approvers(db, request.actor, cause, request.action)
-        approvers = {subject: found[item] for item, subject in items.items() if item in found}
-        if not approvers:
-            approvals.request(db, action, cause, request.action, items)
-            return IncidentList(db, external).one(id) or entry
-        chosen = [row for row in chosen if str(row["incident_id"]) in found]
     after: dict[str, Any] = {}
 
     def work() -> tuple[Details, Details]:
         if external is not None and entry["kind"] == "device":
             external.decide(id, request.action, action.reason)
         else:
-            _Resolver(db, registry, action, approvers, value).apply(id, chosen, request.action)
+            _Resolver(db, registry, action, request.approver, value).apply(
+                id, chosen, request.action
+            )
         now = _afterwards(IncidentList(db, external), id, entry, request)
         # Errors and details may quote a payload, and the audit log is not encrypted.
-        after["entry"] = {**now, "error": None, "details": [], "requests": []}
+        after["entry"] = {**now, "error": None, "details": []}
         info = {name: entry[name] for name in ("subject", "summary", "count")}
-        if needs_two or option.get("needs_approver"):
-            after["approved_by"] = ", ".join(sorted(set(filter(None, approvers.values())))) or None
+        if option.get("needs_approver"):
+            after["approved_by"] = request.approver
         return {**info, "of": max(1, len(chosen))}, after
 
     perform(db, action, VERB + request.action, VERB + id, work)
@@ -391,11 +376,11 @@ class _Resolver:
         db: AppConnection,
         registry: Registry | None,
         action: Action,
-        approvers: Mapping[str, str | None],
+        approver: str | None,
         result: bytes | None,
     ) -> None:
         self._result = result
-        self._approvers = approvers
+        self._approver = approver
         self._db = db
         self._registry = registry
         self._action = action
@@ -453,7 +438,7 @@ class _Resolver:
                 has_acted=do == "mark-succeeded",
                 evidence=self._action.reason,
                 result=self._result,
-                approved_by=self._approvers[str(effect.effect_id)],
+                approved_by=self._approver,
             )
         if do == "mark-succeeded":
             return

@@ -238,8 +238,6 @@ class Registry:
     """The queue names of the inboxes that read from a broker."""
     retention_s: float | None = None
     """How long finished work is retained, in seconds. ``None`` selects the default."""
-    needs_second_operator: bool = False
-    """Whether an action that can repeat a payment needs two authenticated operators."""
     subscriptions: list[Subscription] = field(default_factory=list)
     """The handlers, in the form in which other releases learn of them."""
     arguments: dict[str, Arguments] = field(default_factory=dict)

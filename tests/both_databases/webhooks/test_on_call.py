@@ -1,4 +1,4 @@
-"""Groups of unknown outcomes, the second operator, and the history of attempts."""
+"""Groups of unknown outcomes, and the history of attempts."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import pytest
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, Landed, cli
+from landed import Api, Landed
 from landed.cli.app import run
 from landed.ops import incident_text, retention
 from landed.ops.replays import plans
@@ -139,39 +139,10 @@ async def test_resolving_an_incident_group_skips_an_effect_added_after_the_opera
         assert [one["subject"] for one in await shop.incidents()] == ["order/2"]
 
 
-async def test_resending_an_unknown_effect_needs_two_operators_for_each_effect(
+async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_the_operator_has_seen_that_payload(
     app_db: AppDb,
 ) -> None:
-    shop = Shop(app_db.url, second_operator=True)
-    async with shop.running():
-        await shop.send(1, 2)
-        (group,) = await shop.incidents()
-        for by, more in (("ann", {"approver": "bob"}), ("ANN", {"no_approver": True})):
-            response = await shop.resolve(group, "mark-failed", by, **more)
-            assert response["incident"]["requests"][0]["count"] == 2
-        await shop.send(3)
-        shop.response = httpx.Response(200)
-        await settle(shop.landed)
-        assert sorted(shop.sent) == [1, 2, 3]
-
-        (group,) = await shop.incidents()
-        left = (await shop.resolve(group, "mark-failed", "bob"))["incident"]
-        assert (left["subject"], left["requests"]) == ("order/3", [])
-        shop.response = None
-        await settle(shop.landed)
-        assert sorted(shop.sent) == [1, 1, 2, 2, 3]
-        (found,) = (await shop.request("find?q=order/1"))["found"]
-        assert "bob and ANN: checked" in [line["detail"] for line in found["timeline"]]
-
-        await shop.resolve(found["incident"], "mark-failed", "bob")
-        await settle(shop.landed)
-        assert len(shop.sent) == 5, "a request is used only once"
-
-
-async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_two_operators_approve_that_payload(
-    app_db: AppDb,
-) -> None:
-    shop, amounts = Shop(app_db.url, second_operator=True), []
+    shop, amounts = Shop(app_db.url), []
 
     @shop.stripe.on("charged")
     def charged(event: Any, db: Session) -> None:
@@ -186,15 +157,11 @@ async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_two_operat
     async with shop.running():
         await deliver(shop.landed, "stripe", "charged", {"cents": 1})
         stale = await conflict(2)
-        await shop.resolve(stale, "accept-both", "ann")
         assert PERSON not in str(await conflict(PERSON))
         current = await conflict(3)
         assert ["Second payload", "cents 3"] in current["details"]
         for action in ("accept-both", "keep-first"):
             assert "has changed" in (await shop.resolve(stale, action, "bob"))["title"]
-        await shop.resolve(current, "accept-both", "bob")
-        await settle(shop.landed)
-        assert amounts == [1], "the first request was about another payload"
         await shop.resolve(current, "accept-both", "ann")
         await settle(shop.landed)
         assert amounts == [1, 3]
@@ -218,37 +185,6 @@ async def test_resolving_an_incident_stores_no_error_text_unencrypted(app_db: Ap
         assert PERSON not in str(stored(app_db))
         assert (await shop.resolve(incident, "resume"))["incident"]["ended"]
         assert PERSON not in str(stored(app_db))
-
-
-async def test_a_replay_needs_two_operators_and_the_cli_cannot_approve_it(
-    app_db: AppDb, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    shop = Shop(app_db.url, second_operator=True)
-    async with shop.running():
-        await deliver(shop.landed, "stripe", "paid", {"id": "1"})
-        await shop.work()
-        (found,) = (await shop.request("find?q=evt_1"))["found"]
-        assert (await shop.request(f"handled/{found['event']}", {"reason": "a fix"}))["is_draft"]
-        (draft,) = await shop.incidents()
-        await shop.resolve(draft, "approve")
-        await settle(shop.landed)
-        assert shop.handled == ["evt_1"]
-
-        other = Shop(app_db.url, second_operator=True)
-        monkeypatch.setitem(globals(), "application", other.landed)
-        words = ["incidents", "resolve", draft["id"], "approve", "--actor", "bob"]
-        replay = ["replay", "approve", draft["id"].removeprefix("replay."), "--plan", "0" * 64]
-        url = str(app_db.url)
-        for command in (words, replay):
-            for target in (["--app", f"{__name__}:application"], ["--database", url]):
-                with pytest.raises(SystemExit):
-                    cli.main([*command, *target])
-                assert "second_operator=True" in capsys.readouterr().err
-        other.engine.dispose()
-
-        await shop.resolve(draft, "approve", "bob")
-        await settle(shop.landed)
-        assert shop.handled == ["evt_1", "evt_1"]
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)

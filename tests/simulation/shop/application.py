@@ -144,7 +144,6 @@ class Shop:
             tenants=Tenants(current=tenant_var.get, activate=activate) if has_tenants else None,
             retention=days and timedelta(days=days),
             encryption_keys=[_ENCRYPTION_KEY] if app.options.get("encryption_keys") else None,
-            second_operator=bool(app.options.get("second_operator")),
         )
         self._source = world.senders.register(self.landed, app)
         self._apis = {name: self._create_api(name, options) for name, options in app.apis.items()}

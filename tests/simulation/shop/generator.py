@@ -228,8 +228,6 @@ class _Generator:
         self._enqueued: list[Enqueue] = []
         self._delivered: list[Deliver] = []
         self.app = self._create_app()
-        if seed % 5 == 3:
-            self.app = replace(self.app, options={**self.app.options, "second_operator": True})
         if Random(f"volatile {seed}").random() < 0.25:  # its own generator keeps the recorded seeds
             self.app = replace(self.app, source=self.app.source | {"volatile": ("data.note",)})
 

@@ -37,7 +37,6 @@ INVARIANTS: Final = {
     "incident_is_true": "What an incident says is true",
     "offered_action_works": "Every action that the dashboard offers works",
     "action_applies_once": "An operator's repeated request changes nothing",
-    "repeats_need_two_operators": "With `second_operator`, one operator cannot repeat an operation",
     "replay_is_complete": "An approved replay ends, and skips no event",
     "erased_text_is_gone": "After a successful erasure, the text is in no table",
     "safe_deploy_starts": "A deploy that repeats and strands nothing starts",

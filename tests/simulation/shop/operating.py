@@ -46,7 +46,6 @@ _PREFERRED: Final = (
 FINAL_STATES: Final = ("succeeded", "cancelled", "rejected", "given_up", "ignored")
 _NO_TASK: Final = ("quarantined", "conflict", "draft", "paused", "lost_events", "stopped")
 _NEED_A_HANDLER: Final = ("release", "accept-both")
-_CAN_REPEAT: Final = ("mark-failed", "mark-failed-only", "accept-both", "approve")
 _FUNCTION: Final = re.compile(r"\b([edjht]\d+)(?:_\d+)?\b")
 _ITEM: Final = re.compile(r"\bi(\d+)\b")
 _HANDLE: Final = re.compile(r"job_[0-9a-f]+|[0-9a-f]{64}|[0-9a-f]{8}-[0-9a-f-]{27}")
@@ -60,13 +59,11 @@ class Operator:
         self._count = 0
         self._known: dict[str, Work | None] = {}
 
-    async def request(
-        self, path: str, body: Json | None = None, key: str = "", by: str = "operator"
-    ) -> tuple[int, Json]:
+    async def request(self, path: str, body: Json | None = None, key: str = "") -> tuple[int, Json]:
         process = self._deployment.live[0]
         method, headers = (
             "GET" if body is None else "POST",
-            {"idempotency-key": key, "x-operator": by},
+            {"idempotency-key": key, "x-operator": "operator"},
         )
         sending = process.client.request(method, f"/api/{path}", json=body, headers=headers)
         armed, process.host.commits_left = process.host.commits_left, None
@@ -237,12 +234,7 @@ class Operator:
         is_true = self._is_true(action, works)
         if incident["kind"] == "stopped":
             history.record_stored("resumed")
-        path, by = f"incidents/{incident['id']}", "operator"
-        can_repeat = action in _CAN_REPEAT or incident["kind"] == "lost_events"
-        if can_repeat and self._deployment.app.options.get("second_operator"):
-            await self._request_approval(path, body)
-            by = "colleague"
-        status, response = await self._send(path, body, repeats=repeats, by=by)
+        status, response = await self._send(f"incidents/{incident['id']}", body, repeats=repeats)
         if status != 200:
             if status != 409 or action not in _NEED_A_HANDLER or self._can_help(incident, action):
                 what = f"{action} of {incident['subject']} {incident['summary']}"
@@ -254,27 +246,12 @@ class Operator:
             if not is_true:
                 history.record("misjudged", work)
 
-    async def _request_approval(self, path: str, body: Json) -> None:
-        """Choose an action twice as the same operator, which must only record a request."""
-        for _ in range(2):
-            status, response = await self._send(path, body, repeats=False)
-            pending = [one["action"] for one in response.get("incident", {}).get("requests", ())]
-            if status != 200 or body["action"] not in pending:
-                self._history.fail("repeats_need_two_operators", f"{body['action']}: {response}")
-
-    async def approve(self, replay_id: str) -> None:
-        """Approve a replay in the dashboard."""
-        (draft,) = [one for one in await self.incidents() if one["id"] == f"replay.{replay_id}"]
-        await self._resolve(draft, draft["actions"][0], repeats=False)
-
-    async def _send(
-        self, path: str, body: Json, *, repeats: bool, by: str = "operator"
-    ) -> tuple[int, Json]:
+    async def _send(self, path: str, body: Json, *, repeats: bool) -> tuple[int, Json]:
         self._count += 1
-        first = await self.request(path, body, f"action {self._count}", by)
+        first = await self.request(path, body, f"action {self._count}")
         if repeats and first[0] == 200:
             before = self._deployment.database.dump()
-            second = await self.request(path, body, f"action {self._count}", by)
+            second = await self.request(path, body, f"action {self._count}")
             after = self._deployment.database.dump()
             grown = [
                 name

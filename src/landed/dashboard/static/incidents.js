@@ -1,11 +1,10 @@
 // Incident cards and their resolution buttons. All incident text comes from the server.
 
-import { button, failure, get, h, isViewOnly, many, post, announce, timeline, when } from "./parts.js";
+import { button, failure, get, h, isViewOnly, post, announce, timeline, when } from "./parts.js";
 
 const LANDED = document.documentElement.dataset.landed ?? "./"; // the relative URL of landed.asgi()
 const OPEN_AT_ONCE = 10; // later incidents are collapsed to one row each
 const cards = new Map(); // id -> { incident, mode, article, head, actions, panel, row }
-export const rules = { needsSecondOperator: false };
 
 function create(incident, isMember = false) {
   const card = { head: h("div", { class: "head" }), actions: h("div", { class: "actions" }), panel: null, isMember };
@@ -62,14 +61,8 @@ function describe({ head, isMember }, incident, isDecided) {
     ...(incident.error && !isMember ? [failure(incident.error)] : []),
     ...(incident.details.length ? [h("dl", { class: "details" }, incident.details.map(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]))] : []),
     ...(incident.note ? [h("p", { class: `now ${incident.note.tone}` }, incident.note.text)] : []),
-    ...(isDecided ? [] : incident.requests.map((request) => h("p", { class: "now request" }, requestText(request, incident)))),
   );
 }
-
-const REQUESTED = { "mark-failed": "to mark as failed and send again", "mark-failed-only": "to mark as failed", "accept-both": "to handle the second payload", approve: "to approve", acknowledge: "to acknowledge" };
-const requestText = ({ by, action, reason, count }, incident) => [
-  h("b", {}, by), ` has chosen ${REQUESTED[action]}${incident.count > 1 ? ` (${many(count, "item")})` : ""}: “${reason}”. Nothing happens until a second operator chooses the same.`,
-];
 
 /** Replace a card's buttons, progress or outcome. The focus stays in the card. */
 function fill(card, mode) {
@@ -122,7 +115,7 @@ function promptForReason(card, { action }, element) {
   const back = () => { row.replaceChildren(...buttons); update(card); element.focus(); };
   const approver = h("input", { name: "approver", maxlength: 200, autocomplete: "off" });
   const noApprover = h("input", { name: "no_approver", type: "checkbox" });
-  const approval = option.needs_approver && !(option.can_repeat && rules.needsSecondOperator) ? [h("label", {}, "Second approver", approver), h("label", { class: "check" }, noApprover, "Decide without an approver")] : [];
+  const approval = option.needs_approver ? [h("label", {}, "Second approver", approver), h("label", { class: "check" }, noApprover, "Decide without an approver")] : [];
   const result = h("input", { name: "result", autocomplete: "off", placeholder: '{"id": "…"}' });
   const value = option.takes_result ? [h("label", {}, "The provider's result as JSON (optional)", result)] : [];
   const send = button(option.label, () => resolve(card, option, field.value.trim(), { ...seen, approver: approver.value, no_approver: noApprover.checked, result: result.value }), { kind: option.main ? "main" : "" });
@@ -148,7 +141,6 @@ async function resolve(card, option, reason = "", approval = {}) {
     card.actions.querySelector("[name=reason]")?.focus();
     throw new Error(response.title);
   } else if (response.incident.ended) announce(`${response.incident.subject}: you ${response.incident.ended.resolution}.`);
-  else if (response.incident.requests.length) announce("A second operator must choose the same action.");
   else if (response.incident.note && !response.incident.progress) announce(response.incident.note.text);
 }
 

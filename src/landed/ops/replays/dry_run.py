@@ -24,7 +24,6 @@ from landed.inbox.admission import AdmittedDelivery
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receipts import StoredReceipt, identity_of
 from landed.inbox.tasks import StoredEvent, event_of, stored_rows
-from landed.ops import approvals
 from landed.ops.audit import Action, Details, perform
 from landed.ops.replays import plans
 from landed.ops.replays.execution import (
@@ -229,32 +228,25 @@ async def preview_event(replay_context: ReplayContext, actor: str, receipt_id: U
 async def replay_event(replay_context: ReplayContext, action: Action, receipt_id: UUID) -> None:
     """Enqueue a stored event so that its handlers run again, and record this in the audit log.
 
-    Calling this again with the same ``action.action_id`` does not enqueue the event twice. If the
-    application requires a second operator, the replay stays a draft until one approves it.
+    Calling this again with the same ``action.action_id`` does not enqueue the event twice.
 
     Raises:
         ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
     """
     plan, items = await asyncio.to_thread(_planned, replay_context, receipt_id)
-    is_draft = replay_context.registry.needs_second_operator
 
     def work(db: AppConnection) -> UUID:
         def create() -> tuple[Details, Details]:
             by, why = action.actor, action.reason
             replay_id = plans.create(db, plan, by=by, why=why)
-            if is_draft:
-                id = f"replay.{replay_id}"
-                approvals.request(db, action, id, "approve", [id])
-            else:
-                plans.approve(db, replay_id, by=by, plan_digest=plan.digest())
+            plans.approve(db, replay_id, by=by, plan_digest=plan.digest())
             return {}, {"replay": str(replay_id)}
 
         done = perform(db, action, "event.reprocess", f"receipt/{receipt_id}", create)
         return UUID(str(done.after["replay"]))
 
     replay_id = await replay_context.database.transact(work)
-    if not is_draft:  # a retry completes an interrupted request
-        await run_replay(replay_context, replay_id, items)
+    await run_replay(replay_context, replay_id, items)
 
 
 def _planned(
