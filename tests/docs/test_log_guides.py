@@ -86,18 +86,6 @@ async def test_the_unique_values_example_runs():
     await accounts.close()
 
 
-def test_the_simulation_guide_matches_its_tested_source():
-    from gift_cards import issue, move, redeem
-
-    page = Page("docs/guides/aggregates.md", issue=issue, move=move, redeem=redeem)
-    page.placeholders[">= 0)"] = ">= 0, runs=2)"
-    page.run_sync("explore(issue")
-    page["test_no_card_is_ever_overdrawn"]()
-    source = page.source("explore(issue")
-    page = Page("docs/guides/exploring.md")
-    assert page.source("explore(issue") == source
-
-
 class Card(Aggregate):
     cents: int = 0
 

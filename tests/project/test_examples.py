@@ -24,7 +24,6 @@ EXPECTED_OUTPUT = {
     "two_devices.py": ["Ann sees  To the glacier", "both see  To the lake ['rope', 'tent']"],
     "outbox_worker.py": ["was there already", "killed at 6 places: one number a row"],
     "process_manager.py": ["ann confirmed\nbob cancelled\nfree seats: 1"],
-    "explored_cards.py": ["10 runs are clean", "careless: the check fails", "repeats it"],
 }
 
 

@@ -1,4 +1,4 @@
-"""Test utilities: an in-process harness, crash tests, a faulty API and simulated runs.
+"""Test utilities: an in-process harness, crash tests and a faulty API.
 
 The names are imported lazily, because pytest loads plugin.py in every run.
 """
@@ -11,7 +11,6 @@ if TYPE_CHECKING:
     from landed.testing.boundaries import Boundary, BoundaryError, Crash, crash_at, crash_test
     from landed.testing.brokers import check_broker, check_broker_outage
     from landed.testing.checks import invariants, no_sockets
-    from landed.testing.exploration import explore
     from landed.testing.faulty_api import ApiFault, FaultyApi
     from landed.testing.recording import record_events
     from landed.testing.sync_harness import SyncHarness, harness_sync
@@ -26,7 +25,6 @@ _WHERE = {
     "check_broker_outage": "brokers",
     "crash_at": "boundaries",
     "crash_test": "boundaries",
-    "explore": "exploration",
     "invariants": "checks",
     "no_sockets": "checks",
     "record_events": "recording",
@@ -53,7 +51,6 @@ __all__ = [
     "crash_at",
     "crash_test",
     "deliver",
-    "explore",
     "harness",
     "harness_sync",
     "invariants",

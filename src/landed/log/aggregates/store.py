@@ -118,7 +118,7 @@ class Request(NamedTuple):
     caller: str | None = None
     correlation_id: str | None = None
     owner: object = None
-    """The ``ApplicationLog`` through which the handler may load aggregates. None allows any."""
+    """The ``ApplicationLog`` through which the handler may load aggregates."""
 
 
 class Outcome(NamedTuple):

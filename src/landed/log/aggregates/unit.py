@@ -44,7 +44,7 @@ class UnitOfWork(Tracker):
     """The aggregates of one run of a command, with one object for each. They commit together.
 
     Args:
-        owner: The ``ApplicationLog`` whose loads join this unit. None in a simulation, where any do.
+        owner: The ``ApplicationLog`` whose loads join this unit.
         locate: Returns the address for a class and an id.
         load: Reads committed states. It must run on the event loop that creates this object.
         loaded: The committed states that were read in advance.

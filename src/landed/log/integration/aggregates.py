@@ -245,7 +245,7 @@ class Aggregates:
         if isinstance(ids, str):
             raise ConfigurationError("get_many takes a list of ids. For one id, use get.")
         unit = get_tracker()
-        if isinstance(unit, UnitOfWork) and unit.owner in (None, self._log):
+        if isinstance(unit, UnitOfWork) and unit.owner is self._log:
             return [unit.locate(kind, id) for id in ids], unit
         return [self._log.locate(kind, id) for id in ids], None
 

@@ -1,7 +1,4 @@
-"""A deterministic event loop with a simulated network, clock and threads, driven by one seed.
-
-``landed.testing.explore`` runs the real log server and client on it.
-"""
+"""A deterministic event loop with a simulated network, clock and threads, driven by one seed."""
 
 from landed.log.testing.event_loop import (
     HostClock,
