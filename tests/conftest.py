@@ -20,9 +20,8 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from landed._internal import keys
-from landed.log import testing
 from landed.worker import counters
-from tests.support import jetstream, postgres
+from tests.support import jetstream, postgres, simulated
 from tests.support.compiled import share_compiled_statements
 from tests.support.logs_on_postgres import LogDatabase
 
@@ -92,7 +91,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if _needs_real_loop(pyfuncitem):
         asyncio.run(_bounded(test, _patience_s(pyfuncitem.config)))
     else:
-        testing.run(test)
+        simulated.run(test)
     return True
 
 

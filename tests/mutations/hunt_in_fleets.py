@@ -8,13 +8,13 @@ from functools import partial
 from typing import Any, Final
 
 from landed.log.limits import Limits
-from landed.log.testing.faults import CALM, FaultSettings
 from tests.mutations.mutation import Ground, ReportLine
 from tests.simulation.fleet.bank.domain import Deposit, Transfer
 from tests.simulation.fleet.explore import Finding, simulate
 from tests.simulation.fleet.history import TimelineEntry
 from tests.simulation.fleet.plan import RunPlan, draw
 from tests.simulation.fleet.report.timeline import format_timeline, record_log
+from tests.support.simulated.faults import CALM, FaultSettings
 
 _SEEDS_TRIED: Final = 3
 """A run made smaller draws other accidents: so many of them are tried for each step."""

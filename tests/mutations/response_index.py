@@ -9,9 +9,9 @@ from landed.log.commands import catch_up as catching_up
 from landed.log.commands.models import RetryPolicy
 from landed.log.projections import MemoryProjection
 from landed.log.projections import base as fold
-from landed.log.testing.event_loop import sim_loop, this_host
 from tests.mutations.hunt_in_fleets import FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
+from tests.support.simulated.event_loop import sim_loop, this_host
 
 _rule: Final = partial(mutation, Half.LOG, ground=FLEET)
 _ONCE: Final = "a_request_commits_at_most_once"

@@ -17,9 +17,9 @@ from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import End, Step, StepResult, choose_final_state
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Read
-from landed.log.testing.event_loop import sim_loop
 from tests.mutations.hunt_in_fleets import BESIDE, FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
+from tests.support.simulated.event_loop import sim_loop
 
 _rule: Final = partial(mutation, Half.LOG, ground=FLEET)
 

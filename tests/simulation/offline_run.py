@@ -25,9 +25,9 @@ from landed.log.offline import AsyncQueue, Blocked, QueueLimits, SendingPolicy, 
 from landed.log.offline.store import QueueStore
 from landed.log.server.listener import serve
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.testing import SimLoop, on_host, sim_loop
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.plan import draw
+from tests.support.simulated import SimLoop, on_host, sim_loop
 
 SERVER = "server"
 ADDRESS = "server:10000"

@@ -4,7 +4,6 @@ import asyncio
 from random import Random
 from uuid import UUID
 
-from landed.log import testing
 from landed.log.aggregates import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.ids import EventId
@@ -16,6 +15,7 @@ from landed.log.storage.interface import submit_request
 from landed.log.storage.memory import MemoryStore, open_memory
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key
+from tests.support import simulated
 
 ACCOUNT = UUID(int=7)
 KEY = account_key(ACCOUNT)
@@ -49,7 +49,7 @@ def replica(log, policy=None):
     return SafeLoop(
         log,
         identity=IDENTITY,
-        projection=MemoryProjection(clock=testing.sim_loop().clock()),
+        projection=MemoryProjection(clock=simulated.sim_loop().clock()),
         domain=Accounts(),
         policy=policy or RetryPolicy(),
         rng=Random(1),
@@ -61,7 +61,7 @@ def deposit(cents, event_id):
 
 
 async def opened():
-    return await open_memory(limits=Limits(), clock=testing.sim_loop().clock())
+    return await open_memory(limits=Limits(), clock=simulated.sim_loop().clock())
 
 
 async def versions(engine):
@@ -128,7 +128,7 @@ async def test_a_retry_after_its_stored_response_expired_is_found_in_the_log_and
 def test_a_slow_read_concurrent_with_an_aggregates_first_write_does_not_hide_that_write():
     async def read_beside_the_first_write():
         slow = MemoryStore(Limits(), log_id=UUID(int=1))
-        writer = GroupCommitWriter(slow, limits=Limits(), clock=testing.sim_loop().clock())
+        writer = GroupCommitWriter(slow, limits=Limits(), clock=simulated.sim_loop().clock())
         await writer.open()
         event = Event.new(1, b"", client_seq=1, event_id=ID)
         write = Write.to(KEY, [event], client_id=UUID(int=5), expected_version=0)
@@ -142,14 +142,14 @@ def test_a_slow_read_concurrent_with_an_aggregates_first_write_does_not_hide_tha
         await writer.close()
 
     # Some seeds let the lookup of the read begin before the flush and end after it.
-    stalling = testing.FaultSettings(executor_s=(0.0, 0.01))
+    stalling = simulated.FaultSettings(executor_s=(0.0, 0.01))
     for seed in range(100):
-        testing.run(read_beside_the_first_write(), seed=seed, faults=stalling)
+        simulated.run(read_beside_the_first_write(), seed=seed, faults=stalling)
 
 
 async def retried_after_a_restart(step_ms):
     """Return a freshly folded replica's response to a request from before the server's restart."""
-    clock = testing.HostClock(testing.sim_loop().time)
+    clock = simulated.HostClock(simulated.sim_loop().time)
     store = MemoryStore(Limits(), log_id=UUID(int=1))
     first = GroupCommitWriter(store, limits=Limits(), clock=clock)
     await first.open()
@@ -175,14 +175,16 @@ async def test_an_idempotency_key_expires_early_if_the_log_server_restarts_with_
 
 async def retried_on_a_paused_host(span_s):
     """What a replica makes of a copy that it was given before its host stood still for so long."""
-    log = EmbeddedLog(await open_memory(limits=Limits(), clock=testing.sim_loop().clock("server")))
-    with testing.on_host("replica"):
+    log = EmbeddedLog(
+        await open_memory(limits=Limits(), clock=simulated.sim_loop().clock("server"))
+    )
+    with simulated.on_host("replica"):
         one = replica(log)
         assert isinstance(await one.execute(deposit(50, ID)), Done)
-        testing.sim_loop().pause("replica")
+        simulated.sim_loop().pause("replica")
         again = asyncio.create_task(one.execute(deposit(50, ID)))
     await asyncio.sleep(span_s)
-    testing.sim_loop().resume("replica")
+    simulated.sim_loop().resume("replica")
     return (await again).source
 
 
@@ -194,13 +196,13 @@ async def test_a_retry_on_a_host_paused_beyond_the_idempotency_window_executes_a
 
 
 async def test_a_late_retry_finds_its_event_in_the_log_after_the_service_changed_its_client_id():
-    log = EmbeddedLog(await open_memory(limits=Limits(), clock=testing.sim_loop().clock()))
+    log = EmbeddedLog(await open_memory(limits=Limits(), clock=simulated.sim_loop().clock()))
     await replica(log, SCANNING).execute(deposit(50, ID))
     await asyncio.sleep(600)
     renamed = SafeLoop(
         log,
         identity=ServiceIdentity.from_config(UUID(int=6), other_client_ids=[IDENTITY.client_id]),
-        projection=MemoryProjection(clock=testing.sim_loop().clock()),
+        projection=MemoryProjection(clock=simulated.sim_loop().clock()),
         domain=Accounts(),
         policy=SCANNING,
     )

@@ -32,7 +32,6 @@ from landed.log.model import ANY, Batch, Delete, DeletePart, Event, Read, ReadFi
 from landed.log.projections import Advance, MemoryProjection
 from landed.log.projections.base import Domain, Projection
 from landed.log.storage.memory import open_memory
-from landed.log.testing import HostClock, sim_loop
 from tests.conformance.suite.trial import ControlledEngine
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import (
@@ -45,6 +44,7 @@ from tests.simulation.fleet.bank.domain import (
 )
 from tests.stories import audit
 from tests.stories.faulty import FaultyLog, Pause
+from tests.support.simulated import HostClock, sim_loop
 
 SERVICE = "0d9e9cd1-0000-4000-8000-000000000001"
 REPLICAS_MAX = 5

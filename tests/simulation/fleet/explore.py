@@ -10,13 +10,13 @@ from itertools import count
 from typing import NamedTuple
 
 from landed.log.ids import AggregateKey
-from landed.log.testing.event_loop import SimLoop
 from tests.simulation.fleet.checks import INVARIANTS, OF_A_SUBJECT
 from tests.simulation.fleet.checks.coverage import marks_of
 from tests.simulation.fleet.history import History
 from tests.simulation.fleet.plan import EngineName, RunPlan, draw
 from tests.simulation.fleet.simulated_run import SERVICE, SimulatedRun
 from tests.simulation.fleet.subject import Subject
+from tests.support.simulated.event_loop import SimLoop
 
 _HORIZON_S = 3600.0
 """A run that takes longer in virtual time has something in it that never ends."""

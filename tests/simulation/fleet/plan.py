@@ -17,11 +17,11 @@ from landed.log.aggregates import RetryPolicy
 from landed.log.ids import AggregateKey, EventId
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.scheduling import UNKNOWN_MS
-from landed.log.testing.faults import CALM, FaultSettings, draw_faults, draw_probability
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.disk.faulty_store import Flaw
 from tests.simulation.fleet.history import CallerRequest
 from tests.simulation.fleet.subject import Subject
+from tests.support.simulated.faults import CALM, FaultSettings, draw_faults, draw_probability
 
 EngineName = Literal["memory", "sqlite"]
 Views = Literal["own", "slow", "shared"]

@@ -20,7 +20,6 @@ from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, FeedRead, Read
 from landed.log.projections import MemoryProjection
 from landed.log.storage.sqlite.maintenance import verify
-from landed.log.testing.event_loop import on_host, sim_loop
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.foreign_writer import HOST as FOREIGN_WRITER
 from tests.simulation.fleet.actors.foreign_writer import run_foreign_writer
@@ -34,6 +33,7 @@ from tests.simulation.fleet.disk.faulty_store import Flaw
 from tests.simulation.fleet.disk.file_reader import File, filed
 from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 from tests.simulation.fleet.plan import RunPlan
+from tests.support.simulated.event_loop import on_host, sim_loop
 
 SERVICE: Final = UUID("5e771ce0-0000-4000-8000-000000000001")
 _RECORDED_LATER: Final = {"crash_server", "fail_flush", *Flaw}

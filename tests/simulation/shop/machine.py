@@ -24,7 +24,7 @@ from unittest.mock import patch
 from greenlet import getcurrent, greenlet
 from sqlalchemy.engine.default import DefaultDialect
 
-from landed.log.testing import SimLoop, on_host, this_host
+from tests.support.simulated import SimLoop, on_host, this_host
 
 EPOCH_S: Final = 1_800_000_000
 """The wall clock, less the loop's time."""

@@ -24,8 +24,8 @@ from landed.log.errors import UndecodableEventError
 from landed.log.limits import Limits
 from landed.log.model import FeedRead
 from landed.log.storage.memory import open_memory
-from landed.log.testing import HostClock
 from landed.testing import record_events
+from tests.support.simulated import HostClock
 
 
 class Card(Aggregate):

@@ -16,8 +16,8 @@ from landed.log.model import Event, Read, ReadFilters
 from landed.log.offline import AsyncQueue, QueueLimits
 from landed.log.offline.store import QueueStore
 from landed.log.storage.memory import open_memory
-from landed.log.testing import HostClock, on_host, sim_loop
 from tests.stories.faulty import FaultyLog
+from tests.support.simulated import HostClock, on_host, sim_loop
 
 NOTES = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 OTHERS = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=4))

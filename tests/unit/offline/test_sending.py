@@ -19,8 +19,8 @@ from landed.log.errors import (
 from landed.log.model import ANY, Delete, DeletePart
 from landed.log.offline import QueueLimits, SendingPolicy
 from landed.log.offline.models import SendingFaultError
-from landed.log.testing import sim_loop
 from tests.stories.faulty import DelayApply, LoseRequest, LoseResponse, Pass, Respond
+from tests.support.simulated import sim_loop
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 

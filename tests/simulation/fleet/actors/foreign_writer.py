@@ -17,11 +17,11 @@ from landed.log.client.pool import Pool
 from landed.log.errors import SequenceTakenError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import ANY, Event, Read, ReadFilters, Write
-from landed.log.testing.event_loop import sim_loop
 from tests.simulation.fleet.actors.recording import WatchedLog
 from tests.simulation.fleet.bank.domain import BankEventType, Movement, account_key, encode
 from tests.simulation.fleet.history import History, Shipped
 from tests.simulation.fleet.plan import RunPlan
+from tests.support.simulated.event_loop import sim_loop
 
 CLIENT: Final = UUID("57ae9e50-0000-4000-8000-000000000002")
 HOST: Final = "foreign"

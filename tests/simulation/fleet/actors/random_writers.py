@@ -33,10 +33,10 @@ from landed.log.model import (
     Write,
 )
 from landed.log.model.requests import keys_of
-from landed.log.testing.event_loop import sim_loop
 from tests.simulation.fleet.actors.recording import WatchedLog
 from tests.simulation.fleet.history import History, WriterOperation
 from tests.simulation.fleet.plan import RunPlan
+from tests.support.simulated.event_loop import sim_loop
 
 HOST: Final = "writer"
 CLIENTS: Final = (

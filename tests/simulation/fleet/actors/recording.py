@@ -29,10 +29,10 @@ from landed.log.model import (
 )
 from landed.log.model.requests import PlainWrite
 from landed.log.storage.interface import Engine, LogIdentity, ResponseCallback
-from landed.log.testing.event_loop import sim_loop
-from landed.log.testing.faults import CALM, OLD_POOL, DuplicatedWrites
 from tests.simulation.fleet.disk.faulty_store import SimStore
 from tests.simulation.fleet.history import History, RecordedCall
+from tests.support.simulated.event_loop import sim_loop
+from tests.support.simulated.faults import CALM, OLD_POOL, DuplicatedWrites
 
 _ROUNDING_S: Final = 1e-6
 

@@ -13,8 +13,6 @@ from landed.log.client.options import PoolOptions
 from landed.log.client.pool import Pool
 from landed.log.ids import AggregateKey
 from landed.log.projections.base import Projection
-from landed.log.testing.event_loop import on_host, sim_loop
-from landed.log.testing.faults import DuplicatedWrites
 from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.recording import CALL, WatchedLog
@@ -23,6 +21,8 @@ from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import Accounts
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 from tests.simulation.fleet.plan import RunPlan
+from tests.support.simulated.event_loop import on_host, sim_loop
+from tests.support.simulated.faults import DuplicatedWrites
 
 
 class ReplicaDownError(Exception):

@@ -15,11 +15,11 @@ from typing import Final
 from landed.log.server.listener import Server, serve
 from landed.log.storage.group_commit.scheduling import FlushGate
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.testing.event_loop import on_host, sim_loop
 from tests.simulation.fleet.actors.recording import WatchedEngine
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.disk.faulty_store import Flaw, SimStore
 from tests.simulation.fleet.history import History
+from tests.support.simulated.event_loop import on_host, sim_loop
 
 HOST: Final = "server"
 PORT: Final = 10_000

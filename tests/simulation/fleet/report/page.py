@@ -7,10 +7,10 @@ from dataclasses import fields
 from html import escape
 from typing import Final
 
-from landed.log.testing.faults import CALM
 from tests.simulation.fleet.explore import Finding
 from tests.simulation.fleet.report.drawing import ROW_PX, WRITER_PX, Picture, PictureRow
 from tests.simulation.fleet.report.timeline import record_log
+from tests.support.simulated.faults import CALM
 
 _PAUSE_S: Final = 1.0
 """From this gap on, the page shows how much time passed between two rows."""

@@ -7,8 +7,8 @@ import inspect
 import pytest
 
 from demo.accounts import AccountService
-from landed.log.testing import HostClock
 from tests.support.shared_state import shared_states  # noqa: F401  # a fixture
+from tests.support.simulated import HostClock
 from tests.unit.demo.accounts.replicas import CLIENT_ID, Stage
 
 

@@ -18,8 +18,8 @@ from landed.log.errors import AggregateMissingError
 from landed.log.limits import Limits
 from landed.log.model import Event, Read
 from landed.log.storage.memory import open_memory
-from landed.log.testing import HostClock
 from tests.simulation.fleet.bank.domain import account_key
+from tests.support.simulated import HostClock
 
 CLIENT_ID = UUID("0d9e9cd1-0000-4000-8000-000000000001")
 X = uuid5(CLIENT_ID, "account X")

@@ -50,8 +50,8 @@ from landed.log.protocol.messages import (
     WireRequest,
     WireResponse,
 )
-from landed.log.testing import SimLoop
-from landed.log.testing.network import SimTransport, connection_error
+from tests.support.simulated import SimLoop
+from tests.support.simulated.network import SimTransport, connection_error
 
 PORT = 10_000
 CLIENT = UUID(int=7)

@@ -6,8 +6,8 @@ from random import Random
 import pytest
 
 from landed._internal.errors import LandedError, NotSentError, Outcome
-from landed.log import testing
 from landed.log.model import Appended, Write
+from tests.support import simulated
 from tests.unit.log.client.node import (
     HostileNode,
     after,
@@ -158,14 +158,14 @@ def test_under_random_network_faults_the_pool_leaks_no_connection_and_reports_co
     depth,
 ):
     for seed in range(12):
-        testing.run(storm(seed, depth), seed=seed)
+        simulated.run(storm(seed, depth), seed=seed)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("depth", [1, 3, 16])
 def test_under_random_network_faults_the_pool_leaks_no_connection_across_500_seeds(depth):
     for seed in range(500):
-        testing.run(storm(seed, depth), seed=seed)
+        simulated.run(storm(seed, depth), seed=seed)
 
 
 async def test_writes_to_an_unreachable_node_raise_not_sent_and_leave_no_connection_busy_or_connecting():

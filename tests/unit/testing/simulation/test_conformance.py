@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from landed.log import testing
+from tests.support import simulated
 
 Script = Callable[[list[object]], Awaitable[None]]
 
@@ -328,11 +328,11 @@ def test_connections_behave_the_same_on_the_simulated_and_the_real_event_loop(
     asyncio.run(script(real))
     assert real or script is both_sides_know_their_addresses
     for seed in range(8):
-        simulated: list[object] = []
-        testing.run(script(simulated), seed=seed)
-        assert sides(real) == sides(simulated)
-    rough = testing.FaultSettings(split=0.5, merge=0.5, stall=0.1, latency_s=(0.0, 0.004))
+        observed: list[object] = []
+        simulated.run(script(observed), seed=seed)
+        assert sides(real) == sides(observed)
+    rough = simulated.FaultSettings(split=0.5, merge=0.5, stall=0.1, latency_s=(0.0, 0.004))
     for seed in range(8):
-        simulated = []
-        testing.run(script(simulated), seed=seed, faults=rough)
-        assert sides(real) == sides(simulated)
+        observed = []
+        simulated.run(script(observed), seed=seed, faults=rough)
+        assert sides(real) == sides(observed)

@@ -9,7 +9,6 @@ from random import Random
 import pytest
 
 from landed._internal.errors import StorageError
-from landed.log import testing
 from landed.log.limits import Limits
 from landed.log.model import Appended, Page, Read, SequenceTaken, Unknown
 from landed.log.storage.group_commit.writer import GroupCommitWriter
@@ -18,6 +17,7 @@ from tests.conformance.suite.trial import key, write
 from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.disk.faulty_store import Flaw, SimStore
+from tests.support import simulated
 
 
 async def ticker(host: str, seen: list[tuple[str, float]]) -> None:
@@ -28,12 +28,12 @@ async def ticker(host: str, seen: list[tuple[str, float]]) -> None:
 
 
 async def test_a_paused_simulated_host_runs_no_tasks_until_it_is_resumed():
-    loop = testing.sim_loop()
+    loop = simulated.sim_loop()
     began = loop.time()
     seen: list[tuple[str, float]] = []
     tasks = []
     for host in ("one", "two"):
-        with testing.on_host(host):
+        with simulated.on_host(host):
             tasks.append(asyncio.create_task(ticker(host, seen)))
     await asyncio.sleep(2.5)
     loop.pause("one")
@@ -49,13 +49,13 @@ async def test_a_paused_simulated_host_runs_no_tasks_until_it_is_resumed():
 
 @pytest.mark.parametrize("is_silent", [False, True])
 async def test_a_connection_to_a_crashed_simulated_host_is_reset_or_times_out(is_silent):
-    network = testing.sim_loop().network
+    network = simulated.sim_loop().network
 
     async def respond(reader, writer):
         with suppress(ConnectionError):
             writer.write(await reader.readexactly(1))
 
-    with testing.on_host("machine"):
+    with simulated.on_host("machine"):
         server = await asyncio.start_server(respond, "machine", 7)
     reader, writer = await asyncio.open_connection("machine", 7)
     network.cut_off("machine", is_silent=is_silent)
@@ -82,7 +82,7 @@ async def test_a_connection_to_a_crashed_simulated_host_is_reset_or_times_out(is
 
 async def opened(disk: Disk) -> tuple[GroupCommitWriter, SimStore]:
     store = disk.insert(on_crash=lambda: None, on_event=lambda _name, _fields: None)
-    writer = GroupCommitWriter(store, limits=Limits(), clock=testing.sim_loop().clock())
+    writer = GroupCommitWriter(store, limits=Limits(), clock=simulated.sim_loop().clock())
     await writer.open()
     return writer, store
 

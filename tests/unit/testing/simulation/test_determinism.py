@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from landed.log import testing
+from tests.support import simulated
 
-ROUGH = testing.FaultSettings(
+ROUGH = simulated.FaultSettings(
     stall=0.02, split=0.3, merge=0.3, refuse=0.05, lose_before=0.05, lose_after=0.05,
     reset=0.05, half_close=0.03, silence=0.5, executor_stall=0.1,
 )  # fmt: skip
@@ -63,7 +63,7 @@ async def many_talk() -> None:
 def digest(seed: int) -> str:
     """A hash of every network event and its time."""
     seen = blake2b(digest_size=16)
-    loop = testing.SimLoop(seed, faults=ROUGH)
+    loop = simulated.SimLoop(seed, faults=ROUGH)
     loop.network._on_event = lambda name, fields: seen.update(
         f"{loop.time()!r} {name} {sorted(fields.items())}\n".encode()
     )

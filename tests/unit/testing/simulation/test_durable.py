@@ -6,7 +6,6 @@ import pytest
 from msgspec.structs import replace
 
 from landed._internal.instrumentation import ignore_event
-from landed.log import testing
 from landed.log.limits import Limits
 from landed.log.model import (
     AggregateMissing,
@@ -27,6 +26,7 @@ from tests.conformance.suite.trial import A, B, delete, key, write
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.disk.faulty_store import SimStore
 from tests.simulation.fleet.disk.file_reader import filed
+from tests.support import simulated
 
 ONE, TWO = key(1), key(2)
 
@@ -59,7 +59,7 @@ def disk(request):
 
 async def born(disk: Disk) -> Lifecycle:
     store = disk.insert(on_crash=lambda: None, on_event=ignore_event)
-    writer = GroupCommitWriter(store, limits=Limits(), clock=testing.sim_loop().clock("server"))
+    writer = GroupCommitWriter(store, limits=Limits(), clock=simulated.sim_loop().clock("server"))
     await writer.open()
     return Lifecycle(writer, store, disk)
 

@@ -7,17 +7,17 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from landed.log import testing
+from tests.support import simulated
 
 
 async def test_coroutine_tests_run_on_the_simulated_loop():
-    assert isinstance(asyncio.get_running_loop(), testing.SimLoop)
-    assert testing.sim_loop() is asyncio.get_running_loop()
+    assert isinstance(asyncio.get_running_loop(), simulated.SimLoop)
+    assert simulated.sim_loop() is asyncio.get_running_loop()
 
 
 @pytest.mark.real_loop
 async def test_a_test_can_opt_out_of_the_simulated_loop_with_a_marker():
-    assert not isinstance(asyncio.get_running_loop(), testing.SimLoop)
+    assert not isinstance(asyncio.get_running_loop(), simulated.SimLoop)
 
 
 async def test_simulated_time_jumps_only_to_the_next_timer():
@@ -79,9 +79,9 @@ def test_the_simulation_seed_determines_the_order_in_which_concurrent_thread_cal
                 group.create_task(call(number))
         return tuple(reported)
 
-    orders = [testing.run(order(), seed=seed) for seed in range(20)]
+    orders = [simulated.run(order(), seed=seed) for seed in range(20)]
     assert len(set(orders)) > 10
-    assert orders == [testing.run(order(), seed=seed) for seed in range(20)]
+    assert orders == [simulated.run(order(), seed=seed) for seed in range(20)]
 
 
 async def test_a_simulated_executor_call_runs_after_submission_and_before_its_future_resolves():
@@ -121,8 +121,8 @@ def test_a_task_still_pending_at_the_end_fails_the_simulation():
     async def main() -> None:
         kept.append(asyncio.create_task(asyncio.sleep(1000)))
 
-    with pytest.raises(testing.RunFailedError, match="tasks left behind"):
-        testing.run(main())
+    with pytest.raises(simulated.RunFailedError, match="tasks left behind"):
+        simulated.run(main())
 
 
 def test_an_unretrieved_task_exception_fails_the_simulation():
@@ -133,8 +133,8 @@ def test_an_unretrieved_task_exception_fails_the_simulation():
         asyncio.create_task(raises())  # noqa: RUF006  # dropping it is the point
         await asyncio.sleep(1)
 
-    with pytest.raises(testing.RunFailedError, match="dropped"):
-        testing.run(main())
+    with pytest.raises(simulated.RunFailedError, match="dropped"):
+        simulated.run(main())
 
 
 def test_an_exception_in_a_loop_callback_fails_the_simulation():
@@ -142,8 +142,8 @@ def test_an_exception_in_a_loop_callback_fails_the_simulation():
         asyncio.get_running_loop().call_soon(lambda: 1 / 0)
         await asyncio.sleep(1)
 
-    with pytest.raises(testing.RunFailedError, match="ZeroDivisionError"):
-        testing.run(main())
+    with pytest.raises(simulated.RunFailedError, match="ZeroDivisionError"):
+        simulated.run(main())
 
 
 def test_an_unawaited_coroutine_fails_the_simulation():
@@ -154,16 +154,16 @@ def test_an_unawaited_coroutine_fails_the_simulation():
         forgotten()  # type: ignore[unused-coroutine]
         await asyncio.sleep(1)
 
-    with pytest.raises(testing.RunFailedError, match="never awaited"):
-        testing.run(main())
+    with pytest.raises(simulated.RunFailedError, match="never awaited"):
+        simulated.run(main())
 
 
 def test_a_deadlock_fails_the_simulation_and_names_the_waiting_task():
     async def waits_for_godot() -> None:
         await asyncio.Event().wait()
 
-    with pytest.raises(testing.SimulationStuckError, match="waits_for_godot"):
-        testing.run(waits_for_godot())
+    with pytest.raises(simulated.SimulationStuckError, match="waits_for_godot"):
+        simulated.run(waits_for_godot())
 
 
 def test_a_busy_loop_that_never_advances_time_fails_the_simulation():
@@ -171,8 +171,8 @@ def test_a_busy_loop_that_never_advances_time_fails_the_simulation():
         while True:  # the point
             await asyncio.sleep(0)
 
-    with pytest.raises(testing.SimulationStuckError, match="without time passing"):
-        testing.run(spins())
+    with pytest.raises(simulated.SimulationStuckError, match="without time passing"):
+        simulated.run(spins())
 
 
 def test_an_endless_simulation_fails_at_its_time_limit():
@@ -180,8 +180,8 @@ def test_an_endless_simulation_fails_at_its_time_limit():
         while True:  # the point
             await asyncio.sleep(1)
 
-    with pytest.raises(testing.SimulationStuckError, match="did not finish within"):
-        testing.run(ticks(), horizon_s=100)
+    with pytest.raises(simulated.SimulationStuckError, match="did not finish within"):
+        simulated.run(ticks(), horizon_s=100)
 
 
 def test_running_a_simulation_raises_the_exception_of_its_main_coroutine():
@@ -189,7 +189,7 @@ def test_running_a_simulation_raises_the_exception_of_its_main_coroutine():
         raise LookupError("mine")
 
     with pytest.raises(LookupError, match="mine"):
-        testing.run(main())
+        simulated.run(main())
 
 
 async def test_a_task_group_cancels_its_tasks_in_creation_order():
@@ -212,10 +212,10 @@ async def test_a_task_group_cancels_its_tasks_in_creation_order():
 
 
 async def test_stepping_one_hosts_wall_clock_affects_no_other_clock():
-    loop = testing.sim_loop()
+    loop = simulated.sim_loop()
     own, theirs = loop.clock("ours"), loop.clock("theirs")
     assert loop.clock("ours") is own
-    with testing.on_host("ours"):
+    with simulated.on_host("ours"):
         assert loop.clock() is own
     before = own.monotonic_ms()
     own.step_wall(-60_000)

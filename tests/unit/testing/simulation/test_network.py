@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from landed.log import testing
+from tests.support import simulated
 
 REQUEST = bytes(range(200))
 RESPONSE = b"answer"
@@ -66,12 +66,12 @@ async def exchange(seen: Seen) -> None:
         done.set()
 
 
-def outcomes(faults: testing.FaultSettings, seeds: int = 100) -> list[Seen]:
+def outcomes(faults: simulated.FaultSettings, seeds: int = 100) -> list[Seen]:
     """What a hundred seeds make of one exchange."""
     every = []
     for seed in range(seeds):
         seen = Seen()
-        testing.run(
+        simulated.run(
             exchange(seen),
             seed=seed,
             faults=faults,
@@ -82,33 +82,33 @@ def outcomes(faults: testing.FaultSettings, seeds: int = 100) -> list[Seen]:
 
 
 def test_the_simulated_network_delivers_every_request_and_response_when_no_fault_is_configured():
-    for seen in outcomes(testing.CALM):
+    for seen in outcomes(simulated.CALM):
         assert (seen.arrived, seen.response, seen.client_end) == (REQUEST, RESPONSE, "answered")
         assert set(seen.facts) == {"net.landed"}
 
 
 def test_a_request_that_the_simulated_network_drops_before_delivery_never_reaches_the_server():
-    every = outcomes(testing.FaultSettings(lose_before=1.0))
+    every = outcomes(simulated.FaultSettings(lose_before=1.0))
     assert {seen.arrived for seen in every} == {b""}
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
 def test_a_simulated_network_loss_after_delivery_lets_the_request_arrive_but_drops_the_response():
-    every = outcomes(testing.FaultSettings(lose_after=1.0))
+    every = outcomes(simulated.FaultSettings(lose_after=1.0))
     assert {seen.arrived for seen in every} == {REQUEST}
     assert {seen.response for seen in every} == {b""}
     assert {seen.client_end for seen in every} == {"ConnectionResetError", "TimeoutError"}
 
 
 def test_the_simulated_network_turns_a_lost_request_into_a_timeout_or_a_reset_as_configured():
-    loud = outcomes(testing.FaultSettings(lose_after=1.0, silence=0.0))
+    loud = outcomes(simulated.FaultSettings(lose_after=1.0, silence=0.0))
     assert {seen.client_end for seen in loud} == {"ConnectionResetError"}
-    silent = outcomes(testing.FaultSettings(lose_before=1.0, silence=1.0))
+    silent = outcomes(simulated.FaultSettings(lose_before=1.0, silence=1.0))
     assert {seen.client_end for seen in silent} == {"TimeoutError"}
 
 
 def test_the_simulated_network_can_reset_a_connection_at_varying_points_of_a_request_or_after_it():
-    every = outcomes(testing.FaultSettings(reset=0.5), seeds=400)
+    every = outcomes(simulated.FaultSettings(reset=0.5), seeds=400)
     cut = {len(seen.arrived) for seen in every}
     assert len(cut) > 50
     assert {0, len(REQUEST)} < cut
@@ -118,20 +118,20 @@ def test_the_simulated_network_can_reset_a_connection_at_varying_points_of_a_req
 
 
 def test_a_half_close_ends_only_one_direction_of_a_connection():
-    every = outcomes(testing.FaultSettings(half_close=1.0))
+    every = outcomes(simulated.FaultSettings(half_close=1.0))
     assert {seen.server_end for seen in every} == {"eof"}
     assert {seen.client_end for seen in every} == {"IncompleteReadError"}
 
 
 def test_the_simulated_network_refuses_a_connection_attempt_or_lets_it_time_out_as_configured():
-    rejected = outcomes(testing.FaultSettings(refuse=1.0))
+    rejected = outcomes(simulated.FaultSettings(refuse=1.0))
     assert {seen.client_end for seen in rejected} == {"ConnectionRefusedError"}
-    unanswered = outcomes(testing.FaultSettings(unanswered=1.0))
+    unanswered = outcomes(simulated.FaultSettings(unanswered=1.0))
     assert {seen.client_end for seen in unanswered} == {"TimeoutError"}
 
 
 def test_a_stalled_request_can_reach_the_server_after_the_client_timed_out():
-    every = outcomes(testing.FaultSettings(stall=0.5, stall_s=(15, 20)))
+    every = outcomes(simulated.FaultSettings(stall=0.5, stall_s=(15, 20)))
     late = [seen for seen in every if seen.client_end == "TimeoutError" and seen.arrived]
     assert late
     assert {seen.arrived for seen in late} == {REQUEST}
@@ -158,13 +158,13 @@ async def segments(seen: list[bytes]) -> None:
 
 
 @pytest.mark.parametrize(
-    "faults", [testing.FaultSettings(split=0.5), testing.FaultSettings(merge=0.5)]
+    "faults", [simulated.FaultSettings(split=0.5), simulated.FaultSettings(merge=0.5)]
 )
 def test_the_simulated_network_splits_and_merges_segments_but_keeps_the_byte_order(faults):
     cuts = set()
     for seed in range(100):
         seen: list[bytes] = []
-        testing.run(segments(seen), seed=seed, faults=faults)
+        simulated.run(segments(seen), seed=seed, faults=faults)
         assert b"".join(seen) == b"onetwo"
         cuts.add(tuple(seen))
     assert len(cuts) > 1
@@ -180,11 +180,11 @@ async def test_a_simulated_host_is_reachable_from_another_host_by_name_but_not_a
             peers.append(transport.get_extra_info("peername"))
             transport.close()
 
-    with testing.on_host("server"):
+    with simulated.on_host("server"):
         server = await loop.create_server(Server, "127.0.0.1", 10_000)
-    with testing.on_host("replica"), pytest.raises(ConnectionRefusedError):
+    with simulated.on_host("replica"), pytest.raises(ConnectionRefusedError):
         await loop.create_connection(asyncio.Protocol, "localhost", 10_000)
-    with testing.on_host("replica"):
+    with simulated.on_host("replica"):
         transport, _ = await loop.create_connection(asyncio.Protocol, "server", 10_000)
     assert transport.get_extra_info("peername") == ("server", 10_000)
     await server_gone(server)
@@ -265,5 +265,5 @@ def test_an_exception_in_data_received_closes_the_connection_and_fails_the_simul
         writer.close()
         await server_gone(server)
 
-    with pytest.raises(testing.RunFailedError, match="cannot read this"):
-        testing.run(main())
+    with pytest.raises(simulated.RunFailedError, match="cannot read this"):
+        simulated.run(main())

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from landed._internal.instrumentation import EventCallback
-    from landed.log.testing.faults import FaultSettings
+    from tests.support.simulated.faults import FaultSettings
 
 
 # --- Addresses and sockets
@@ -440,7 +440,7 @@ class SimTransport(asyncio.Transport):
 
 LOCALHOST: Final = "127.0.0.1"
 HERE: contextvars.ContextVar[str] = contextvars.ContextVar("landed_sim_host", default=LOCALHOST)
-_SELF: Final = frozenset({"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"})  # noqa: S104
+_SELF: Final = frozenset({"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"})
 _FIRST_PORT: Final = 49_152
 _BOTH_TOLD: Final = 0.5
 """The probability that the server also notices that its response was lost."""

@@ -1,6 +1,6 @@
 """A deterministic event loop with a simulated network, clock and threads, driven by one seed."""
 
-from landed.log.testing.event_loop import (
+from tests.support.simulated.event_loop import (
     HostClock,
     RunFailedError,
     SimLoop,
@@ -10,7 +10,7 @@ from landed.log.testing.event_loop import (
     sim_loop,
     this_host,
 )
-from landed.log.testing.faults import CALM, FaultSettings
+from tests.support.simulated.faults import CALM, FaultSettings
 
 __all__ = [
     "CALM",

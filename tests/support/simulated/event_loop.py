@@ -31,8 +31,8 @@ from msgspec import Struct
 
 from landed._internal.clock import MonotonicMs, WallMs
 from landed._internal.instrumentation import EventCallback, ignore_event
-from landed.log.testing.faults import CALM, FaultSettings
-from landed.log.testing.network import (
+from tests.support.simulated.faults import CALM, FaultSettings
+from tests.support.simulated.network import (
     HERE,
     LOCALHOST,
     Network,
@@ -297,7 +297,7 @@ class SimLoop(base_events.BaseEventLoop):
         It is seeded from the simulation's seed and ``name``, so each name gives independent
         numbers.
         """
-        return Random(f"{self.seed}/{name}")  # noqa: S311  # repeatable on purpose
+        return Random(f"{self.seed}/{name}")  # repeatable on purpose
 
     def clock(self, host: str | None = None) -> HostClock:
         """Return the simulated clock of the machine named ``host``, by default the current one."""
