@@ -21,7 +21,7 @@ from landed.effects.completion import Delays
 from landed.effects.contracts import (
     Contract,
     Fence,
-    Key,
+    KeySupport,
     Lookup,
     PayloadEquality,
     SameKey,
@@ -41,7 +41,7 @@ from tests.both_databases.worker_lives import arrival, attempted
 
 ACME = Contract(
     source="tests",
-    key=Key(
+    key=KeySupport(
         same_key=SameKey.REPLAYS, payload_equality=PayloadEquality.REJECTED, retention_s=86_400.0
     ),
     statuses=StatusMap(success=("200",), is_success_durable=True, rejections=("402",)),

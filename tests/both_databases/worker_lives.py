@@ -24,7 +24,7 @@ from landed.effects import records as effects
 from landed.effects.contracts import (
     Contract,
     Fence,
-    Key,
+    KeySupport,
     Lookup,
     PayloadEquality,
     SameKey,
@@ -44,7 +44,7 @@ T = TypeVar("T")
 API = "acme"
 
 REPLAYS = Contract(
-    key=Key(
+    key=KeySupport(
         same_key=SameKey.REPLAYS, payload_equality=PayloadEquality.REJECTED, retention_s=86_400.0
     ),
     statuses=StatusMap(

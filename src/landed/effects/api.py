@@ -17,7 +17,7 @@ import httpx
 
 from landed._internal.config import mask_urls, printable, unwrap_setting
 from landed._internal.errors import ConfigurationError
-from landed.effects.contracts import Contract, Key, SameKey, StatusMap
+from landed.effects.contracts import Contract, KeySupport, SameKey, StatusMap
 from landed.effects.models import AttemptOutcome
 from landed.effects.recording import Observer, observe
 from landed.effects.transport import ConnectionPools, parse_url
@@ -365,7 +365,7 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
             f"Api {name}: idempotency_ttl must be a timedelta of at least five minutes, not {ttl!r}"
         )
     ttl_s = ttl.total_seconds()
-    key = contract.key or Key()
+    key = contract.key or KeySupport()
     if key.retention_s not in (None, ttl_s):
         raise ConfigurationError(
             f"Api {name}: idempotency_ttl is {ttl_s:g} s, but the contract's key has "

@@ -76,7 +76,7 @@ class Ambiguity(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Key:
+class KeySupport:
     """The API's handling of idempotency keys.
 
     Attributes:
@@ -226,7 +226,7 @@ class Contract:
 
     source: str = ""
     """Where the API documents these guarantees. Documentation that ``landed doctor`` shows."""
-    key: Key | None = None
+    key: KeySupport | None = None
     statuses: StatusMap = field(default_factory=StatusMap)
     stores_errors: StoredErrors | None = None
     """Documentation that ``landed doctor`` shows. An error after an unknown outcome is classified by the
@@ -361,7 +361,7 @@ def contract_of(declaration: bytes) -> Contract:
 
 _PARTS: Final[Mapping[str, type]] = MappingProxyType(
     {
-        "key": Key,
+        "key": KeySupport,
         "statuses": StatusMap,
         "lookup": Lookup,
         "fence": Fence,

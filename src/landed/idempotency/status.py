@@ -18,7 +18,7 @@ from landed.effects.contracts import (
     Contract,
     Expiry,
     Fence,
-    Key,
+    KeySupport,
     Lookup,
     PayloadEquality,
     SameKey,
@@ -279,7 +279,7 @@ def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
     expiry, fence, lookup = document["expiry"], document["fence"], document["lookup"]
     return Contract(
         source=source,
-        key=Key(
+        key=KeySupport(
             header=document["key"]["header"],
             same_key=SameKey.REPLAYS,
             payload_equality=PayloadEquality.REJECTED,

@@ -13,7 +13,7 @@ import msgspec
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import SigningKey
 from landed.effects.api import Api
-from landed.effects.contracts import Contract, Key, SameKey, StatusMap
+from landed.effects.contracts import Contract, KeySupport, SameKey, StatusMap
 from landed.effects.models import Ambiguous, AttemptOutcome, InFlight, RejectedByApi
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, text
@@ -198,7 +198,7 @@ class _AdyenApi(ProviderApi):
     key_header = ("x-api-key", "")
     documented = Contract(
         source="docs.adyen.com/development-resources/api-idempotency and /response-handling",
-        key=Key(
+        key=KeySupport(
             scope="company account and region",
             same_key=SameKey.REPLAYS,
             retention_s=7 * 86_400.0,

@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from landed._internal.keys import SigningKey
 from landed.effects.api import Api
-from landed.effects.contracts import Contract, Key, PayloadEquality, SameKey, StatusMap
+from landed.effects.contracts import Contract, KeySupport, PayloadEquality, SameKey, StatusMap
 from landed.inbox.events import RejectedDelivery, Verified
 from landed.inbox.provider import Headers, Provider, ProviderEvent, notice, parameter
 from landed.inbox.signatures import Authentication, HmacScheme, unauthenticated
@@ -105,7 +105,7 @@ class _MollieApi(ProviderApi):
     # Only a POST uses the key. Mollie documents PATCH and DELETE as repeatable.
     documented = Contract(
         source="docs.mollie.com/reference/api-idempotency and /handling-errors",
-        key=Key(
+        key=KeySupport(
             same_key=SameKey.REPLAYS, payload_equality=PayloadEquality.REJECTED, retention_s=3600.0
         ),
         retry_window_s=3000.0,

@@ -23,7 +23,7 @@ from landed._internal.errors import NotSentError
 from landed._internal.keys import SigningKey
 from landed.db.engines import call_blocking
 from landed.effects.api import Api
-from landed.effects.contracts import Contract, Key, SameKey, StatusMap
+from landed.effects.contracts import Contract, KeySupport, SameKey, StatusMap
 from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, line, parameter
@@ -280,7 +280,7 @@ class _PayPalApi(ProviderApi):
     default_url = "https://api-m.paypal.com"
     documented = Contract(
         source="developer.paypal.com/api/rest/reference/idempotency and /responses",
-        key=Key(
+        key=KeySupport(
             header="PayPal-Request-Id",
             scope="account and kind of call",
             same_key=SameKey.REPLAYS,

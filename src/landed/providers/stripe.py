@@ -16,7 +16,7 @@ import httpx
 from landed._internal.errors import ConfigurationError
 from landed.effects.contracts import (
     Contract,
-    Key,
+    KeySupport,
     PayloadEquality,
     SameKey,
     StatusMap,
@@ -27,7 +27,7 @@ from landed.providers.apis import ProviderApi
 
 _CONTRACT: Final = Contract(
     source="docs.stripe.com/api/idempotent_requests and /errors",
-    key=Key(
+    key=KeySupport(
         scope="account",
         same_key=SameKey.REPLAYS,
         payload_equality=PayloadEquality.REJECTED,

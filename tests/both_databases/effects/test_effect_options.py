@@ -29,7 +29,7 @@ from landed._internal.task_errors import EffectInProgressError, NotReplaceableEr
 from landed.db.tables import effects
 from landed.db.tables import incidents as incident_rows
 from landed.db.tables import tasks as task_rows
-from landed.effects.contracts import Expiry, Key, Lookup, StatusMap
+from landed.effects.contracts import Expiry, KeySupport, Lookup, StatusMap
 from landed.effects.models import Finality
 from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ResolutionRequest, decide
@@ -522,7 +522,7 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
             )(lambda api, user: None),
             "only to a write through `api`",
         ),
-        (with_contract(key=Key(format="key")), "contains {key} once"),
+        (with_contract(key=KeySupport(format="key")), "contains {key} once"),
         (with_contract(statuses=StatusMap(rejections=tuple(range(200, 300)))), "no success status"),
         (with_contract(statuses=StatusMap(rejections=(409,), in_flight=(409,))), "409 is in both"),
         (
@@ -532,7 +532,7 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
             "public_only=True checks only",
         ),
         (with_contract(timeout_s=-1), "timeout_s=-1 is invalid"),
-        (with_contract(key=Key(length_max=32)), "too short"),
+        (with_contract(key=KeySupport(length_max=32)), "too short"),
         (with_contract(lookup=Lookup(absence=Finality.EXPIRY)), "relies on expiry="),
         (with_contract(lookup=Lookup(quiescence_s=5)), "has no effect"),
         (with_contract(lookup=Lookup()), r"@set_plan\.lookup"),

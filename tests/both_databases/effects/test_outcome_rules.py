@@ -16,7 +16,7 @@ from sqlalchemy import select, update
 
 from landed import Api, ConfigurationError
 from landed.db.tables import tasks as task_rows
-from landed.effects.contracts import Contract, Key, StatusMap
+from landed.effects.contracts import Contract, KeySupport, StatusMap
 from landed.providers import Smtp, Stripe
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.sample_app import SampleApp
@@ -356,7 +356,9 @@ async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
         assert "x-request-id" in request.headers
         return httpx.Response(int(request.url.path[1:]))
 
-    contract = Contract(key=Key(header="X-Request-Id"), statuses=StatusMap(not_executed=("409",)))
+    contract = Contract(
+        key=KeySupport(header="X-Request-Id"), statuses=StatusMap(not_executed=("409",))
+    )
 
     @app.landed.effect(fake_api(respond, idempotency_ttl=DAY, contract=contract))
     async def pay(api, status: int):
@@ -366,7 +368,7 @@ async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
         states = await run(app, pay, 201, 404, 409, 429)
     assert states == ["confirmed", "rejected", "retry", "retry"]
     with pytest.raises(ConfigurationError, match="retention_s"):
-        Api("bank", idempotency_ttl=DAY, contract=Contract(key=Key(retention_s=3600)))
+        Api("bank", idempotency_ttl=DAY, contract=Contract(key=KeySupport(retention_s=3600)))
 
 
 @on_sqlite

@@ -11,7 +11,7 @@ import pytest
 import requests
 
 from landed import Api, ConfigurationError, Found
-from landed.effects import BlockedWriteError, Contract, Key
+from landed.effects import BlockedWriteError, Contract, KeySupport
 from landed.providers import Smtp
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.sdk_clients import CLIENTS, LOST, serve
@@ -78,7 +78,7 @@ async def test_a_monitored_sdk_client_uses_the_apis_fake_transport_and_if_strict
     app, kind
 ):
     sent = []
-    contract = Contract(key=Key(format='"{key}"'))
+    contract = Contract(key=KeySupport(format='"{key}"'))
     api = fake_api(
         lambda request: sent.append(request) or httpx.Response(200, json={}),
         idempotency_ttl=DAY,

@@ -17,7 +17,7 @@ from landed.effects.contracts import (
     Contract,
     Expiry,
     Fence,
-    Key,
+    KeySupport,
     Lookup,
     PayloadEquality,
     SameKey,
@@ -29,9 +29,9 @@ from landed.effects.contracts import (
 )
 from landed.effects.models import Finality
 
-SAFE = Contract(key=Key(same_key=SameKey.REPLAYS, retention_s=7 * 86_400.0))
+SAFE = Contract(key=KeySupport(same_key=SameKey.REPLAYS, retention_s=7 * 86_400.0))
 FINE = Contract(
-    key=Key(
+    key=KeySupport(
         same_key=SameKey.REPLAYS,
         payload_equality=PayloadEquality.REJECTED,
         retention_s=7 * 86_400.0,
@@ -87,7 +87,7 @@ def test_a_contract_with_weak_guarantees_produces_warnings():
         check(
             replace(
                 SAFE,
-                key=Key(same_key=SameKey.REPLAYS),
+                key=KeySupport(same_key=SameKey.REPLAYS),
                 lookup=Lookup(absence=Finality.QUIESCENCE, quiescence_s=5.0),
             )
         )
@@ -97,7 +97,7 @@ def test_a_contract_with_weak_guarantees_produces_warnings():
 
 
 def test_a_contract_description_shows_given_documentation_fields_and_marks_others_not_recorded():
-    key = Key(scope="tenant", payload_equality=PayloadEquality.IGNORED)
+    key = KeySupport(scope="tenant", payload_equality=PayloadEquality.IGNORED)
     given = Contract(source="docs.acme.test", key=key, stores_errors=StoredErrors.ALL)
     names = ("source", "key scope", "payload equality", "stored errors")
     shown = Api("acme", contract=given).contract.describe()
@@ -165,7 +165,7 @@ SECONDS = st.sampled_from([0.0, 1.5, 86_400.0])
 CONTRACTS = st.builds(
     Contract,
     key=st.none()
-    | st.builds(Key, same_key=st.sampled_from(SameKey), retention_s=st.none() | SECONDS),
+    | st.builds(KeySupport, same_key=st.sampled_from(SameKey), retention_s=st.none() | SECONDS),
     statuses=st.builds(
         StatusMap, success=CODES, rejections=CODES, is_success_durable=st.booleans()
     ),

@@ -14,7 +14,7 @@ from landed.effects.contracts import (
     Contract,
     Expiry,
     Fence,
-    Key,
+    KeySupport,
     Lookup,
     SameKey,
 )
@@ -51,8 +51,8 @@ from landed.effects.transitions import (
 
 S = 1_000_000
 WORST = Contract()
-REPLAYS = Contract(key=Key(same_key=SameKey.REPLAYS, retention_s=86_400.0), timeout_s=30.0)
-ONCE = Contract(key=Key(same_key=SameKey.DEDUPLICATES, retention_s=86_400.0))
+REPLAYS = Contract(key=KeySupport(same_key=SameKey.REPLAYS, retention_s=86_400.0), timeout_s=30.0)
+ONCE = Contract(key=KeySupport(same_key=SameKey.DEDUPLICATES, retention_s=86_400.0))
 KEY_FIRST = replace(WORST, fence=Fence(is_key_consulted_first=True))
 OUTCOMES = [
     Success(b""),
@@ -153,7 +153,7 @@ def test_resending_after_an_unknown_outcome_needs_a_valid_key_proven_absence_or_
 
 
 def test_resends_stop_after_the_retry_window_when_the_apis_key_retention_is_unknown():
-    contract = Contract(key=Key(same_key=SameKey.REPLAYS), retry_window_s=3600.0)
+    contract = Contract(key=KeySupport(same_key=SameKey.REPLAYS), retry_window_s=3600.0)
     assert resend_limit_us(unknown(key_known_since_us=5), contract) == 5 + 3600 * S
     assert resend_limit_us(unknown(key_known_since_us=None), contract) is None
 
