@@ -11,7 +11,7 @@ from uuid import UUID, uuid4
 
 import landed
 from landed.log import AggregateKey, Appended, Event
-from landed.log.aggregates import (
+from landed.log.commands import (
     Command,
     Done,
     NewEvent,

@@ -20,7 +20,7 @@ from demo.accounts.settings import Settings
 from landed import LandedError
 from landed._internal.clock import Clock
 from landed._internal.instrumentation import EventCallback, ignore_event
-from landed.log.aggregates import Done, Fault, StateAt, Unavailable
+from landed.log.commands import Done, Fault, StateAt, Unavailable
 from landed.log.errors import AggregateMissingError
 from tests.simulation.fleet.bank.decide import AccountResponse, command_of, response_of
 from tests.simulation.fleet.bank.domain import BankOrder, account_key

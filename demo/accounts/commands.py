@@ -35,7 +35,7 @@ from demo.accounts.problems import (
     respond,
 )
 from landed._internal.idempotency_key import BadKeyError
-from landed.log.aggregates import Command, CommandOutcome, Done, ResponseSource, SafeLoop
+from landed.log.commands import Command, CommandOutcome, Done, ResponseSource, SafeLoop
 from landed.log.connect import connect
 from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.bank.domain import Accounts

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from fastapi import Response
 
-from landed.log.aggregates import (
+from landed.log.commands import (
     Applied,
     CommandOutcome,
     CommandRejected,

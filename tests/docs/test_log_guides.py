@@ -12,8 +12,8 @@ from fastapi import FastAPI
 
 import landed
 from landed import Aggregate, Landed, event
-from landed.log import AggregateKey, Event, Read, Write, aggregates, offline
-from landed.log.aggregates import NewEvent, RetryPolicy, fingerprint
+from landed.log import AggregateKey, Event, Read, Write, commands, offline
+from landed.log.commands import NewEvent, RetryPolicy, fingerprint
 from tests.docs.shop import IMPORTS, Redemption
 from tests.support import forked
 from tests.support.pages import Page
@@ -152,7 +152,7 @@ async def stock_page(log) -> Page:
     def change_fingerprint(type_major, id, count):
         return fingerprint("change", ("type", type_major), ("item", id), ("count", count))
 
-    names = {name: getattr(aggregates, name) for name in aggregates.__all__}
+    names = {name: getattr(commands, name) for name in commands.__all__}
     page = Page("docs/guides/more-control.md", **names, SIGNS={1: 1}, log=log, key=KEY)
     await page.run(
         "class Stock", count_of=lambda one: int(one.value), change_fingerprint=change_fingerprint

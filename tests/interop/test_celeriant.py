@@ -17,7 +17,7 @@ import pytest
 from demo.accounts import AccountService, Settings
 from landed import connect
 from landed._internal.errors import NotSentError
-from landed.log.aggregates import ServiceIdentity
+from landed.log.commands import ServiceIdentity
 from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,

@@ -27,6 +27,7 @@ from landed.ops import metrics as app_metrics
 PUBLIC_MODULES = (
     "landed",
     "landed.log.aggregates",
+    "landed.log.commands",
     "landed.django",
     "landed.fastapi",
     "landed.flask",

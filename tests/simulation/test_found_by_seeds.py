@@ -4,8 +4,8 @@ import asyncio
 from random import Random
 from uuid import UUID
 
-from landed.log.aggregates import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.commands import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.ids import EventId
 from landed.log.limits import Limits
 from landed.log.model import Appended, Event, Page, Read, Write

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from landed.log.aggregates import Applied, Conflicted, Done, Unavailable, Unresolved
+from landed.log.commands import Applied, Conflicted, Done, Unavailable, Unresolved
 from tests.small_worlds.moving import Move
 from tests.small_worlds.stepping import batches_of
 

@@ -11,7 +11,8 @@ from typing import Any, Final, Generic, NamedTuple, TypeVar
 from uuid import UUID
 
 from landed._internal.instrumentation import ignore_event
-from landed.log.aggregates import (
+from landed.log.client.base import LogInfo
+from landed.log.commands import (
     Accept,
     Command,
     CommandOutcome,
@@ -19,7 +20,6 @@ from landed.log.aggregates import (
     RetryPolicy,
     ServiceIdentity,
 )
-from landed.log.client.base import LogInfo
 from landed.log.commands import loop as write_loop
 from landed.log.commands import steps as write_steps
 from landed.log.commands.catch_up import CatchUpReader

@@ -15,7 +15,8 @@ from typing import Any
 from uuid import NAMESPACE_OID, UUID, uuid5
 
 from landed._internal.clock import Clock
-from landed.log.aggregates import (
+from landed.log.client.embedded import EmbeddedLog
+from landed.log.commands import (
     Applied,
     CommandOutcome,
     Done,
@@ -25,7 +26,6 @@ from landed.log.aggregates import (
     ServiceIdentity,
     Unresolved,
 )
-from landed.log.client.embedded import EmbeddedLog
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.limits import Limits
 from landed.log.model import ANY, Batch, Delete, DeletePart, Event, Read, ReadFilters, Trim, Write

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from landed.log.aggregates import RetryPolicy, Unavailable
+from landed.log.commands import RetryPolicy, Unavailable
 from landed.log.commands.locks import AggregateLocks
 from landed.log.ids import EventId
 from tests.simulation.fleet.bank.domain import account_key

@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from landed.log.aggregates import Done, KeyReused, ResponseSource
+from landed.log.commands import Done, KeyReused, ResponseSource
 from tests.simulation.fleet.bank.domain import Deposit
 from tests.stories.fleet import X, done, fleet, key
 

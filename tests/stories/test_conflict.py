@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from landed.log.aggregates import (
+from landed.log.commands import (
     Applied,
     Command,
     CommandRejected,

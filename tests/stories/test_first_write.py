@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.log.aggregates import CommandRejected, Done, ResponseSource
+from landed.log.commands import CommandRejected, Done, ResponseSource
 from tests.stories.fleet import X, fleet, key
 
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from landed.log.aggregates import ResponseSource
+from landed.log.commands import ResponseSource
 from landed.log.projections import MemoryProjection
 from landed.log.projections.memory import _Aggregate
 from tests.stories.fleet import Fleet, StoryProjection, X, done, fleet, key

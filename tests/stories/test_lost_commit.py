@@ -12,7 +12,8 @@ import pytest
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import StorageError
-from landed.log.aggregates import (
+from landed.log.client.embedded import EmbeddedLog
+from landed.log.commands import (
     Done,
     ResponseSource,
     RetryPolicy,
@@ -20,7 +21,6 @@ from landed.log.aggregates import (
     ServiceIdentity,
     Unresolved,
 )
-from landed.log.client.embedded import EmbeddedLog
 from landed.log.limits import Limits
 from landed.log.model import Read
 from landed.log.storage.sqlite import SqliteStore, open_sqlite

@@ -14,7 +14,7 @@ from uuid import UUID
 import pytest
 
 from landed._internal.errors import OutcomeUnknownError, StorageError
-from landed.log.aggregates import Done, RetryPolicy
+from landed.log.commands import Done, RetryPolicy
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError, SequenceInFlightError
 from landed.log.projections import MemoryProjection
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from landed._internal.errors import StorageError
-from landed.log.aggregates import Applied, ResponseSource, Unavailable
+from landed.log.commands import Applied, ResponseSource, Unavailable
 from landed.log.projections import Advance
 from tests.stories.fleet import StoryProjection, X, done, fleet, key
 

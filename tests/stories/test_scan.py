@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from landed.log.aggregates import KeyReused, ResponseSource, RetryPolicy
+from landed.log.commands import KeyReused, ResponseSource, RetryPolicy
 from tests.stories.fleet import X, Y, done, fleet, key
 
 HOUR = RetryPolicy(scan_horizon_s=3600.0)

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
-from landed.log.aggregates import (
+from landed.log.commands import (
     Applied,
     CommandRejected,
     Conflicted,

@@ -23,10 +23,10 @@ from fastapi import FastAPI
 from pydantic_core import to_jsonable_python
 
 from landed import Aggregate, ConfigurationError, Landed, Rejected, event
-from landed.log.aggregates import base as aggregate
-from landed.log.aggregates import snapshots
 from landed.log.aggregates import store as deciding
 from landed.log.aggregates.snapshots import Snapshots
+from landed.log.commands import base as aggregate
+from landed.log.commands import snapshots
 
 
 class Feature(NamedTuple):

@@ -9,7 +9,7 @@ import pytest
 
 from landed import Aggregate, ConfigurationError, Landed, event
 from landed._internal.json_values import from_plain
-from landed.log.aggregates import base, records, unit, values
+from landed.log.commands import base, records, unit, values
 from landed.log.integration import once, table_writes
 from tests.both_databases.aggregates import typed_layer
 from tests.both_databases.aggregates.typed_layer import check_application

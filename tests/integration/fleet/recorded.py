@@ -14,7 +14,7 @@ import msgspec
 import pytest
 
 import landed
-from landed.log.aggregates import (
+from landed.log.commands import (
     Applied,
     CommandOutcome,
     CommandRejected,

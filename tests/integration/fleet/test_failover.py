@@ -22,7 +22,7 @@ import pytest
 
 import landed
 from landed._internal.errors import OutcomeUnknownError
-from landed.log.aggregates import CommandRejected, KeyReused
+from landed.log.commands import CommandRejected, KeyReused
 from landed.log.model import Read
 from tests.conformance.suite.trial import key, write
 from tests.integration.accounts_process import Process

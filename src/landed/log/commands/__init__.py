@@ -1,1 +1,49 @@
-"""``SafeLoop``, which executes a command: catch up, decide, write, and retry when that is safe."""
+"""``SafeLoop``, the specification's write loop, for your own event encoding and projection."""
+
+from landed.log.commands.loop import SafeLoop
+from landed.log.commands.models import (
+    Accept,
+    Applied,
+    Command,
+    CommandOutcome,
+    CommandRejected,
+    Conflicted,
+    Decision,
+    Done,
+    Fault,
+    FaultKind,
+    KeyReused,
+    NewEvent,
+    Reject,
+    ResponseSource,
+    RetryPolicy,
+    ServiceIdentity,
+    StateAt,
+    Unavailable,
+    Unresolved,
+    fingerprint,
+)
+
+__all__ = [
+    "Accept",
+    "Applied",
+    "Command",
+    "CommandOutcome",
+    "CommandRejected",
+    "Conflicted",
+    "Decision",
+    "Done",
+    "Fault",
+    "FaultKind",
+    "KeyReused",
+    "NewEvent",
+    "Reject",
+    "ResponseSource",
+    "RetryPolicy",
+    "SafeLoop",
+    "ServiceIdentity",
+    "StateAt",
+    "Unavailable",
+    "Unresolved",
+    "fingerprint",
+]

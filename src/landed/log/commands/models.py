@@ -82,7 +82,7 @@ class Command(Generic[S, R]):
     event_id: UUID
     """The idempotency key. Reuse it for every retry, and never for a different command."""
     fingerprint: bytes
-    """The result of ``landed.log.aggregates.fingerprint`` for this command.
+    """The result of ``landed.log.commands.fingerprint`` for this command.
 
     Reusing the key with another fingerprint returns ``KeyReused``. The domain must be able to
     derive the same fingerprint from the events.

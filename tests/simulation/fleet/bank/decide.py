@@ -7,7 +7,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log.aggregates import Accept, Command, Decision, NewEvent, Reject
+from landed.log.commands import Accept, Command, Decision, NewEvent, Reject
 from landed.log.ids import AggregateKey, EventId
 from tests.simulation.fleet.bank.domain import (
     AMOUNT_CENTS_MAX,

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from landed.log.aggregates import Done, ResponseSource
+from landed.log.commands import Done, ResponseSource
 from landed.log.model import FeedKind, Write
 from tests.simulation.fleet.history import History
 

@@ -6,7 +6,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.aggregates import (
+from landed.log.commands import (
     Accept,
     Command,
     CommandRejected,

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from demo.accounts.problems import TABLE, problem, problem_of, respond
-from landed.log.aggregates import (
+from landed.log.commands import (
     Applied,
     CommandRejected,
     Conflicted,

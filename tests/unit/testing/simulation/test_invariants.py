@@ -5,7 +5,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.aggregates import (
+from landed.log.commands import (
     CommandRejected,
     Conflicted,
     Done,
