@@ -21,7 +21,7 @@ from hypothesis import HealthCheck, settings
 
 from landed._internal import keys
 from landed.worker import counters
-from tests.support import jetstream, postgres, simulated
+from tests.support import postgres, simulated
 from tests.support.compiled import share_compiled_statements
 from tests.support.logs_on_postgres import LogDatabase
 
@@ -183,13 +183,6 @@ def postgres_place(postgres_places: LogDatabase) -> Iterator[LogDatabase]:
     """The same server, with room for logs."""
     yield postgres_places
     postgres_places.clear()
-
-
-@pytest.fixture(scope="session")
-def nats_cluster() -> Iterator[jetstream.NatsServers]:
-    """Three real NATS servers, started when the first test of a worker needs them."""
-    with jetstream.nats_servers() as running:
-        yield running
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

@@ -23,7 +23,7 @@ from landed.outbox import Delivered, NotDelivered, OutgoingMessage, Unavailable,
 from landed.providers.brokers import BATCH_SIZE, create_reader, create_sink
 from landed.testing import check_broker, check_broker_outage
 from tests.support.broker_peers import Raw, cloudevent, peer_of
-from tests.support.jetstream import free_ports
+from tests.support.brokers import free_ports
 
 
 def reader(url, **options):

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
-from itertools import count
 from pathlib import Path
 from uuid import UUID
 
@@ -16,13 +13,10 @@ import pytest
 from landed._internal.clock import SystemClock
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.writer import GroupCommitWriter
-from landed.log.storage.jetstream.address import parse_address
-from landed.log.storage.jetstream.store import JetStreamStore
 from landed.log.storage.memory import MemoryStore
 from landed.log.storage.postgres import PostgresEngine, open_postgres
 from landed.log.storage.sqlite import open_sqlite
 from tests.conformance.suite import EngineUnderTest, Opener, Requirement, all_requirements
-from tests.support.jetstream import NatsServers
 from tests.support.logs_on_postgres import dsn
 
 Maker = Callable[[pytest.FixtureRequest, Limits], Opener]
@@ -61,34 +55,10 @@ def postgres(request: pytest.FixtureRequest, _limits: Limits) -> Opener:
     return open_again
 
 
-def jetstream(
-    request: pytest.FixtureRequest, _limits: Limits, *, keeps_file: bool = True
-) -> Opener:
-    """A log on three servers, with one node."""
-    path: Path = request.getfixturevalue("tmp_path")
-    servers: NatsServers = request.getfixturevalue("nats_cluster")
-    name = servers.new_name()
-    address = servers.address(name)
-    request.addfinalizer(lambda: servers.drop(name))
-    openings = count(1)
-
-    async def open_again(limits: Limits) -> GroupCommitWriter:
-        file = path / f"{1 if keeps_file else next(openings)}.db"
-        place = parse_address(address, {"file": file})
-        store = JetStreamStore(servers.connection, place, limits=limits)
-        writer = GroupCommitWriter(store, limits=limits, clock=SystemClock())
-        await writer.open()
-        return writer
-
-    return open_again
-
-
 ENGINES: dict[str, Maker] = {
     "memory": memory,
     "sqlite": sqlite,
     "postgres": postgres,
-    "jetstream": jetstream,
-    "jetstream-without-its-file": partial(jetstream, keeps_file=False),
 }
 
 VARIANTS: dict[str, dict[str, int]] = {
@@ -99,31 +69,16 @@ VARIANTS: dict[str, dict[str, int]] = {
 }
 """Settings that must not change any response: no cache, a flush for every write, real threads."""
 
-LEFT_OUT = {("postgres", variant) for variant in ("-cold", "-threads", "-one-by-one")} | {
-    (engine, variant)
-    for engine in ("jetstream", "jetstream-without-its-file")
-    for variant in ("-cold", "-threads", "-one-by-one")
-}
+LEFT_OUT = {("postgres", variant) for variant in ("-cold", "-threads", "-one-by-one")}
 """PostgreSQL caches nothing and has real threads anyway. It validates a group after the previous one has
-completed, so with a flush for every write nothing is in flight that another write depends on. JetStream has
-the same writer as SQLite, and the same file."""
+completed, so with a flush for every write nothing is in flight that another write depends on."""
 
 
-def is_same_elsewhere(engine: str, requirement: Requirement) -> bool:
-    """Whether a file that is thrown away at each opening makes no difference: it is opened once."""
-    return engine == "jetstream-without-its-file" and "restart(" not in inspect.getsource(
-        requirement.check
-    )
-
-
-def marks(engine: str, variant: str, requirement: Requirement) -> list[pytest.MarkDecorator]:
+def marks(engine: str, variant: str) -> list[pytest.MarkDecorator]:
     marks = []
     if variant == "-threads" or engine not in ("memory", "sqlite"):
         marks.append(pytest.mark.real_loop)
     if variant == "-one-by-one" and engine != "memory":
-        marks.append(pytest.mark.long)
-    if engine == "jetstream" and not requirement.controls:
-        # Nothing is held, fails or is reopened: the writer and the SQLite file produce the responses.
         marks.append(pytest.mark.long)
     return marks
 
@@ -135,13 +90,12 @@ def cases() -> list[object]:
             settings,
             requirement,
             id=f"{engine}{variant}-{requirement.name}",
-            marks=marks(engine, variant, requirement),
+            marks=marks(engine, variant),
         )
         for engine, maker in ENGINES.items()
         for variant, settings in VARIANTS.items()
         if (engine, variant) not in LEFT_OUT
         for requirement in all_requirements()
-        if not is_same_elsewhere(engine, requirement)
     ]
 
 

@@ -14,11 +14,11 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
+from random import SystemRandom
 
 from tests.support.certificates import Authority
-from tests.support.jetstream import PROGRAM, free_ports
 
 KAFKA_VERSION = "4.1.2"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "landed-tests"
@@ -26,6 +26,7 @@ USER, PASSWORD = "landed", "s3cret/@"
 """The account on the TLS ports. The password has characters that a URL must escape."""
 
 _KAFKA = CACHE / f"kafka-{KAFKA_VERSION}"
+_NATS = Path(sys.executable).with_name("nats-server")
 _RABBITMQ = CACHE / "rabbitmq"
 _DEBIAN_RABBITMQ = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
 _JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.net.preferIPv4Stack=true"]
@@ -64,6 +65,18 @@ def _tool(name: str, package: str) -> str:
     if found is None:
         sys.exit(f"{name} is not installed. Install it, or run: apt-get install {package}")
     return found
+
+
+def free_ports(number: int) -> list[int]:
+    """Ports that are free, and that no outgoing connection gets while a server is down."""
+    with ExitStack() as held:
+        ports: list[int] = []
+        while len(ports) < number:
+            port = SystemRandom().randrange(10_000, 32_000)
+            with suppress(OSError):
+                held.enter_context(socket.socket()).bind(("127.0.0.1", port))
+                ports.append(port)
+        return ports
 
 
 class Broker:
@@ -212,7 +225,7 @@ class Nats(Broker):
 listen: "127.0.0.1:{self.port}"
 jetstream {{ store_dir: "{self.home / "data"}", sync_interval: always }}
 """)
-        return [str(PROGRAM), "-c", str(self.home / "nats.conf")]
+        return [str(_NATS), "-c", str(self.home / "nats.conf")]
 
     @contextmanager
     def secured(self) -> Iterator[None]:

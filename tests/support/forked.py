@@ -40,7 +40,6 @@ LIBRARIES: Final = [
     "landed.fastapi",
     "landed.log.client.pool",
     "landed.log.server",
-    "landed.log.storage.jetstream",
     "landed.log.storage.postgres",
     "landed.log.storage.sqlite",
     "landed._internal.http_server",

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed.cli.operator import CommandResult, opened, when, with_options
+from landed.cli.operator import CommandResult, when, with_options
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection
@@ -27,13 +27,7 @@ OPEN_S: Final = 60.0
 
 
 def _doctor(
-    db: OpenedDatabase | None,
-    log: Annotated[
-        str | None,
-        typer.Option(
-            "--log", metavar="URL", help="Check an event log on JetStream: nats://a,b,c/name"
-        ),
-    ] = None,
+    db: OpenedDatabase,
     open_s: Annotated[
         float,
         typer.Option(
@@ -41,7 +35,7 @@ def _doctor(
         ),
     ] = OPEN_S,
 ) -> CommandResult:
-    """Check the invariants and settings of a database, or of an event log on JetStream.
+    """Check the invariants and settings of a database.
 
     Changes nothing. Exits with 1 if a check fails or an incident is open (see `landed incidents
     list`).
@@ -49,52 +43,8 @@ def _doctor(
     With --app, it also reports whether deploying that code would repeat or strand work. On PostgreSQL, it
     reports long-running transactions, which block vacuum.
 
-    For an event log, it shows the writer, each node's position, and whether each server flushes to
-    disk.
-
     Example: landed doctor --database sqlite:///app.db
-
-    Example: landed doctor --log nats://a,b,c/orders
     """
-    if log is not None:
-        found = _log(log)
-        if db is None:
-            return found
-        other = _database(db, open_s)
-        is_success = found.is_success and other.is_success
-        return CommandResult(
-            {**other.document, "log": found.document}, other.lines + found.lines, is_success
-        )
-    if db is None:
-        with opened(None) as never:  # raises the usage error
-            return _database(never, open_s)
-    return _database(db, open_s)
-
-
-doctor = with_options(_doctor)
-
-
-def _log(url: str) -> CommandResult:
-    """Check the health of an event log on JetStream."""
-    from landed.log.storage.jetstream.address import parse_url
-
-    address = parse_url(f"{url}{'&' if '?' in url else '?'}file=-")
-    from landed.log.storage.jetstream.engine import check_health
-
-    found = check_health(address)
-    flushing = {True: "flushes", False: "DOES NOT FLUSH", None: "does not respond"}
-    lines = [f"server {server}: {flushing[does]}" for server, does in found.flushes.items()]
-    lines.append(
-        f"stream {address.name}: {found.last or 0} messages, snapshot at position {found.snapshot or 0}"
-    )
-    for node in found.nodes:
-        role = "writes" if node["writes"] else "follows"
-        lines.append(f"node {node['address']}: {role}, at position {node['position']}")
-    lines += [f"fault: {fault}" for fault in found.faults]
-    return CommandResult(found._asdict(), lines, is_success=not found.faults)
-
-
-def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
     from landed._internal.errors import ConfigurationError
     from landed._internal.keys import get_encryption_keys
     from landed.cli.admin import format_key_counts, keys_needed
@@ -156,6 +106,9 @@ def _database(db: OpenedDatabase, open_s: float) -> CommandResult:
         lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
     lines += [f"remark: {text}" for text in [*remarks, *format_key_counts(needed)]]
     return CommandResult(found, lines, is_success=is_sound)
+
+
+doctor = with_options(_doctor)
 
 
 def _long_open(conn: Connection, seconds: float) -> list[str]:

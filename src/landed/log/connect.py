@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl, quote, unquote
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import ENVIRON, redacted
-from landed._internal.errors import ConfigurationError, install_hint
+from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.process import require_posix
 from landed.log.limits import Limits, with_settings
@@ -25,12 +25,11 @@ POSSIBLE: Final = (
 )
 _POSTGRES_SCHEMES: Final = ("postgresql", "postgres")
 _SERVED: Final = ("landed", "landed+tls", "landed+unix")
-_JETSTREAM: Final = "nats"
-_ENGINES: Final = ("memory", "sqlite", *_POSTGRES_SCHEMES, _JETSTREAM)
+_ENGINES: Final = ("memory", "sqlite", *_POSTGRES_SCHEMES)
 _LIMITS: Final = frozenset(field.name for field in fields(Limits))
 _HOW: Final = (
-    "Use memory:, sqlite:///path (four slashes for an absolute path), "
-    "postgresql://user@host/database or nats://a,b,c/name?file=path."
+    "Use memory:, sqlite:///path (four slashes for an absolute path) or "
+    "postgresql://user@host/database."
 )
 
 
@@ -68,12 +67,6 @@ async def connect(
     scheme, colon, rest = url.partition(":")
     if not colon or scheme not in {*_ENGINES, *_SERVED}:
         raise ConfigurationError(f"Unsupported log URL {redacted(url)!r}. Use one of:  {POSSIBLE}")
-    if scheme == _JETSTREAM:
-        raise ConfigurationError(
-            "A JetStream log cannot be opened directly. Run `landed log serve --engine "
-            "'nats://a,b,c/NAME?file=NAME.db' --advertise HOST:PORT` on two or three "
-            "machines, and connect to landed://HOST:PORT,HOST:PORT"
-        )
     if scheme in _SERVED:
         address, _, query = rest.partition("?")
         return _connect_pool(scheme, address, on_event, {**_parse_query(query), **options})
@@ -106,8 +99,8 @@ async def open_engine(
     """Open a storage engine in this process.
 
     Args:
-        url: ``memory:``, ``sqlite:///path``, ``postgresql://user@host/database`` or
-            ``nats://host,host,host/name``, with options as query parameters.
+        url: ``memory:``, ``sqlite:///path`` or ``postgresql://user@host/database``, with options
+            as query parameters.
         limits: Base limits, which query parameters and ``options`` override.
         clock: The source of timestamps.
         on_event: Called with the name and fields of each instrumentation event.
@@ -130,8 +123,6 @@ async def open_engine(
         require_posix(f"An event log on {scheme}")
     if scheme in _POSTGRES_SCHEMES:
         return await _on_postgres(address, chosen, password, limits, clock, on_event)
-    if scheme == _JETSTREAM:
-        return await _on_jetstream(address, chosen, limits, clock, on_event)
     if chosen:
         raise ConfigurationError(
             f"Unknown engine option {next(iter(chosen))!r}. Valid options: "
@@ -170,20 +161,6 @@ async def _on_postgres(
     from landed.log.storage.postgres import open_postgres
 
     return await open_postgres(dsn, limits=limits, clock=clock, on_event=on_event)
-
-
-async def _on_jetstream(
-    address: str, options: dict[str, object], limits: Limits, clock: Clock, on_event: EventCallback
-) -> Engine:
-    try:
-        from landed.log.storage.jetstream import open_jetstream
-    except ModuleNotFoundError as error:
-        raise ConfigurationError(install_hint(error.name or "") or str(error)) from None
-    from landed.log.storage.jetstream.address import parse_address
-
-    return await open_jetstream(
-        parse_address(address, options), limits=limits, clock=clock, on_event=on_event
-    )
 
 
 def _parse_query(query: str) -> dict[str, object]:

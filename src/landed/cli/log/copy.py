@@ -16,15 +16,10 @@ from landed._internal.errors import ConfigurationError
 if TYPE_CHECKING:
     from landed.log.postgres.dsn import Dsn
     from landed.log.storage.copy import CopyProgress, CopyResult, CopySource, CopyTarget
-    from landed.log.storage.jetstream.address import StreamAddress
 
 _SQLITE: Final = "sqlite:///"
 _POSTGRES: Final = ("postgresql://", "postgres://")
-_JETSTREAM: Final = "nats:"
-_URL_FORMS: Final = (
-    "The log URL must be sqlite:///path, postgresql://user@host/database or "
-    "nats://a,b,c/name?file=path"
-)
+_URL_FORMS: Final = "The log URL must be sqlite:///path or postgresql://user@host/database"
 
 
 def copy(
@@ -74,13 +69,6 @@ def _source(url: str) -> Iterator[CopySource]:
         finally:
             file.close()
         return
-    if url.startswith(_JETSTREAM):
-        address = _stream(url)
-        from landed.log.storage.jetstream.copy import stream_source
-
-        with stream_source(address) as file:
-            yield file
-        return
     dsn = _dsn(url)
     from landed.log.storage.postgres.copy import TablesSource
 
@@ -102,13 +90,6 @@ def _target(url: str) -> Iterator[CopyTarget]:
         finally:
             file.close()
         return
-    if url.startswith(_JETSTREAM):
-        address = _stream(url)
-        from landed.log.storage.jetstream.copy import stream_target
-
-        with stream_target(address) as file:
-            yield file
-        return
     dsn = _dsn(url)
     from landed.log.storage.postgres.copy import TablesTarget
 
@@ -129,12 +110,6 @@ def _path(url: str) -> str:
             f"A SQLite log URL must be sqlite:///path, without options. Got {redacted(url)!r}."
         )
     return unquote(path)
-
-
-def _stream(url: str) -> StreamAddress:
-    from landed.log.storage.jetstream.address import parse_url
-
-    return parse_url(url)
 
 
 def _dsn(url: str) -> Dsn:

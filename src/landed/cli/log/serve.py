@@ -80,8 +80,7 @@ def serve(
             "--engine",
             envvar="LANDED_ENGINE",
             metavar="URL",
-            help="Storage: memory:, sqlite:///path/to/file, postgresql://user@host/database or "
-            "nats://a,b,c/name?file=path",
+            help="Storage: memory:, sqlite:///path/to/file or postgresql://user@host/database",
         ),
     ],
     listen: Annotated[
@@ -93,15 +92,6 @@ def serve(
             help="Address to listen on, or unix:/path/to/socket. Port 0 picks a free port.",
         ),
     ] = DEFAULT_LISTEN,
-    advertise: Annotated[
-        str | None,
-        typer.Option(
-            "--advertise",
-            envvar="LANDED_ADVERTISE",
-            metavar="HOST:PORT",
-            help="JetStream only: the address at which clients reach this node.",
-        ),
-    ] = None,
     callers: Annotated[
         Path | None,
         typer.Option(
@@ -169,10 +159,7 @@ def serve(
         bool,
         typer.Option(
             "--accept-data-loss",
-            help=(
-                "PostgreSQL and JetStream: start even if their settings can lose acknowledged "
-                "writes."
-            ),
+            help="PostgreSQL: start even if its settings can lose acknowledged writes.",
         ),
     ] = False,
     loop: Annotated[
@@ -205,7 +192,7 @@ def serve(
         listen=_parse_listen(listen),
         security=SecurityFiles(callers, tls_cert, tls_key, tls_client_ca),
         engine=engine,
-        extra=_engine_options(engine, advertise, accepts_data_loss=accept_data_loss),
+        extra={"accept_data_loss": "true"} if accept_data_loss else {},
         admin=None if admin is None else parse_address(admin, "--admin"),
         limits=with_settings(Limits(), settings or ()),
         log_format=log_format,
@@ -313,27 +300,6 @@ def _make_exception_handler(
         on_event("loop.failed", {"message": context.get("message", ""), "trace": trace})
 
     return handle
-
-
-def _engine_options(
-    engine: str, advertise: str | None, *, accepts_data_loss: bool
-) -> dict[str, str]:
-    from landed._internal.errors import ConfigurationError
-
-    options = {"accept_data_loss": "true"} if accepts_data_loss else {}
-    is_jetstream = engine.startswith("nats:")
-    if is_jetstream and advertise is None:
-        raise ConfigurationError(
-            "A JetStream log needs the address at which clients reach this node. Add "
-            "--advertise HOST:PORT."
-        )
-    if advertise is not None:
-        if not is_jetstream:
-            raise ConfigurationError(
-                "--advertise is for logs on JetStream only. Remove the option."
-            )
-        options["advertise"] = str(parse_address(advertise, "--advertise"))
-    return options
 
 
 def _parse_listen(text: str) -> ListenAddress:

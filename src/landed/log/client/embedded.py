@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-from typing import Protocol, runtime_checkable
 
 from landed._internal.errors import ConfigurationError, OutcomeUnknownError
 from landed.log.client.base import Log, LogInfo, LogRequest, T, check_values
@@ -14,13 +13,6 @@ from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import ListAggregates, WireResponse, operation_of
 from landed.log.storage.interface import Engine, submit_request
 from landed.log.storage.listing import list_page
-
-
-@runtime_checkable
-class _Reclaiming(Protocol):
-    """An engine that can remove deleted events on request. The JetStream engine cannot."""
-
-    async def reclaim(self) -> int: ...
 
 
 class EmbeddedLog(Log):
@@ -48,8 +40,6 @@ class EmbeddedLog(Log):
     async def reclaim(self) -> bool:
         """Remove all trimmed and deleted events from storage now, and return ``True``."""
         self._raise_if_closed()
-        if not isinstance(self._engine, _Reclaiming):
-            return False
         while await self._engine.reclaim():
             pass
         return True

@@ -68,9 +68,6 @@ def dispatch(
     if isinstance(request, Identify):
         done(_identified(request))
     elif isinstance(request, Probe):
-        if (rejection := engine.not_leader) is not None:
-            done(rejection)
-            return
         identity = engine.identity
         done(ProbedLog(identity.log_id, identity.restore_epoch, engine.position))
     elif isinstance(request, ListRequest):

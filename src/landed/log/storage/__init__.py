@@ -1,4 +1,4 @@
-"""Storage engines of the event log: memory, SQLite, PostgreSQL and JetStream.
+"""Storage engines of the event log: memory, SQLite and PostgreSQL.
 
 Start with interface.py.
 """

@@ -21,7 +21,6 @@ from landed.log.model import (
     FeedRead,
     Head,
     LogResponse,
-    NotLeader,
     Page,
     Read,
     Request,
@@ -121,10 +120,6 @@ class Engine(Protocol):
         instead.
         """
 
-    @property
-    def not_leader(self) -> NotLeader | None:
-        """A response that redirects clients to the cluster's leader, or None on the leader."""
-
     def submit(self, request: Request, done: ResponseCallback, /) -> None:
         """Submit a request to the log, and call ``done`` with the response.
 
@@ -141,6 +136,9 @@ class Engine(Protocol):
 
         This is a faster equivalent of ``submit(write.as_write(), done)``.
         """
+
+    async def reclaim(self) -> int:
+        """Remove some trimmed or deleted events from storage, and return the number of batches."""
 
     async def close(self) -> None:
         """Complete pending requests, then release the storage. Idempotent."""

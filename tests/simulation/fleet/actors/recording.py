@@ -20,7 +20,6 @@ from landed.log.model import (
     Busy,
     Details,
     LogResponse,
-    NotLeader,
     Page,
     Read,
     Request,
@@ -177,9 +176,8 @@ class WatchedEngine:
     def position(self) -> int:
         return self._engine.position
 
-    @property
-    def not_leader(self) -> NotLeader | None:
-        return self._engine.not_leader
+    async def reclaim(self) -> int:
+        return await self._engine.reclaim()
 
     @property
     def is_stopped(self) -> bool:

@@ -74,8 +74,6 @@ class GroupCommitWriter:
     Its memory use depends on the cache and queue limits, not on the size of the log.
     """
 
-    not_leader = None
-
     def __init__(
         self,
         store: LogStore,

@@ -94,8 +94,6 @@ class PostgresEngine:
     response ``Unknown``.
     """
 
-    not_leader = None
-
     def __init__(
         self, sessions: Sessions, *, limits: Limits, clock: Clock, on_event: EventCallback
     ) -> None:
