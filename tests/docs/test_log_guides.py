@@ -148,6 +148,19 @@ async def test_the_example_of_watching_the_log_for_events_runs():
     assert page["batch"].version == 18
 
 
+async def test_the_examples_of_changing_a_log_by_hand_and_following_its_feed_run(capsys):
+    page = Page("docs/guides/engines.md", key=KEY)
+    page.placeholders["after = changes.next_after"] = "break"
+    async with await landed.connect("sqlite:///log.db") as log:
+        await append(log, 3)
+    await page.run("log.trim(")
+    async with await landed.connect("sqlite:///log.db") as log:
+        details = await log.details(KEY)
+        await page.run("log.feed(", log=log)
+    assert details.is_deleted
+    assert capsys.readouterr().out.endswith(f"{KEY} DELETED\n")
+
+
 async def stock_page(log) -> Page:
     def change_fingerprint(type_major, id, count):
         return fingerprint("change", ("type", type_major), ("item", id), ("count", count))

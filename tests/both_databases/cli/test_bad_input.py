@@ -118,13 +118,9 @@ WITH_APP = [
 ]
 WITH_DATABASE = [name for name, (_, options) in EXAMPLES.items() if "database" in options]
 WITH_LOG = [
-    "log append",
     "log copy",
-    "log delete",
     "log list",
     "log read",
-    "log trim",
-    "log watch",
     "log serve",
 ]
 WITHOUT_CONNECTION = ("retention", "alert-rules")

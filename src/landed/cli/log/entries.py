@@ -1,4 +1,4 @@
-"""The ``landed log`` group, and its commands that read and write an embedded or remote log."""
+"""The ``landed log`` group, and its commands that read an embedded or remote log."""
 
 from __future__ import annotations
 
@@ -7,11 +7,9 @@ import json
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Annotated, Any, TypeVar
-from uuid import UUID, uuid4
 
 import typer
 
-from landed.cli.app import echo
 from landed.cli.log.copy import copy
 from landed.cli.log.key import keygen
 from landed.cli.log.offline import queue
@@ -20,7 +18,7 @@ from landed.cli.operator import CommandResult, command, key_of
 
 if TYPE_CHECKING:
     from landed.log import Log
-    from landed.log.model import Batch, FeedEntry
+    from landed.log.model import Batch
 
 
 # --- The ``landed log projection`` commands, for projections stored in PostgreSQL.
@@ -50,7 +48,7 @@ def rebuild(
     return CommandResult({"projection": name, "folds": folds}, [line])
 
 
-# --- The ``landed log`` group, and its commands that read and write an embedded or remote log.
+# --- The ``landed log`` group, and its commands that read an embedded or remote log.
 
 T = TypeVar("T")
 
@@ -71,18 +69,6 @@ _Url = Annotated[
 ]
 _Key = Annotated[
     str, typer.Argument(metavar="ORG/TYPE/ID", help="The aggregate key, as three UUIDs.")
-]
-_Writer = Annotated[
-    UUID | None,
-    typer.Option("--client-id", help="Client id to write as. Defaults to a random id."),
-]
-_Expected = Annotated[
-    int | None,
-    typer.Option(
-        "--expect",
-        metavar="VERSION",
-        help="Fail unless the aggregate has this version. 0 means that it must not exist.",
-    ),
 ]
 
 
@@ -125,113 +111,6 @@ def list_(url: _Url) -> CommandResult:
     return CommandResult(newest, [f"{key}  version {version}" for key, version in newest.items()])
 
 
-@log.command()
-def watch(
-    url: _Url,
-    after: Annotated[
-        int, typer.Option("--after", metavar="POSITION", help="Start after this feed position.")
-    ] = 0,
-    as_json: Annotated[
-        bool, typer.Option("--json", help="Print one JSON document per line.")
-    ] = False,
-) -> None:
-    """Print changes as they are written, until Ctrl-C.
-
-    Each line starts with its feed position. Pass it to --after to resume from there.
-
-    Example: landed log watch landed://127.0.0.1:10000 --after 1000
-    """
-
-    def show(entry: FeedEntry) -> None:
-        document = {} if entry.batch is None else _describe(entry.batch)
-        document |= {
-            "position": entry.position,
-            "key": str(entry.key),
-            "kind": entry.kind.name.lower(),
-        }
-        if as_json:
-            echo(json.dumps(document, ensure_ascii=False))
-        elif entry.batch is None:
-            echo(f"{entry.position}  {entry.key}  {document['kind']}")
-        else:
-            echo(f"{entry.position}  {entry.key}  {_line(document)}")
-
-    _run_on_log(url, lambda log: _follow(log, after, show))
-
-
-@command(log)
-def append(
-    url: _Url,
-    key: _Key,
-    value: Annotated[str, typer.Argument(help="The event payload, as a string.")],
-    event_type: Annotated[int, typer.Option("--type", min=1, help="The event type number.")] = 1,
-    expect: _Expected = None,
-    client_id: _Writer = None,
-) -> CommandResult:
-    """Append one event to an aggregate.
-
-    Example: landed log append sqlite:///log.db ORG/TYPE/ID '{"cents": 5}' --expect 3
-    """
-    from landed.log.model import Event, Write
-
-    event = Event.new(event_type, value.encode(), client_seq=0, event_id=uuid4())
-    write = Write.to(
-        key_of(key),
-        [event],
-        client_id=client_id or uuid4(),
-        expected_version=expect,
-        enforce_sequence=False,
-    )
-    (version,) = _run_on_log(url, lambda log: log.write(write)).versions
-    return CommandResult({"version": version}, [f"version {version}"])
-
-
-@command(log)
-def trim(
-    url: _Url,
-    key: _Key,
-    keep_from: Annotated[
-        int, typer.Option("--keep-from", metavar="VERSION", min=1, help="First version to keep.")
-    ],
-    client_id: _Writer = None,
-) -> CommandResult:
-    """Remove an aggregate's events before a version.
-
-    Example: landed log trim sqlite:///log.db ORG/TYPE/ID --keep-from 100
-    """
-    from landed.log.ids import ClientId
-    from landed.log.model import Trim
-
-    wanted = Trim(key_of(key), keep_from, ClientId(client_id or uuid4()))
-    _run_on_log(url, lambda log: log.trim(wanted))
-    return CommandResult({"first": keep_from}, [f"begins at version {keep_from} now"])
-
-
-@command(log)
-def delete(
-    url: _Url,
-    key: _Key,
-    expect: Annotated[
-        int, typer.Option("--expect", metavar="VERSION", help="Current version of the aggregate.")
-    ],
-    allow_recreate: Annotated[
-        bool, typer.Option("--allow-recreate", help="Allow the aggregate key to be used again.")
-    ] = False,
-    client_id: _Writer = None,
-) -> CommandResult:
-    """Delete an aggregate and all its events.
-
-    Example: landed log delete sqlite:///log.db ORG/TYPE/ID --expect 12
-    """
-    from landed.log.ids import ClientId
-    from landed.log.model import Delete, DeletePart
-
-    part = DeletePart(key_of(key), expect, allow_recreate, allow_continuation=allow_recreate)
-    wanted = Delete(ClientId(client_id or uuid4()), (part,))
-    _run_on_log(url, lambda log: log.delete(wanted))
-    return CommandResult({"deleted": key}, ["deleted"])
-
-
 def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:
     """Connect to a log, run one operation on it, and return the result."""
     from landed import connect
@@ -241,20 +120,6 @@ def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:
             return await operation(log)
 
     return asyncio.run(run())
-
-
-async def _follow(log: Log, after: int, take: Callable[[FeedEntry], None]) -> None:
-    """Follow the event log's change feed until cancelled, calling ``take`` with each entry.
-
-    Reading starts after the feed position ``after``.
-    """
-    from landed.log.model import FeedRead
-
-    while True:
-        page = await log.feed(FeedRead(after, wait_ms=10_000))
-        for entry in page.entries:
-            take(entry)
-        after = page.next_after
 
 
 def _describe(batch: Batch) -> dict[str, Any]:
