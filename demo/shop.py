@@ -16,7 +16,7 @@ from pydantic import BaseModel
 from sqlalchemy import create_engine, update
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
-from landed import Api, Landed, ReceivedEvent, Result
+from landed import Aggregate, Api, Landed, ReceivedEvent, Result, event
 from landed.providers import Svix
 
 SECRET: Final = "not a secret, because the demo listens only on loopback"  # noqa: S105
@@ -198,6 +198,32 @@ def phone(x_phone: Annotated[str, Header()]) -> str:
     return x_phone
 
 
+class ShoppingList(Aggregate):
+    """The list that the phones share."""
+
+    items: dict[str, str] = {}  # noqa: RUF012  # each aggregate gets a copy
+    history: list[str] = []  # noqa: RUF012
+
+    @event
+    def added(self, item: str, what: str, by: str) -> None:
+        """Add an item under the id that the phone chose."""
+        self.items[item] = what
+        self.history.append(f"{by} added {what}")
+
+    @event
+    def bought(self, item: str, what: str, by: str) -> None:
+        """Remove an item, which the other phone may have removed already."""
+        self.items.pop(item, None)
+        self.history.append(f"{by} bought {what}")
+
+
 phones = Landed("demo phones", f"{DATABASE}-lists", caller=phone)
-phones.browser_sync(key=lambda _user, name: name)
+phones.browser_sync(key=lambda _user, name: ShoppingList(name))
 app.mount("/lists", phones.asgi())
+
+
+@app.get("/list")
+async def read_list(name: str) -> dict[str, Any]:
+    """Return a list's items and its history."""
+    found = await phones.aggregates.get(ShoppingList, name)
+    return {"items": found.items, "history": found.history}

@@ -1,32 +1,35 @@
 // Two simulated phones that share a list, each with its own queue. Going offline makes a phone's
-// requests fail and breaks its stream, as a real outage would.
+// requests fail, as a real outage would.
 
 import { $, h } from "./parts.js";
 
 const { openQueue } = await import("../lists/offline/queue.js"); // the page renders before the application has started
 const LIST = "home";
+const POLL_MS = 500;
+
+/** Calls `show` with the application's list, repeatedly. It gets null if the request fails. */
+async function poll(send, show) {
+  for (;;) {
+    await show(await send(`list?name=${LIST}`).then((response) => (response.ok ? response.json() : null)).catch(() => null));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}
 
 /** Opens a queue whose network can be switched off. */
 async function connect(user) {
-  let cut = new AbortController();
-  const queue = await openQueue({
-    user,
-    fetch: (url, init) => fetch(url, {
-      ...init,
-      headers: { ...init.headers, "X-Phone": user },
-      signal: AbortSignal.any([init.signal, cut.signal]),
-    }),
-  });
+  let isOnline = true;
+  const send = (url, init = {}) =>
+    isOnline ? fetch(url, { ...init, headers: { ...init.headers, "X-Phone": user } }) : Promise.reject(new TypeError("offline"));
+  const queue = await openQueue({ user, fetch: send });
   const setNetwork = (isOn) => {
-    if (!isOn) return cut.abort();
-    cut = new AbortController();
-    queue.retry();
+    isOnline = isOn;
+    if (isOn) queue.retry();
   };
-  return { queue, setNetwork };
+  return { queue, send, setNetwork };
 }
 
 async function phone(user, first) {
-  const { queue, setNetwork } = await connect(user.toLowerCase());
+  const { queue, send, setNetwork } = await connect(user.toLowerCase());
   const what = h("input", { "aria-label": `What ${user} adds`, placeholder: first, required: true });
   const list = h("ul", { class: "rows" });
   const state = h("p", { class: "small soft", role: "status" });
@@ -38,7 +41,7 @@ async function phone(user, first) {
   } }, "Go offline");
   const add = async (event) => {
     event.preventDefault();
-    await queue.save(LIST, "added", { what: what.value, by: user });
+    await queue.save(LIST, "added", { item: crypto.randomUUID(), what: what.value, by: user });
     event.target.reset();
   };
   $("log").before(h("section", { class: "side", "aria-label": `${user}'s phone` },
@@ -46,29 +49,39 @@ async function phone(user, first) {
     h("form", { class: "ask", submit: add }, what, h("button", { class: "main" }, "Add")),
     list, state));
 
-  queue.follow(LIST, (events) => {
-    const items = new Map();
-    for (const event of events) {
-      if (event.type === "added") items.set(event.id, event);
-      if (event.type === "bought") items.delete(event.data.item);
+  let [items, isReachable, shown] = [{}, true, ""];
+  const show = async () => {
+    const pending = await queue.pending(LIST);
+    for (const { type, data } of pending) {
+      if (type === "added") items[data.item] = data.what;
+      if (type === "bought") delete items[data.item];
     }
-    list.replaceChildren(...[...items.values()].map(({ id, data, isWaiting }) => h("li", {},
-      h("span", { class: isWaiting ? "soft" : "" }, data.what, isWaiting && h("small", { class: "soft" }, " · saved here")),
-      h("button", { class: "quiet", click: () => queue.save(LIST, "bought", { item: id, what: data.what, by: user }) }, "Bought"))));
-  });
-  queue.watch(({ waiting, isLive }) => {
-    state.textContent = waiting ? `${waiting} saved here, not sent yet` : isLive ? "Everybody sees this" : "No network";
+    state.textContent = pending.length ? `${pending.length} saved here, not sent yet` : isReachable ? "Everybody sees this" : "No network";
+    const rows = Object.entries(items).map(([item, what]) => ({ item, what, isWaiting: pending.some(({ data }) => data.item === item) }));
+    if (shown === JSON.stringify(rows)) return; // replacing the buttons would take the focus from them
+    shown = JSON.stringify(rows);
+    list.replaceChildren(...rows.map(({ item, what, isWaiting }) => h("li", {},
+      h("span", { class: isWaiting ? "soft" : "" }, what, isWaiting && h("small", { class: "soft" }, " · saved here")),
+      h("button", { class: "quiet", click: () => queue.save(LIST, "bought", { item, what, by: user }) }, "Bought"))));
+  };
+  queue.watch(show);
+  void poll(send, (found) => {
+    isReachable = found !== null;
+    items = found?.items ?? items;
+    return show();
   });
 }
 
-async function log() {
-  const { queue } = await connect("log");
+function log() {
   const [list, state] = [$("log").querySelector("ol"), $("log").querySelector("[role=status]")];
-  queue.follow(LIST, (events) => {
-    state.textContent = `${events.length} events`;
-    const newest = events.map((event, index) => ({ ...event, number: index + 1 })).slice(-12).reverse();
-    list.replaceChildren(...newest.map(({ number, type, data }) => h("li", {}, h("span", { class: "mono" }, String(number)), h("span", {}, `${data.by} ${type} ${data.what}`))));
+  void poll(fetch, (found) => {
+    if (!found || state.textContent === `${found.history.length} events`) return;
+    state.textContent = `${found.history.length} events`;
+    const newest = found.history.map((text, index) => [index + 1, text]).slice(-12).reverse();
+    list.replaceChildren(...newest.map(([number, text]) => h("li", {}, h("span", { class: "mono" }, String(number)), h("span", {}, text))));
   });
 }
 
-await Promise.all([phone("Ann", "milk").then(() => phone("Ben", "bread")), log()]);
+log();
+await phone("Ann", "milk");
+await phone("Ben", "bread");

@@ -92,6 +92,7 @@ if TYPE_CHECKING:
     from landed.log.aggregates.base import Aggregate
     from landed.log.aggregates.store import ApplicationLog
     from landed.log.browser import Gateway
+    from landed.log.ids import AggregateKey
     from landed.log.integration.aggregates import Aggregates
     from landed.log.integration.handlers import AggregateHandlers
     from landed.log.integration.projections import Projections, TableProjection
@@ -969,20 +970,19 @@ class Landed:
     def browser_sync(
         self,
         *,
-        key: Callable[[Any, str], Aggregate | str | None],
+        key: Callable[[Any, str], Aggregate | AggregateKey | None],
         check: Callable[[Any, str, str, Any], Any] | None = None,
     ) -> None:
         """Let web pages queue events offline and sync them later.
 
         Experimental: this may change in any release.
 
-        ``asgi`` serves the script at ``/offline/queue.js``.
+        ``asgi`` serves the script at ``/offline/queue.js``. Pages read through your own routes.
 
         Args:
             key: Maps ``(user, name)``, where the page chooses ``name``, to the aggregate that
                 stores the events. Return an ``Aggregate`` instance to accept only that class's
-                events, a string to accept any event, or ``None`` to deny access. Users who map to
-                the same aggregate can read each other's events.
+                events, an ``AggregateKey`` to accept any event, or ``None`` to deny access.
             check: Validates ``(user, name, event, data)``, and raises ``Rejected`` to reject the
                 event. It runs again when a page resends an event, so it must have no side effects.
 

@@ -21,7 +21,6 @@ from landed.effects.api import Api
 from landed.log.errors import InvalidWriteError
 from landed.log.ids import AggregateKey
 from landed.log.offline import DeviceQueue
-from landed.log.offline.schema import status_of
 from landed.providers.services import Stripe
 from landed.worker.registry import ReceivedEvent
 from tests.support import serving
@@ -132,7 +131,8 @@ class Till:
 
     def left(self) -> int:
         """How many sales wait."""
-        return status_of(self.path).queued
+        with DeviceQueue.open(self.path) as queue:
+            return queue.status().queued
 
     async def _opened(self) -> Any:
         log = await connect(self._log)

@@ -12,7 +12,7 @@ from fastapi import FastAPI
 
 import landed
 from landed import Aggregate, Landed, event
-from landed.log import AggregateKey, Event, Read, Write, commands, offline
+from landed.log import AggregateKey, Delete, DeletePart, Event, Read, Write, commands, offline
 from landed.log.commands import NewEvent, RetryPolicy, fingerprint
 from tests.docs.shop import IMPORTS, Redemption
 from tests.support import forked
@@ -124,14 +124,6 @@ async def test_the_evolving_events_examples_run():
     await new.close()
 
 
-async def test_the_example_of_an_aggregate_that_browsers_write_to_runs():
-    application = Landed("shop", "memory:", caller=lambda: "ann")
-    page = Page("docs/guides/browser.md", **IMPORTS, landed=application)
-    await page.run("class Shelf")
-    assert (page["shelf"].id, page["shelf"].count) == ("A3", 0)
-    await application.close()
-
-
 async def test_the_log_server_url_example_runs():
     """Nothing connects here. The server's own tests cover TLS and keys."""
     page = Page("docs/guides/network.md", **IMPORTS, current_user=lambda: "ann")
@@ -241,6 +233,22 @@ def test_the_offline_queue_example_runs():
         assert len(queue.pending()) == 2
         page.run_sync("queue.sync(")
         assert not queue.pending()
+
+
+def test_the_example_of_abandoning_a_rejected_event_unblocks_its_aggregate(capsys):
+    async def open_log_with_deleted_aggregate():
+        log = await landed.connect("memory:")
+        await append(log, 1)
+        await log.delete(Delete(CLIENT, (DeletePart(KEY, 1, False, False),)))
+        return log
+
+    page = Page("docs/guides/offline.md")
+    with offline.DeviceQueue.open("field-notes.db") as queue:
+        queue.enqueue(KEY, 1, b"a heron")
+        queue.sync(open_log_with_deleted_aggregate, timeout_s=60)
+        page.run_sync("queue.abandon(", queue=queue)
+        assert (queue.status().abandoned, queue.status().blocked) == (1, ())
+    assert capsys.readouterr().out.startswith(str(KEY))
 
 
 async def test_the_example_of_syncing_an_offline_queue_continuously_delivers_a_queued_event():

@@ -5,7 +5,6 @@ The audit reads both files themselves: the queue's, before anything may repair i
 
 from __future__ import annotations
 
-import asyncio
 import random
 import sqlite3
 import subprocess
@@ -18,10 +17,9 @@ import pytest
 
 from landed import connect
 from landed.log.ids import AggregateKey
-from landed.log.offline import AsyncQueue
-from landed.log.offline.schema import status_of
+from landed.log.offline import DeviceQueue
 from tests.integration.engine_audit import audit
-from tests.integration.process import Serving, run_to_end
+from tests.integration.process import Serving
 from tests.support import forked
 
 ROOT = Path(__file__).parents[2]
@@ -119,11 +117,11 @@ def rounds(folder: Path, count: int, seed: int) -> None:
             clients.add(run_and_kill(store, serving.port, promised, saves=saves, seed=seeded))
             audit_store(store, promised)
         url = f"landed://127.0.0.1:{serving.port}"
-        done = run_to_end("log", "queue", "sync", str(store), "--log", url, "--json")
-        assert done.returncode == 0, done.stderr
+        with DeviceQueue.open(store) as queue:
+            queue.sync(lambda: connect(url), timeout_s=60)
+            status = queue.status()
         serving.stop()
     (client,) = clients
-    status = status_of(store)
     assert (status.queued, status.blocked) == (0, ())
     audit_log(log, client, promised)
 
@@ -141,20 +139,14 @@ def test_saved_offline_events_commit_once_despite_fifty_kills_of_the_device_proc
     rounds(tmp_path, 50, 2)
 
 
-async def test_a_second_process_cannot_sync_an_offline_queue_that_is_in_use(tmp_path: Path) -> None:
-    store, log = tmp_path / "queue.db", tmp_path / "log.db"
-    key = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
-    async with await AsyncQueue.open(store) as queue:
-        for number in range(3):
-            await queue.enqueue(key, 1, f"{number}".encode())
-        sync = ("log", "queue", "sync", str(store), "--log", f"sqlite:///{log}")
-        second = await asyncio.to_thread(run_to_end, *sync)
-        assert second.returncode == 1
-        assert "in use by pid" in second.stderr
-        shown = await asyncio.to_thread(run_to_end, "log", "queue", "status", str(store))
-        assert "3 queued" in shown.stdout
-        async with await connect(f"sqlite:///{log}") as opened:
-            assert (await queue.sync(opened)).landed == 3
-    second = await asyncio.to_thread(run_to_end, *sync)
-    assert (second.returncode, second.stdout) == (0, "0 landed, 0 left\n")
-    assert [event.client_seq for event in audit(log).events] == [1, 2, 3]
+def test_a_second_process_cannot_open_an_offline_queue_that_is_in_use(tmp_path: Path) -> None:
+    store = tmp_path / "queue.db"
+    script = f"from landed.log.offline import DeviceQueue; DeviceQueue.open({str(store)!r}).close()"
+
+    def open_elsewhere() -> subprocess.CompletedProcess[str]:
+        command = [sys.executable, "-c", script]
+        return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+
+    with DeviceQueue.open(store):
+        assert "in use by pid" in open_elsewhere().stderr
+    assert open_elsewhere().returncode == 0

@@ -119,13 +119,10 @@ class Tab:
     def status(self) -> dict[str, Any]:
         return self.page.evaluate("queue.status()")
 
-    def shown(self) -> list[str]:
-        return self.page.evaluate("window.shown")
-
-    def shows(self, *whats: str) -> None:
-        """Wait until the page shows these, in this order."""
+    def shows_pending(self, *whats: str) -> None:
+        """Wait until the page shows these unsent events, in this order."""
         self.page.wait_for_function(
-            "(whats) => JSON.stringify(window.shown) === whats",
+            "(whats) => JSON.stringify(window.pending) === whats",
             arg=json.dumps(whats, separators=(",", ":")),
             polling=30,
         )
@@ -176,7 +173,7 @@ class Device:
     def tab(self, name: str, page: Page | None = None) -> Tab:
         page = page or self._page()
         page.goto(f"{self.shop.url}/?list={name}")
-        page.wait_for_function("window.queue && window.shown", polling=30)
+        page.wait_for_function("window.queue && window.pending", polling=30)
         return Tab(page, name)
 
     def blank(self) -> Page:

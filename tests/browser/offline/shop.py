@@ -7,26 +7,24 @@ import json
 import os
 from collections.abc import Callable
 from typing import Any
-from uuid import UUID
+from uuid import UUID, uuid5
 
 from fastapi import Cookie, FastAPI, Request, Response
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import HTMLResponse
 
 from landed import Aggregate, Landed, Rejected, event
-from landed.log.aggregates.records import Names
 from landed.log.errors import AggregateMissingError
-from landed.log.ids import ClientId
-from landed.log.model import Delete, DeletePart, Read, Trim
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import Delete, DeletePart, Read
 
 PAGE = """<!doctype html><meta charset="utf-8"><title>A list</title>
 <script type="module">
 import { openQueue } from "/landed/offline/queue.js";
 const user = /user=(\\w+)/.exec(document.cookie)?.[1] ?? "ann";
 const queue = await openQueue({ user });
-queue.follow(new URLSearchParams(location.search).get("list"), (events, asOfMs) => {
-  Object.assign(window, { events, asOfMs, shown: events.map(({ data }) => data.what) });
-});
+const name = new URLSearchParams(location.search).get("list");
+queue.watch(async () => (window.pending = (await queue.pending(name)).map(({ data }) => data.what)));
 window.queue = queue;
 </script>"""
 rules: dict[str, list[str]] = {"forbidden": [], "barred": [], "busy": [], "slow": []}
@@ -50,11 +48,11 @@ def current_user(user: str = Cookie("ann")) -> str:
     return user
 
 
-def key(_user: str, name: str) -> Aggregate | str | None:
+def key(_user: str, name: str) -> Aggregate | AggregateKey | None:
     """Which list a name means."""
     if name in rules["barred"]:
         return None
-    return Stock(name) if name.startswith("stock") else name
+    return Stock(name) if name.startswith("stock") else in_log(name)
 
 
 async def check(_user: str, name: str, _event: str, data: Any) -> None:
@@ -113,8 +111,8 @@ async def stock(name: str) -> int:
     return (await landed.aggregates.get(Stock, name)).count
 
 
-def in_log(name: str) -> Any:
-    return Names("shop").aggregate("offline", name)
+def in_log(name: str) -> AggregateKey:
+    return AggregateKey(UUID(int=1), UUID(int=2), uuid5(UUID(int=3), name))
 
 
 @app.get("/log")
@@ -124,7 +122,7 @@ async def events_in_log(name: str) -> list[dict[str, Any]]:
     async def read(log: Any) -> list[dict[str, Any]]:
         try:
             return [
-                {"client": str(batch.client_id), "seq": one.client_seq, **json.loads(one.value)}
+                {"client": str(batch.client_id), "ms": one.event_ms, **json.loads(one.value)}
                 async for batch in log.read_all(Read(in_log(name)))
                 for one in batch.events
             ]
@@ -132,11 +130,6 @@ async def events_in_log(name: str) -> list[dict[str, Any]]:
             return []
 
     return await ask(read)
-
-
-@app.post("/trim")
-async def trim(name: str, first: int) -> None:
-    await ask(lambda log: log.trim(Trim(in_log(name), first, ClientId(UUID(int=7)))))
 
 
 @app.post("/delete")

@@ -10,7 +10,7 @@ from playwright.sync_api import Browser, Page, expect
 
 from tests.browser.offline.devices import PATIENCE_S, ROOT, Shop, until
 
-ANONYMOUS = "everybody sees this"
+SENT = "everything is sent"
 
 
 @pytest.fixture
@@ -35,8 +35,9 @@ def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_ser
     page.goto("/")
     add(page, "milk")
     state, items = page.get_by_role("status"), page.get_by_role("listitem")
-    expect(state).to_have_text(ANONYMOUS)
+    expect(state).to_have_text(SENT)
     expect(items).to_have_text(["milk"])
+    expect(items).not_to_have_class("waiting")
     kept = "caches.open('landed-pages').then((pages) => pages.keys()).then(({ length }) => length)"
     until(lambda: page.evaluate(kept) >= 5)
     shop.stop()
@@ -49,10 +50,12 @@ def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_ser
     expect(items).to_have_text(["milk", "bread"])
     shop.start()
     page.evaluate("dispatchEvent(new Event('online'))")
-    expect(state).to_have_text(ANONYMOUS)
+    expect(state).to_have_text(SENT)
     other = browser.new_page(base_url=shop.url)
     other.goto("/")
     expect(other.get_by_role("listitem")).to_have_text(["milk", "bread"])
+    other.get_by_text("milk").click()
+    expect(items).to_have_text(["bread"], timeout=PATIENCE_S * 1000)
     other.close()
     context.close()
 

@@ -124,8 +124,3 @@ def test_events_queued_offline_in_firefox_survive_a_browser_kill_and_are_sent_on
     page.run(save % (["eggs"], name))
     until(lambda: page.run("return (await queue.status()).waiting") == 0)
     assert shop.has(name) == ["milk", "bread", "eggs"]
-    shown = page.run(
-        f"return await new Promise((yes) => queue.follow({name!r}, (events, asOfMs) =>"
-        " asOfMs && events.length === 3 && yes(events.map(({ data }) => data.what))))"
-    )
-    assert shown == ["milk", "bread", "eggs"]

@@ -152,7 +152,7 @@ def day(playwright: Playwright, shop: Shop, folder: Path, seed: int, steps: int)
         theirs = [what for what in landed if what.startswith(person.user)]
         assert [what for what in theirs if what not in person.unsure] == person.saved, seed
         for tab in person.tabs:
-            tab.shows(*landed)
+            tab.shows_pending()
     for person in people:
         assert person.device is not None
         assert person.device.errors == []

@@ -31,9 +31,6 @@ def begin(browser: Browser, replicas: tuple[Shop, Shop], name: str) -> Iterator[
     """Saves an event; the first replica has it and keeps silent, and all that follows is the second's."""
     first, second = replicas
     ann = Device.new(browser, first)
-    ann.context.route(
-        "**/offline/events?*", lambda route: route.abort()
-    )  # only responses count here
     with ThreadPoolExecutor() as threads:
 
         def saved(what: str) -> tuple[Tab, Future[Any]]:

@@ -88,7 +88,6 @@ def test_a_browser_profile_restored_from_a_backup_loses_and_duplicates_no_event(
     tab.save("four")
     tab.is_sent()
     assert shop.has(name) == ["one", "two", "three", "four"]
-    tab.shows("one", "two", "three", "four")
 
 
 def test_a_browser_profile_restored_with_queued_events_for_two_aggregates_duplicates_none(

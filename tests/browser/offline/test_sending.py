@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+
 import pytest
 from playwright.sync_api import Route
 
@@ -17,23 +19,19 @@ def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, 
     ann.offline()
     tab.save("bread", "eggs")
     assert tab.status()["waiting"] == 2
+    tab.shows_pending("bread", "eggs")
     tab.page.close()
     assert shop.has(name) == ["milk"]
     ann.offline(False)
     tab = ann.tab(name)
     tab.is_sent()
     assert shop.has(name) == ["milk", "bread", "eggs"]
-    tab.shows("milk", "bread", "eggs")
+    tab.shows_pending()
 
 
-@pytest.mark.parametrize("shows_what_landed", [True, False])
-def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(
-    shop, device, name, shows_what_landed
-):
-    """Guards against a resend under a new number. An event is committed if a response or the log shows it."""
+def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(shop, device, name):
+    """Guards against a resend under a new number."""
     ann, lost = device(), []
-    if not shows_what_landed:
-        ann.context.route("**/offline/events?*", lambda route: route.abort())
     tab = ann.tab(name)
 
     def lose(route: Route) -> None:
@@ -252,12 +250,11 @@ def test_a_cross_origin_page_sends_events_with_its_bearer_token(shop, device, na
           const { openQueue } = await import(url);
           const withToken = (url, init) => fetch(url, { ...init, headers: { ...init.headers, Authorization: "Bearer t" } });
           window.queue = await openQueue({ user: "ann", fetch: withToken });
-          queue.follow(name, (events) => (window.count = events.filter(({ isWaiting }) => !isWaiting).length));
           await queue.save(name, "added", { what: "milk" });
         }""",
         [f"{shop.url}/landed/offline/queue.js", name],
     )
-    page.wait_for_function("window.count === 1", polling=30)
+    until(lambda: page.evaluate("queue.status()")["waiting"] == 0)
     assert shop.has(name) == ["milk"]
     assert {request.headers.get("authorization") for request in sent} == {"Bearer t"}
 
@@ -291,3 +288,62 @@ def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device
     )
     assert None not in rejected
     assert tab.status()["waiting"] == 0
+
+
+def test_a_browser_reports_an_unknown_outcome_if_a_response_is_lost_and_the_aggregate_is_deleted(
+    shop, device, name
+):
+    """Guards against an event that landed, was deleted, and comes back; and against one that is dropped in silence."""
+    ann, lost = device("ann", is_own=True), []
+    page = ann.context.new_page()
+    page.clock.install()
+    tab = ann.tab(name, page)
+
+    def lose(route: Route) -> None:
+        if route.request.method == "POST" and not lost:
+            lost.append(route.fetch().json())
+            ann.offline()
+            route.abort()
+        else:
+            route.continue_()
+
+    ann.context.route("**/offline/events", lose)
+    tab.save("milk")
+    until(lambda: tab.status()["lastError"] and lost)
+    shop.ask("/delete", {}, name=name)
+    ben = device("ben").tab(name)
+    ben.save("anew")
+    ben.is_sent()
+    ann.offline(False)
+    tab.retry()
+    until(lambda: tab.status()["lastError"] == "confirming a rejection")
+    page.clock.fast_forward(16_000)
+    (rejected,) = until(lambda: tab.status()["rejected"])
+    assert (rejected["code"], rejected["event"]["data"]) == ("outcome_unknown", {"what": "milk"})
+    assert shop.has(name) == ["anew"]
+    tab.save("milk again")
+    assert tab.page.evaluate("(seq) => queue.drop(seq)", rejected["seq"]) is True
+    tab.is_sent()
+    assert shop.has(name) == ["anew", "milk again"]
+
+
+def test_a_browser_sends_its_pending_events_after_a_log_restore(shop, device, name, tmp_path):
+    """Guards against a queue that stops because the log has forgotten its latest sequences."""
+    tab = device().tab(name)
+    tab.save("one")
+    tab.is_sent()
+    shop.stop()
+    files = [shutil.copy(file, tmp_path) for file in shop.folder.glob("lists.sqlite*")]
+    shop.start()
+    tab.save("lost")
+    tab.is_sent()
+    shop.stop()
+    tab.save("two")
+    for file in shop.folder.glob("lists.sqlite*"):
+        file.unlink()
+    for file in files:
+        shutil.copy(file, shop.folder)
+    shop.start()
+    tab.retry()
+    tab.is_sent()
+    assert shop.has(name) == ["one", "two"]

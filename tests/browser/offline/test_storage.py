@@ -77,7 +77,6 @@ def test_the_browser_queue_counts_lost_events_and_keeps_working_if_storage_is_cl
     tab.save("bread")
     tab.is_sent()
     assert shop.has(name) == ["milk", "bread"]
-    tab.shows("milk", "bread")
 
 
 def test_the_queue_reopens_indexeddb_after_the_browser_aborts_the_first_open(shop, device, name):
@@ -153,11 +152,8 @@ def test_a_wrong_device_clock_affects_event_timestamps_but_not_order_or_delivery
     page.evaluate("setBack()")
     tab.save("bread")
     tab.is_sent()
-    ben = device("ben").tab(name)
-    ben.save("eggs")
-    tab.shows("milk", "bread", "eggs")
-    assert shop.has(name) == ["milk", "bread", "eggs"]
-    first, second, _ = tab.page.evaluate("events")
+    assert shop.has(name) == ["milk", "bread"]
+    first, second = shop.log(name)
     assert first["ms"] > second["ms"]
 
 

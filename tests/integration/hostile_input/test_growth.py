@@ -26,7 +26,6 @@ from landed.inbox.admission import read_provider_events
 from landed.inbox.classification import find_differences
 from landed.inbox.provider import Provider
 from landed.inbox.registry import sources_of
-from landed.log.browser.stream import ClientPosition, Subscription, _StreamState
 from landed.log.model import Appended, Write
 from landed.log.offline.models import plan_repair
 from landed.log.protocol.messages import WatchChanges
@@ -321,7 +320,7 @@ def test_the_cost_of_a_dashboard_request_is_linear_in_its_size(landed):
 def test_the_cost_of_a_browser_sync_request_is_linear_in_its_size():
     users = ["ann"]
     landed = Landed("shop", "memory:", caller=lambda: users[-1])
-    landed.browser_sync(key=lambda _user, name: name, check=lambda *_: None)
+    landed.browser_sync(key=lambda *_: key(1), check=lambda *_: None)
     app = FastAPI()
     app.mount("/landed", landed.asgi())
 
@@ -341,18 +340,12 @@ def test_the_cost_of_a_browser_sync_request_is_linear_in_its_size():
         }
         return post(json.dumps(body | {"events": sent}).encode().replace(b'"HERE"', data), path)
 
-    def stream(headers) -> None:
-        response = client.get("/landed/offline/events?name=a&after=x", headers=headers)
-        assert response.status_code == 400
-
     with TestClient(app) as client:
         assert upload(1) == upload(1, path="recover") == 200
         assert_linear(post, growth.JSON)
         assert_linear(lambda data: upload(0, data), growth.JSON)
         assert_linear(upload, {"events": int}, 999)
         assert_linear(lambda events: upload(events, path="recover"), {"events": int}, 8_000)
-        assert_linear_in_headers(stream, ["last-event-id"])
-        assert client.get(f"/landed/offline/events?name={'a' * 201}&after=0").status_code == 400
         users.append(None)
         assert post(b"not JSON") == post(b"not JSON", "recover") == 401
 
@@ -361,11 +354,6 @@ def test_the_cost_of_processing_uuids_with_colliding_hashes_is_linear_in_their_n
     def repair(ids: list[UUID]) -> None:
         plan_repair(0, key(1), (), owners=dict(enumerate(ids)), reported=0)
 
-    def stream(ids: list[UUID]) -> None:
-        events = [event(1, b"{}")._replace(event_id=id) for id in ids]
-        state = _StreamState(None, [Subscription("a", key(1), ClientPosition(0))], None)
-        state._batch("a", SimpleNamespace(version=1, server_ms=1, user_id=None, events=events))
-
     def watch(ids: list[UUID]) -> None:
         watches = Watches(SimpleNamespace(position=0, submit=lambda *_: None), loop, 0)
         wanted = [WatchChanges(ids=frozenset({id})) for id in ids]
@@ -373,7 +361,7 @@ def test_the_cost_of_processing_uuids_with_colliding_hashes_is_linear_in_their_n
             watches.end(watcher)
 
     with closing(asyncio.new_event_loop()) as loop:
-        for run in (repair, stream, watch):
+        for run in (repair, watch):
             assert_linear(run, {run.__name__: lambda n: list(map(colliding_id, range(n)))}, 640)
 
 

@@ -95,7 +95,7 @@ async def test_each_asgi_mount_applies_its_own_dashboard_access_rules(tmp_path, 
     engine = create_engine(f"sqlite:///{tmp_path}/shop.db")
     landed = Landed("shop", engine, caller="anonymous")
     if has_browsers:
-        landed.browser_sync(key=lambda _user, name: name)
+        landed.browser_sync(key=lambda *_: None)
     mounts = [landed.asgi(only="webhooks"), landed.asgi(), landed.asgi(auth=lambda _: "ann")]
     statuses = []
     for mount in mounts:

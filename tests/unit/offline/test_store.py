@@ -18,8 +18,7 @@ from landed._internal.errors import (
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.log.offline import DeviceQueue, QueueLimits
 from landed.log.offline.models import EventIdReusedError, QueueError, QueueFullError
-from landed.log.offline.schema import status_of
-from landed.log.offline.store import QueueStore
+from landed.log.offline.store import QueueStore, list_blocked_events
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
@@ -156,7 +155,7 @@ def test_opening_a_queue_that_is_already_open_raises_an_error_with_the_owners_pi
         queue.enqueue(NOTES, 1, b"a")
         with pytest.raises(StorageInUseError, match="in use by pid"):
             DeviceQueue.open(tmp_path / "q.db")
-        assert status_of(tmp_path / "q.db").queued == 1, "looking is allowed"
+        assert list_blocked_events(tmp_path / "q.db") == [], "looking is allowed"
     DeviceQueue.open(tmp_path / "q.db").close()
 
 
@@ -174,7 +173,7 @@ def test_opening_a_file_that_is_not_an_offline_queue_raises_and_leaves_it_unchan
     with pytest.raises(IncompatibleStorageError):
         DeviceQueue.open(tmp_path / "text.db")
     with pytest.raises(ConfigurationError, match="no queue at"):
-        status_of(tmp_path / "none.db")
+        list_blocked_events(tmp_path / "none.db")
 
 
 @pytest.mark.real_loop
@@ -238,7 +237,7 @@ async def test_saves_from_several_threads_are_serialized_without_lock_errors(tmp
                         saving.enqueue(NOTES, 1, f"{thread}/{number}".encode()),  # noqa: B023
                     )
                 )
-                status_of(tmp_path / "q.db")
+                list_blocked_events(tmp_path / "q.db")
 
         await asyncio.gather(*[asyncio.to_thread(write, thread) for thread in range(4)])
         assert [entry.client_seq for _, entry in queue.pending()] == list(range(1, 201))

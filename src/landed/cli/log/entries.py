@@ -12,7 +12,6 @@ import typer
 
 from landed.cli.log.copy import copy
 from landed.cli.log.key import keygen
-from landed.cli.log.offline import queue
 from landed.cli.log.serve import serve
 from landed.cli.operator import CommandResult, command, key_of
 
@@ -58,9 +57,6 @@ log.command()(keygen)
 log.command()(copy)
 log.add_typer(
     projection, name="projection", help="Rebuild stored states from the log.", no_args_is_help=True
-)
-log.add_typer(
-    queue, name="queue", help="Inspect, sync and repair a device queue.", no_args_is_help=True
 )
 
 _Url = Annotated[

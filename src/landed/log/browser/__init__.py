@@ -1,4 +1,4 @@
-"""Browser sync: HTTP routes that accept events saved offline and stream other clients' events.
+"""Browser sync: HTTP routes that accept events saved offline.
 
 Experimental: this may change in any release.
 

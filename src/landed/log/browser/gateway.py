@@ -21,7 +21,7 @@ from fastapi import Depends, FastAPI, Request, Response
 from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect
 from starlette.responses import PlainTextResponse
-from starlette.types import ASGIApp, Message, Receive, Scope, Send
+from starlette.types import ASGIApp, Receive, Scope, Send
 
 from landed._internal.asgi import with_full_path
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, LandedError, Rejected
@@ -30,13 +30,6 @@ from landed.idempotency.key_store import is_anonymous, name_of
 from landed.log.aggregates.base import Aggregate, add_metadata, fold, validate_arguments
 from landed.log.aggregates.records import Address, Names
 from landed.log.aggregates.store import AggregateStore, ApplicationLog
-from landed.log.browser.stream import (
-    ClientPosition,
-    EventStreamResponse,
-    Follower,
-    Subscription,
-    stream_changes,
-)
 from landed.log.client.base import Log
 from landed.log.errors import VersionConflictError
 from landed.log.ids import AggregateKey, ClientId, EventId, UserId
@@ -63,8 +56,6 @@ EVENTS_MAX: Final = 1_000
 """Maximum events per write request. The client sends fewer if they are large."""
 QUEUED_MAX: Final = 10_000
 """Maximum events per recovery request, which carries only sequences and ids."""
-NAMES_MAX: Final = 32
-"""Maximum names per stream."""
 _TEXT_MAX: Final = 200
 
 _Number = Annotated[int, msgspec.Meta(ge=0, lt=2**53)]
@@ -175,8 +166,6 @@ def _files() -> dict[str, _File]:
 WRITE_S: Final = 12.0
 """Shorter than the browser's timeout, so that the browser receives the outcome."""
 _EVENT_TYPE: Final = 1
-_UNTYPED_KIND: Final = "offline"
-"""The kind name for aggregates that are identified by a string instead of a class."""
 
 _CONFLICTS_MAX: Final = 5
 _LOGGER: Final = logging.getLogger("landed")
@@ -207,14 +196,14 @@ class ResolvedName(NamedTuple):
 
 
 class Gateway:
-    """An ASGI application that accepts events from browsers and streams changes to them.
+    """An ASGI application that accepts the events that browsers have queued.
 
     Args:
         application: Application name. It is part of every key in the log, so it must not change.
         log: The application's event log.
         caller: A FastAPI dependency that returns the current user, or ``"anonymous"``.
         key: Called with the user and the name that the browser asked for. Returns the aggregate or
-            a string that identifies it, or None to deny access.
+            its key in the log, or None to deny access.
         check: Validates an uploaded event, and raises ``Rejected`` to reject it.
     """
 
@@ -233,7 +222,6 @@ class Gateway:
         self._caller = caller
         self._key = key
         self._check = check
-        self._follower = Follower(log.run_on_log)
         self._app: FastAPI | None = None
         self._fallback: ASGIApp | None = None
 
@@ -255,16 +243,7 @@ class Gateway:
             return
         if self._app is None:
             self._app = self._build_app(scope.get("app"))
-        streams = scope["landed.streams"] = []
-
-        async def unless_streamed(message: Message) -> None:
-            if not streams:
-                await send(message)
-
-        await self._app(scope, receive, unless_streamed)
-        # Stream only now, after the caller's dependencies, such as a database session, are closed.
-        for stream in streams:
-            await stream(scope, receive, send)
+        await self._app(scope, receive, send)
 
     def _build_app(self, parent: Any) -> FastAPI:
         """Build the FastAPI app that serves the ``/offline`` routes.
@@ -289,13 +268,6 @@ class Gateway:
                 self._recover(caller, await _body(request, QueuedNumbers))
             )
 
-        @app.get("/offline/events")
-        async def stream(request: Request, caller: Caller) -> Response:
-            request.scope["landed.streams"].append(
-                await _translate_errors(self._stream(caller, request))
-            )
-            return Response()
-
         @app.get("/offline/{name}")
         async def file(request: Request, name: str) -> Response:
             return serve_file(request, name)
@@ -310,11 +282,11 @@ class Gateway:
             rejection = EventRejection(
                 body.events[0].seq, "not_allowed", f"This user may not access {body.name!r}."
             )
-            return _write_response(body, Committed(0, 0), rejection)
+            return _write_response(body, 0, rejection)
         user, client_id = _identity(caller), self._client_id(caller, body.device)
         entries, rejected = await self._allowed(caller, body, named, client_id)
         if not entries:
-            return _write_response(body, Committed(0, 0), rejected)
+            return _write_response(body, 0, rejected)
         run = Run(0, named.key, entries, body.tried)
 
         async def append(store: AggregateStore) -> AppendResult | EventRejection:
@@ -323,30 +295,24 @@ class Gateway:
                 append_run, store.log, client_id=client_id, user_id=user_id, timeout_s=WRITE_S
             )
             if named.address is None:
-                found: AppendResult | EventRejection = await send(run)
-            else:
-                found = await _append_applicable(store, named.address, run, client_id, send)
-            if isinstance(found, Committed) and found.version is None:
-                return found._replace(version=(await store.log.details(run.key)).version)
-            return found
+                return await send(run)
+            return await _append_applicable(store, named.address, run, client_id, send)
 
         match await self._log.run(append):
             case EventRejection() as inapplicable:
-                return _write_response(body, Committed(0, 0), inapplicable)
-            case Committed() as found:
-                return _write_response(body, found, rejected if found.upto == run.last else None)
+                return _write_response(body, 0, inapplicable)
+            case Committed(upto):
+                return _write_response(body, upto, rejected if upto == run.last else None)
             case RunRejected(code, reason):
-                return _write_response(
-                    body, Committed(0, 0), EventRejection(run.first, f"log-{code}", reason)
-                )
+                return _write_response(body, 0, EventRejection(run.first, f"log-{code}", reason))
             case NotVisible():
                 return _write_response(
                     body,
-                    Committed(0, 0),
+                    0,
                     EventRejection(run.first, "outcome_unknown", UNKNOWN_OUTCOME_REASON),
                 )
             case Regressed(highest_seq):
-                return _write_response(body, Committed(0, 0), None, regressed=highest_seq)
+                return _write_response(body, 0, None, regressed=highest_seq)
 
     async def _allowed(
         self, caller: Any, body: SentEvents, named: ResolvedName, client_id: ClientId
@@ -416,38 +382,6 @@ class Gateway:
             }
         )
 
-    # --- streams ---
-
-    async def _stream(self, caller: Any, request: Request) -> Response:
-        query = request.query_params
-        names, after = query.getlist("name"), query.getlist("after")
-        if last := request.headers.get("last-event-id"):
-            after = last.split(".")
-        positions = [position for position in map(ClientPosition.of, after) if position]
-        if not len(names) == len(after) == len(positions) or not 1 <= len(names) <= NAMES_MAX:
-            raise _bad_request(
-                "The request has an invalid list of subscriptions. Pass between 1 and "
-                f"{NAMES_MAX} pairs of the query parameters `name` and `after`."
-            )
-        if max(map(len, names)) > _TEXT_MAX:
-            raise _bad_request(f"A name must not exceed {_TEXT_MAX} characters.")
-        if self._follower.is_full:
-            raise Rejected(
-                "temporarily_unavailable",
-                "This server has too many open streams. Retry later.",
-                status=503,
-                retryable=True,
-            )
-        wanted = []
-        for name, position in zip(names, positions, strict=True):
-            named = await self._resolve_name(caller, query.get("user", _identity(caller)), name)
-            wanted.append(Subscription(name, named and named.key, position))
-        user_id = UserId(self._id("user", _identity(caller)))
-        known_log = query.get("log", "")
-        return EventStreamResponse(
-            stream_changes(self._run_on_log, self._follower, wanted, user_id, known_log=known_log)
-        )
-
     # --- identities and names ---
 
     async def _resolve_name(self, caller: Any, claimed: str, name: str) -> ResolvedName | None:
@@ -462,12 +396,11 @@ class Gateway:
         if isinstance(found, Aggregate):
             address = self._log.locate(type(found), found.id)
             return ResolvedName(self._names.key_of(address), address)
-        if isinstance(found, str):
-            tenant = self._log.find_tenant()
-            return ResolvedName(self._names.aggregate(_UNTYPED_KIND, found, tenant), None)
+        if isinstance(found, AggregateKey):
+            return ResolvedName(found, None)
         raise ConfigurationError(
             f"The key function of landed.browser_sync() returned {found!r}. It must return "
-            "an aggregate, a string, or None to deny access."
+            "an aggregate, an AggregateKey, or None to deny access."
         )
 
     def _client_id(self, caller: Any, device: UUID) -> ClientId:
@@ -607,16 +540,12 @@ async def _render_rejection(_request: Request, error: Exception) -> Response:
 
 def _write_response(
     body: SentEvents,
-    found: Committed,
+    landed: int,
     rejection: EventRejection | None,
     *,
     regressed: int | None = None,
 ) -> Response:
-    document: dict[str, Any] = {
-        "device": body.device,
-        "landed": found.upto,
-        "version": found.version,
-    }
+    document: dict[str, Any] = {"device": body.device, "landed": landed}
     if rejection is not None:
         document["rejected"] = rejection._asdict()
     if regressed is not None:

@@ -87,27 +87,22 @@ class FeedFollower:
         self._position = position
         self._feed = feed
         self._readers: defaultdict[AggregateKey, set[Reader]] = defaultdict(set)
-        self._count = 0
         self._task: asyncio.Task[None] | None = None
 
     @contextmanager
-    def reading(self, keys: set[AggregateKey]) -> Iterator[Reader]:
-        """Yield a buffer that receives the changes to these aggregates while the block runs."""
+    def reading(self, key: AggregateKey) -> Iterator[Reader]:
+        """Yield a buffer that receives the changes to an aggregate while the block runs."""
         reader = Reader()
-        self._count += 1
-        for key in keys:
-            self._readers[key].add(reader)
+        self._readers[key].add(reader)
         if self._task is None:
             self._task = asyncio.create_task(self._follow())
         try:
             yield reader
         finally:
-            self._count -= 1
-            for key in keys:
-                self._readers[key].discard(reader)
-                if not self._readers[key]:
-                    del self._readers[key]
-            if not self._count:
+            self._readers[key].discard(reader)
+            if not self._readers[key]:
+                del self._readers[key]
+            if not self._readers:
                 self._task.cancel()
                 self._task = None
 
@@ -184,7 +179,7 @@ class Watch:
 
     async def batches(self, follower: FeedFollower) -> AsyncIterator[Batch]:
         """Yield each new batch of the aggregate's events in order, waiting for more indefinitely."""
-        with follower.reading({self._key}) as reader:
+        with follower.reading(self._key) as reader:
             while True:
                 entries = reader.take()
                 try:

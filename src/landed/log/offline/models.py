@@ -205,8 +205,7 @@ class Status(NamedTuple):
     """Synced events up to this sequence may have been deleted. 0 if none were."""
     blocked: tuple[Blocked, ...]
     used_bytes: int
-    limit_bytes: int | None
-    """None if the status was read with ``status_of``."""
+    limit_bytes: int
 
 
 # --- Planning the repair of a queue that was restored from a backup or copied.

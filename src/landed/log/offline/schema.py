@@ -207,26 +207,6 @@ COLUMNS: Final = "client_seq, event_id, event_ms, type_major, type_minor, value,
 """The columns that ``entry_of`` expects."""
 
 
-def status_of(path: str | Path) -> Status:
-    """Read a queue file, and return its event counts, its size and the aggregates that cannot sync.
-
-    This works even while another process has the queue open.
-
-    Raises:
-        ConfigurationError: The file does not exist.
-        IncompatibleStorageError: The file is not a queue.
-    """
-    sql = open_to_read(Path(path))
-    try:
-        page = sql.execute("PRAGMA page_size").fetchone()[0]
-        sql.execute("BEGIN")
-        return status_in(sql, page, None)
-    except sqlite3.Error as error:
-        raise StorageError(f"Cannot read {path}: {error}") from None
-    finally:
-        sql.close()
-
-
 def entry_of(row: tuple[Any, ...]) -> QueuedEvent:
     """Convert a row of the events table to a queued event."""
     seq, event_id, event_ms, major, minor, value, iv, attempted = row
@@ -234,7 +214,7 @@ def entry_of(row: tuple[Any, ...]) -> QueuedEvent:
     return QueuedEvent(seq, event, event_ms, major, minor, value, iv, bool(attempted))
 
 
-def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int | None) -> Status:
+def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int) -> Status:
     """Return a queue's event counts, its size and the aggregates that cannot sync.
 
     The caller must have opened a transaction, so that the values are consistent.

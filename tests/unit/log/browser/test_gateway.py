@@ -2,32 +2,32 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import pytest
 from fastapi import FastAPI
 from starlette.testclient import TestClient
 
 from landed import Landed
+from landed.log import AggregateKey
 
 PARTS = ("queue.js", "store.js", "sync.js", "tabs.js")
 
 
 def client() -> TestClient:
     landed = Landed("shop", "memory:", caller="anonymous")
-    landed.browser_sync(key=lambda _user, name: name)
+    landed.browser_sync(key=lambda *_: AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)))
     app = FastAPI()
     app.mount("/landed", landed.asgi())
     return TestClient(app)
 
 
-def test_the_browser_queues_javascript_is_served_gzipped_under_14_kb_and_supports_etags():
+def test_the_browser_queues_javascript_is_served_gzipped_under_10_kb_and_supports_etags():
     """Guards against a page that a slow network keeps from opening."""
     with client() as http:
         responses = [http.get(f"/landed/offline/{name}") for name in PARTS]
-        assert sum(int(response.headers["content-length"]) for response in responses) < 14_000
+        assert sum(int(response.headers["content-length"]) for response in responses) < 10_000
         assert all(response.headers["content-encoding"] == "gzip" for response in responses)
         known = {"if-none-match": responses[0].headers["etag"]}
         assert http.get("/landed/offline/queue.js", headers=known).status_code == 304
@@ -58,7 +58,7 @@ def test_the_browser_sync_endpoint_accepts_only_json_up_to_one_mebibyte():
 def test_the_browser_sync_endpoint_rejects_an_event_whose_data_could_not_be_decoded_later(
     data, landed
 ):
-    """Guards against one user's event that stops an aggregate's loads, streams or handlers for good."""
+    """Guards against one user's event that stops an aggregate's loads or handlers for good."""
     event = {"seq": 1, "id": str(uuid4()), "type": "noted", "ms": 1, "data": "HERE"}
     body = {"user": "anonymous", "device": str(uuid4()), "name": "a", "tried": 0, "events": [event]}
     with client() as http:
@@ -69,39 +69,3 @@ def test_the_browser_sync_endpoint_rejects_an_event_whose_data_could_not_be_deco
         ).json()
     assert found["landed"] == landed
     assert landed or found["rejected"]["code"] == "invalid_event"
-
-
-@pytest.mark.real_loop
-async def test_the_browser_sync_endpoint_closes_the_auth_dependency_before_it_streams_events():
-    """Guards against a session of the database for every reader, for minutes."""
-    did: list[str] = []
-
-    async def user():
-        yield "ann"
-        did.append("session closed")
-
-    landed = Landed("shop", "memory:", caller=user)
-    landed.browser_sync(key=lambda _user, name: name)
-    app = FastAPI()
-    app.mount("/landed", landed.asgi())
-    has_begun = asyncio.Event()
-
-    async def receive():
-        await has_begun.wait()
-        return {"type": "http.disconnect"}
-
-    async def send(message):
-        did.append(message["type"])
-        has_begun.set()
-
-    scope = {
-        "type": "http",
-        "method": "GET",
-        "path": "/landed/offline/events",
-        "headers": [],
-        "query_string": b"user=ann&name=home&after=0",
-    }
-    async with asyncio.timeout(60):
-        await app(scope, receive, send)
-    assert did[:2] == ["session closed", "http.response.start"]
-    await landed.close()

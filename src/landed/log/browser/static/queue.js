@@ -1,6 +1,6 @@
 // @ts-check
 // Experimental: this may change in any release.
-// The public API of the browser's offline event queue. store.js persists events, and sync.js sends and receives them.
+// The public API of the browser's offline event queue. store.js persists events, and sync.js sends them.
 
 import { Store } from "./store.js";
 import { Sync } from "./sync.js";
@@ -11,19 +11,17 @@ const STATUS_MS = 100;
 
 /**
  * @typedef {object} Event
+ * @property {number} seq Its sequence on this device.
  * @property {string} id
  * @property {string} type The event name.
  * @property {any} data
  * @property {number} ms When it was saved, as Unix time on the saving device's clock.
- * @property {boolean} isMine True if this user saved it, on any device.
- * @property {boolean} isWaiting True if the server has not confirmed it yet.
  */
 /**
  * @typedef {object} Status
  * @property {number} waiting The number of events that the server has not confirmed yet.
  * @property {number | null} sinceMs When the oldest of them was saved, as Unix time.
  * @property {string | null} lastError Why the last attempt failed.
- * @property {boolean} isLive True if the stream is connected and up to date.
  * @property {boolean} isPersistent True if the browser granted persistent storage.
  * @property {number} lost The number of events that were pending when the browser cleared the storage. Their outcome is unknown.
  * @property {{name: string, seq: number, code: string, detail: string, event: {id: string, type: string, ms: number, data: any}}[]} rejected
@@ -99,11 +97,9 @@ class Queue {
   #channel;
   #hooks;
   #closed = new AbortController();
-  /** @type {Set<{name: string, refresh: () => void}>} */
-  #views = new Set();
   /** @type {Set<(status: Status) => void>} */
   #watchers = new Set();
-  #state = { lastError: /** @type {string | null} */ (null), isLive: false };
+  #state = { lastError: /** @type {string | null} */ (null) };
   #isLeader = false;
   #showStatus = coalesce(async () => {
     if (this.#closed.signal.aborted) return;
@@ -113,8 +109,6 @@ class Queue {
   });
   /** @type {Promise<boolean> | null} */
   #persistRequest = null;
-  /** Names with saves that have not been broadcast yet. @type {Set<string>} */
-  #savedTo = new Set();
 
   /** @param {string} user @param {string} url @param {typeof globalThis.fetch} fetch @param {{onRejected?: Function, onRecovered?: Function}} hooks */
   constructor(user, url, fetch, hooks) {
@@ -123,9 +117,8 @@ class Queue {
     this.#hooks = hooks;
     this.#channel = new BroadcastChannel(this.#title);
     this.#sync = new Sync(this.#store, url, user, fetch, {
-      lastError: (lastError) => lastError !== this.#state.lastError && this.#broadcast({ state: { ...this.#state, lastError } }),
-      live: (isLive) => isLive !== this.#state.isLive && this.#broadcast({ state: { ...this.#state, isLive } }),
-      changed: (name) => this.#broadcast({ changed: name }),
+      lastError: (lastError) => lastError !== this.#state.lastError && this.#broadcast({ state: { lastError } }),
+      changed: () => this.#broadcast({ changed: true }),
       rejected: (rejection) => this.#handleRejection(rejection),
       recovered: (what) => void this.#hooks.onRecovered?.(what),
     });
@@ -139,7 +132,6 @@ class Queue {
     const { signal } = this.#closed;
     const wake = () => this.#sync.wake();
     addEventListener("online", wake, { signal });
-    addEventListener("offline", () => this.#sync.refollow(), { signal }); // an open stream does not detect this
     globalThis.document?.addEventListener("visibilitychange", wake, { signal });
     const work = async (/** @type {AbortSignal} */ leadership) => {
       this.#isLeader = true;
@@ -170,39 +162,13 @@ class Queue {
       throw new NotSavedError(`The storage failed, so nothing was saved: ${error.message || error.name}`, { cause: error });
     });
     this.#persistRequest ??= navigator.storage.persist(); // some browsers prompt the user, so wait for the first save
-    if (this.#savedTo.size === 0) queueMicrotask(() => this.#broadcastSaved()); // one broadcast per flush
-    for (const { name } of events) this.#savedTo.add(name);
+    this.#broadcast({ saved: true });
     return saved;
   }
 
-  /**
-   * Calls `show` with a name's committed events followed by its pending ones, now and after each change.
-   * @param {string} name At most 32 names are synced. The least recently followed one is evicted.
-   * @param {(events: Event[], asOfMs: number | null) => void} show `asOfMs` is when the events were last up to date, or null.
-   * @returns {() => void} A function that unsubscribes.
-   */
-  follow(name, show) {
-    /** @type {Event[]} */
-    let landed = [];
-    let seen = { after: 0, pack: 0, copy: -1 };
-    const subscribe = () => this.#store.subscribe(name).then(() => this.#broadcast({ wanted: true }));
-    const wanted = subscribe();
-    const read = async () => {
-      if (this.#closed.signal.aborted || !this.#views.has(view)) return;
-      await wanted;
-      const found = await this.#store.read(name, seen);
-      if (found.wanted === 0) await subscribe(); // the browser has cleared the storage
-      if (found.copy !== seen.copy) landed = [];
-      seen = found;
-      for (const { isMine, events } of found.batches) for (const event of events) landed.push({ ...event, isMine, isWaiting: false });
-      const own = found.own.map(({ seq, id, type, data, ms }) => ({ id, type, data, ms, isMine: true, isWaiting: seq > found.landed }));
-      show([...landed, ...own], found.asOfMs);
-    };
-    /** @type {{name: string, refresh: () => void}} */
-    const view = { name, refresh: coalesce(read) };
-    this.#views.add(view);
-    view.refresh();
-    return () => void this.#views.delete(view);
+  /** Returns a name's events that the server has not confirmed yet, oldest first. @param {string} name @returns {Promise<Event[]>} */
+  async pending(name) {
+    return (await this.#store.pending(name)).map(({ seq, id, type, data, ms }) => ({ seq, id, type, data, ms }));
   }
 
   /** Calls `show` with the status, now and after each change. Returns a function that unsubscribes. @param {(status: Status) => void} show @returns {() => void} */
@@ -227,7 +193,7 @@ class Queue {
   /** Resends a name's rejected events, after the cause of the rejection was fixed. @param {string} name */
   async resume(name) {
     await this.#store.resume(name);
-    this.#broadcast({ saved: [name] });
+    this.#broadcast({ saved: true });
   }
 
   /**
@@ -236,14 +202,14 @@ class Queue {
    */
   async drop(seq) {
     const isGone = await this.#store.drop(seq);
-    this.#broadcast({ saved: [...this.#views].map(({ name }) => name) });
+    this.#broadcast({ saved: true });
     return isGone;
   }
 
   /** Resets `status().lost`. Call it after informing the user. */
   async acknowledgeLoss() {
     await this.#store.acknowledgeLoss();
-    this.#broadcast({ saved: [] });
+    this.#broadcast({ changed: true });
   }
 
   /** Closes the queue in this tab. Pending events are sent by another tab, or when it is opened again. */
@@ -268,11 +234,6 @@ class Queue {
     if (whole && (await this.#hooks.onRejected?.(whole)) === "drop") await this.#store.drop(rejection.seq);
   }
 
-  #broadcastSaved() {
-    this.#broadcast({ saved: [...this.#savedTo] });
-    this.#savedTo.clear();
-  }
-
   /** Sends a message to all tabs, including this one. @param {any} message */
   #broadcast(message) {
     if (this.#closed.signal.aborted) return;
@@ -285,9 +246,7 @@ class Queue {
     if (message.state) this.#state = message.state;
     if (message.saved) this.#sync.send();
     if (message.awake) this.#sync.wake();
-    if (message.wanted) this.#sync.refollow();
     if (message.hello && this.#isLeader) this.#channel.postMessage({ state: this.#state });
-    for (const view of this.#views) if (view.name === message.changed || message.saved?.includes(view.name) || message.state) view.refresh();
-    if (!message.wanted && !message.hello) this.#showStatus();
+    if (!message.hello) this.#showStatus();
   }
 }

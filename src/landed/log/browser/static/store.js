@@ -3,15 +3,13 @@
 //
 //   device  the device id and the next sequence
 //   queue   local events that are not confirmed yet, by name and sequence, several per row
-//   names   per name: the highest sequence sent, the extent of the local copy, and any rejection
-//   log     the local copy of the log, as JSON text with several batches per row
+//   names   per name: the highest sequence sent, and any rejection
 
 /** @typedef {{seq: number, id: string, isGiven?: boolean, type: string, ms: number, data: any}} Entry `isGiven` is set if the page chose the id. */
 /** @typedef {{name: string, first: number, count: number, given: string[], text: string}} Pack Events of one name as JSON. They share a row because rows are expensive. */
 /** @typedef {Omit<Entry, "seq"> & {name: string}} New */
 /** @typedef {{seq: number, code: string, detail: string}} Rejection */
-/** @typedef {{name: string, tried: number, landed: number, landedBy: number, first: number, after: number, at: number, pack: number, copy: number, wanted: number, asOfMs: number | null, rejected: Rejection | null}} Name */
-/** @typedef {{name: string, version: number, at: number, isMine: boolean, events: {id: string, type: string, ms: number, data: any}[]}} Batch */
+/** @typedef {{name: string, tried: number, rejected: Rejection | null}} Name */
 /** @typedef {{device: string, name: string, tried: number, events: Entry[]}} Run */
 
 const FORMAT = 1;
@@ -20,8 +18,7 @@ const RUN_PACKS = 40;
 const PACK_EVENTS = 64;
 const RUN_CHARACTERS = 200_000; // the gateway accepts 1 MiB, and a character has up to four bytes
 const PACK_CHARACTERS = 50_000;
-const NAMES_MAX = 32;
-const STORES = ["device", "queue", "names", "log"];
+const STORES = ["device", "queue", "names"];
 
 /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
 const done = (request) =>
@@ -31,9 +28,7 @@ const done = (request) =>
   });
 
 /** Returns the stored state of a name, or its initial state. @param {IDBObjectStore} names @param {string} name @returns {Promise<Name>} */
-const getNameState = async (names, name) =>
-  (await done(names.get(name))) ??
-  { name, tried: 0, landed: 0, landedBy: 0, first: 0, after: 0, at: 0, pack: 0, copy: Math.random(), wanted: 0, asOfMs: null, rejected: null };
+const getNameState = async (names, name) => (await done(names.get(name))) ?? { name, tried: 0, rejected: null };
 
 /** Returns the key range of a name's packs that start between two sequences. @param {string} name @param {number} from @param {number} upto */
 const ofName = (name, from = 0, upto = Infinity) => IDBKeyRange.bound([name, from], [name, upto, Infinity]);
@@ -96,7 +91,6 @@ export class Store {
         const queue = db.createObjectStore("queue", { keyPath: ["name", "first", "count"] });
         queue.createIndex("given", "given", { unique: true, multiEntry: true });
         db.createObjectStore("names", { keyPath: "name" });
-        db.createObjectStore("log", { keyPath: ["name", "pack"] });
       };
       request.onerror = () => {
         this.#opened = null;
@@ -122,8 +116,8 @@ export class Store {
    * Runs one transaction, which is rolled back on an error. If the browser has closed the connection,
    * it is reopened once.
    * @template T
-   * @param {"readonly" | "readwrite" | "strict"} mode "strict" flushes to disk. Data that can be fetched again does not need it.
-   * @param {(stores: {device: IDBObjectStore, queue: IDBObjectStore, names: IDBObjectStore, log: IDBObjectStore}) => Promise<T>} work
+   * @param {"readonly" | "readwrite" | "strict"} mode "strict" flushes to disk. A change that a resend would repeat does not need it.
+   * @param {(stores: {device: IDBObjectStore, queue: IDBObjectStore, names: IDBObjectStore}) => Promise<T>} work
    * @returns {Promise<T>}
    */
   async #run(mode, work) {
@@ -139,8 +133,8 @@ export class Store {
       tx.onabort = () => reject(tx.error ?? new Error("The transaction was aborted."));
     });
     try {
-      const [device, queue, names, log] = STORES.map((name) => tx.objectStore(name));
-      const result = await work({ device, queue, names, log });
+      const [device, queue, names] = STORES.map((name) => tx.objectStore(name));
+      const result = await work({ device, queue, names });
       tx.commit?.();
       await ended;
       return result;
@@ -234,7 +228,7 @@ export class Store {
         const known = await getNameState(names, name);
         if (known.rejected) continue;
         let size = 0;
-        const waiting = (await waitingOf(queue, known, RUN_PACKS)).slice(0, RUN_EVENTS);
+        const waiting = (await waitingOf(queue, name, RUN_PACKS)).slice(0, RUN_EVENTS);
         const events = waiting.filter((event, index) => (size += JSON.stringify(event).length) < RUN_CHARACTERS || index === 0);
         if (events.length === 0) continue;
         const tried = Math.max(known.tried, events.at(-1)?.seq ?? 0);
@@ -246,29 +240,25 @@ export class Store {
   }
 
   /**
-   * Records that a name's events up to a sequence are committed at or before a version. They stay visible until
-   * the local copy reaches that version.
-   * @param {string} name @param {number} upto @param {number} version
+   * Removes a name's events up to a sequence, because they are committed.
+   * @param {string} name @param {number} upto
    * @param {boolean} isFull True if the storage is full. The events are then only deleted, which frees space.
    */
-  markCommitted(name, upto, version, isFull = false) {
+  markCommitted(name, upto, isFull = false) {
     return this.#run("readwrite", async ({ device, queue, names }) => {
+      await removeUpto(queue, name, upto);
+      if (isFull) return;
       const known = await getNameState(names, name);
-      const landed = Math.max(known.landed, upto);
-      const landedBy = Math.max(known.landedBy, version);
-      if (!isFull) {
-        names.put({ ...known, landed, landedBy });
-        await renewIdentity(device, queue, names);
-      }
-      if (known.wanted > 0 && known.after < landedBy && !isFull) return;
-      await removeUpto(queue, name, landed);
+      // While the leader changes, two tabs may get different responses for one event.
+      if (known.rejected && known.rejected.seq <= upto) names.put({ ...known, rejected: null });
+      await renewIdentity(device, queue);
     });
   }
 
   /** Records a permanent rejection, which blocks the name. @param {Run} run @param {Rejection} rejection */
   markRejected(run, rejection) {
     return this.#run("readwrite", async ({ queue, names }) => {
-      if (!(await eventAt(queue, run.name, rejection.seq))) return; // it arrived on the stream meanwhile, so it is committed
+      if (!(await eventAt(queue, run.name, rejection.seq))) return; // another tab has seen it committed
       names.put({ ...(await getNameState(names, run.name)), tried: run.tried, rejected: rejection });
     });
   }
@@ -290,7 +280,7 @@ export class Store {
         if (!(await eventAt(queue, name, seq))) continue;
         const known = await getNameState(names, name);
         const isRejected = known.rejected?.seq === seq;
-        if (seq <= known.landed || (seq <= known.tried && !isRejected)) return false;
+        if (seq <= known.tried && !isRejected) return false;
         await remove(queue, name, [seq]);
         if (isRejected) names.put({ ...known, rejected: null });
         return true;
@@ -318,94 +308,13 @@ export class Store {
       device.put(next, "next");
       names.put({ ...(await getNameState(names, name)), rejected: plan.rejected, tried: plan.rejected?.seq ?? 0 });
       device.put(true, "copyDetected");
-      await renewIdentity(device, queue, names);
+      await renewIdentity(device, queue);
     });
   }
 
-  /**
-   * Appends batches to a name's local copy, and removes the events that they contain from the queue.
-   * @param {string} name @param {Batch[]} batches @returns {Promise<boolean>} False if earlier batches are missing.
-   */
-  receive(name, batches) {
-    return this.#run("readwrite", async ({ queue, names, log }) => {
-      const known = await getNameState(names, name);
-      const fresh = batches.filter(({ version }) => version > known.after); // batches may be delivered twice
-      if (fresh.length === 0) return true;
-      if (fresh[0].version > known.after + 1) return false;
-      const { version: after, at } = fresh[fresh.length - 1];
-      Object.assign(known, { first: known.first || fresh[0].version, after, at });
-      const text = JSON.stringify(fresh.map(({ version, isMine, events }) => ({ version, isMine, events })));
-      // One row per event would make loading slow, so extend the last row until it is large.
-      const row = known.pack && (await done(log.get([name, known.pack])));
-      if (row && row.text.length < PACK_CHARACTERS) log.put({ ...row, text: `${row.text.slice(0, -1)},${text.slice(1)}` });
-      else log.put({ name, pack: (known.pack = fresh[0].version), text });
-      const ids = new Set(fresh.flatMap(({ isMine, events }) => (isMine ? events.map(({ id }) => id) : [])));
-      // This device's events commit in order, so they are at the front of the queue.
-      const first = ids.size > 0 ? eventsOf(await done(queue.getAll(ofName(name), 3 + ids.size / 20))) : [];
-      const seen = first.filter(({ id }) => ids.has(id)).map(({ seq }) => seq);
-      if (seen.length > 0 && seen.at(-1) === first[seen.length - 1].seq) await removeUpto(queue, name, seen.at(-1) ?? 0);
-      else if (seen.length > 0) await remove(queue, name, seen);
-      if (known.rejected && seen.includes(known.rejected.seq)) known.rejected = null;
-      if (known.after >= known.landedBy) await removeUpto(queue, name, known.landed);
-      names.put({ ...known, asOfMs: Date.now() });
-      return true;
-    });
-  }
-
-  /**
-   * Subscribes to a name, and returns all subscriptions, most recent first. Beyond 32 subscriptions, the oldest
-   * one's local copy is deleted.
-   * @param {string} [wanted] @returns {Promise<Name[]>}
-   */
-  subscribe(wanted) {
-    return this.#run("readwrite", async ({ names, log }) => {
-      /** @type {Name[]} */
-      let all = (await done(names.getAll())).filter((one) => one.wanted > 0);
-      all.sort((one, other) => other.wanted - one.wanted);
-      if (wanted !== undefined && wanted !== all[0]?.name) {
-        const newest = { ...(await getNameState(names, wanted)), wanted: 1 + (all[0]?.wanted ?? 0) };
-        names.put(newest);
-        all = [newest, ...all.filter(({ name }) => name !== wanted)];
-      }
-      for (const one of all.splice(NAMES_MAX)) discardCopy(names, log, { ...one, wanted: -1 }, 0); // until it is followed again
-      return all;
-    });
-  }
-
-  /** Records that the local copies of these names are up to date. @param {string[]} current */
-  confirm(current) {
-    return this.#run("readwrite", async ({ names }) => {
-      for (const name of current) names.put({ ...(await getNameState(names, name)), asOfMs: Date.now() });
-    });
-  }
-
-  /** Discards a name's local copy, because the log was trimmed or replaced. @param {string} name @param {number} after */
-  reset(name, after) {
-    return this.#run("readwrite", async ({ queue, names, log }) => {
-      const known = await getNameState(names, name);
-      await removeUpto(queue, name, known.landed);
-      discardCopy(names, log, { ...known, landedBy: 0 }, after);
-    });
-  }
-
-  /**
-   * Returns a name's new batches and its queued events.
-   * @param {string} name
-   * @param {{after: number, pack: number, copy: number}} seen The version and the copy that the caller already has.
-   * @returns {Promise<Name & {batches: Batch[], own: Entry[]}>}
-   */
-  read(name, seen) {
-    return this.#run("readonly", async ({ queue, names, log }) => {
-      const known = await getNameState(names, name);
-      const { after, pack } = known.copy === seen.copy ? seen : { after: 0, pack: 0 };
-      const [rows, own] = await Promise.all([
-        known.after > after ? done(log.getAll(IDBKeyRange.bound([name, pack], [name, Infinity]))) : [],
-        done(queue.getAll(ofName(name))),
-      ]);
-      /** @type {Batch[]} */
-      const batches = rows.flatMap(({ text }) => JSON.parse(text)).filter(({ version }) => version > after);
-      return { ...known, batches, own: eventsOf(own) };
-    });
+  /** Returns a name's unconfirmed events, in order. @param {string} name @returns {Promise<Entry[]>} */
+  pending(name) {
+    return this.#run("readonly", ({ queue }) => waitingOf(queue, name));
   }
 
   /**
@@ -419,12 +328,11 @@ export class Store {
       const rejected = [];
       for (const name of await namesIn(queue)) {
         const known = await getNameState(names, name);
-        const partly = await waitingOf(queue, known, 1);
+        const [oldest] = await waitingOf(queue, name, 1);
         /** @type {any[]} */
-        const others = await done(queue.getAllKeys(ofName(name, (partly.at(-1)?.seq ?? known.landed) + 1)));
-        if (partly.length === 0) continue;
-        waiting += partly.length + others.reduce((sum, key) => sum + key[2], 0);
-        sinceMs = Math.min(sinceMs ?? partly[0].ms, partly[0].ms);
+        const packs = await done(queue.getAllKeys(ofName(name)));
+        waiting += packs.reduce((sum, key) => sum + key[2], 0);
+        sinceMs = Math.min(sinceMs ?? oldest.ms, oldest.ms);
         const event = known.rejected && (await eventAt(queue, name, known.rejected.seq));
         if (event && known.rejected) rejected.push({ ...known.rejected, name, event });
       }
@@ -441,16 +349,8 @@ export class Store {
   queued(name) {
     return this.#run("readonly", async ({ device, queue, names }) => {
       const known = await getNameState(names, name);
-      const events = (await waitingOf(queue, known)).map(({ seq, id }) => ({ seq, id, isTried: seq <= known.tried }));
+      const events = (await waitingOf(queue, name)).map(({ seq, id }) => ({ seq, id, isTried: seq <= known.tried }));
       return { device: /** @type {string} */ (await done(device.get("id"))), events };
-    });
-  }
-
-  /** Returns the id of the log that the local copy came from. @param {string} [log] A new id to store. @returns {Promise<string>} */
-  source(log) {
-    return this.#run(log ? "readwrite" : "readonly", async ({ device }) => {
-      if (log) device.put(log, "log");
-      return log ?? (await done(device.get("log"))) ?? "";
     });
   }
 
@@ -459,12 +359,6 @@ export class Store {
     await this.close();
     await done(indexedDB.deleteDatabase(this.#title));
   }
-}
-
-/** @param {IDBObjectStore} names @param {IDBObjectStore} log @param {Name} known @param {number} after */
-function discardCopy(names, log, known, after) {
-  log.delete(IDBKeyRange.bound([known.name], [known.name, Infinity]));
-  names.put({ ...known, first: after && after + 1, after, at: 0, pack: 0, copy: Math.random(), asOfMs: null });
 }
 
 /** Returns the names that have queued events. @param {IDBObjectStore} queue */
@@ -481,23 +375,19 @@ async function namesIn(queue) {
 
 /**
  * Returns a name's unconfirmed events, from at most `packs` packs.
- * @param {IDBObjectStore} queue @param {Name} known @param {number} [packs]
+ * @param {IDBObjectStore} queue @param {string} name @param {number} [packs]
  */
-async function waitingOf(queue, { name, landed }, packs) {
-  const from = await packAt(queue, name, landed + 1); // it may start with committed events
-  const some = await done(queue.getAll(ofName(name, from?.first ?? landed), packs));
-  const events = eventsOf(some).filter(({ seq }) => seq > landed);
-  return events.length > 0 || !from ? events : eventsOf(await done(queue.getAll(ofName(name, landed + 1), packs)));
+async function waitingOf(queue, name, packs) {
+  return eventsOf(await done(queue.getAll(ofName(name), packs)));
 }
 
 /**
  * Generates a new device id if a copy of this device was detected and all events are committed. The id cannot
- * change earlier, because the copy may failure the same events and the log deduplicates them per id.
- * @param {IDBObjectStore} device @param {IDBObjectStore} queue @param {IDBObjectStore} names
+ * change earlier, because the copy may resend the same events and the log deduplicates them per id.
+ * @param {IDBObjectStore} device @param {IDBObjectStore} queue
  */
-async function renewIdentity(device, queue, names) {
-  if (!(await done(device.get("copyDetected")))) return;
-  for (const name of await namesIn(queue)) if ((await waitingOf(queue, await getNameState(names, name), 1)).length > 0) return;
+async function renewIdentity(device, queue) {
+  if (!(await done(device.get("copyDetected"))) || (await done(queue.count())) > 0) return;
   device.put(crypto.randomUUID(), "id");
   device.delete("copyDetected");
 }

@@ -1,11 +1,10 @@
 // @ts-check
-// The leader tab's sync loops, which send queued events in order and copy the log's events.
+// The leader tab's sync loop, which sends queued events in order.
 // Requests are retried indefinitely, and only a response from the gateway itself changes the queue.
 
 /** @typedef {import("./store.js").Run} Run */
 /** @typedef {import("./store.js").Rejection} Rejection */
-/** @typedef {import("./store.js").Batch} Batch */
-/** @typedef {{landed: number, version: number, rejected?: Rejection, regressed?: number}} WriteResponse */
+/** @typedef {{landed: number, rejected?: Rejection, regressed?: number}} WriteResponse */
 /** @typedef {{failure: string, afterMs: number, isFromGateway: boolean}} Failure A transient failure or an unknown outcome. `isFromGateway` is set if the gateway reported it. */
 
 import { WakeUp } from "./tabs.js";
@@ -14,7 +13,6 @@ const RESPONSE_TIMEOUT_MS = 20_000; // longer than the gateway's write timeout, 
 const IN_FLIGHT_MS = 15_000; // how long a request without a response may still commit
 const PAUSE_FIRST_MS = 500;
 const PAUSE_MAX_MS = 60_000;
-const STREAM_TIMEOUT_MS = 40_000; // the gateway sends a heartbeat every 15 s
 const KEEPALIVE_BYTES = 32 * 1024; // smaller requests continue after the page is closed
 
 // Delays use a monotonic clock.
@@ -28,11 +26,6 @@ export class Sync {
   #callbacks;
   #saved = new WakeUp();
   #sendAgain = new WakeUp();
-  #listenAgain = new WakeUp();
-  /** Aborts the stream, so that it reconnects with the current names. */
-  #stream = new AbortController();
-  /** True if the last request got no response. Only the send loop then probes the connection. */
-  #isDisconnected = false;
   /** Names that are in backoff after a transient error from the gateway. @type {Map<string, {failures: number, untilMs: number}>} */
   #inBackoff = new Map();
   /** Per name: the highest sequence this page sent, and when a response was last missed. A full store cannot record this. @type {Map<string, {tried: number, noResponseAtMs: number}>} */
@@ -40,7 +33,7 @@ export class Sync {
 
   /**
    * @param {import("./store.js").Store} store @param {string} url @param {string} user @param {typeof globalThis.fetch} fetch
-   * @param {{lastError: (words: string | null) => void, live: (isLive: boolean) => void, changed: (name: string) => void,
+   * @param {{lastError: (words: string | null) => void, changed: () => void,
    *   rejected: (rejection: Rejection & {name: string}) => Promise<void>, recovered: (plan: object) => void}} callbacks
    */
   constructor(store, url, user, fetch, callbacks) {
@@ -51,13 +44,17 @@ export class Sync {
     this.#callbacks = callbacks;
   }
 
-  /** @param {AbortSignal} leadership */
+  /** Sends until this tab stops being the leader, restarting after errors. @param {AbortSignal} leadership */
   async run(leadership) {
-    leadership.addEventListener("abort", () => {
-      this.wake();
-      this.#stream.abort();
-    });
-    await Promise.all([this.#supervise(leadership, () => this.#send(leadership)), this.#supervise(leadership, () => this.#listen(leadership))]);
+    leadership.addEventListener("abort", () => this.wake());
+    while (!leadership.aborted) {
+      try {
+        await this.#send(leadership);
+      } catch (error) {
+        if (!leadership.aborted) this.#callbacks.lastError(`${/** @type {Error} */ (error).name}: ${/** @type {Error} */ (error).message}`);
+        await new Promise((resolve) => setTimeout(resolve, 2_000));
+      }
+    }
   }
 
   /** Wakes the send loop after a save. */
@@ -70,24 +67,6 @@ export class Sync {
     for (const one of this.#inBackoff.values()) one.untilMs = 0;
     this.#saved.signal();
     this.#sendAgain.signal();
-    this.#listenAgain.signal();
-  }
-
-  /** Reconnects the stream with the current subscriptions. */
-  refollow() {
-    this.#stream.abort();
-  }
-
-  /** Runs a loop until this tab stops being the leader, restarting it after errors. @param {AbortSignal} leadership @param {() => Promise<void>} loop */
-  async #supervise(leadership, loop) {
-    while (!leadership.aborted) {
-      try {
-        await loop();
-      } catch (error) {
-        if (!leadership.aborted) this.#callbacks.lastError(`${/** @type {Error} */ (error).name}: ${/** @type {Error} */ (error).message}`);
-        await new Promise((resolve) => setTimeout(resolve, 2_000));
-      }
-    }
   }
 
   /** @param {AbortSignal} leadership */
@@ -99,7 +78,6 @@ export class Sync {
       const inBackoff = new Set(pauses.map(([name]) => name));
       const run = await this.#store.take(last, inBackoff).catch(ifFull(() => this.#store.take(last, inBackoff, true)));
       if (run === null) {
-        this.#setDisconnected(false); // with nothing to send, the stream must probe the connection
         if (pauses.length === 0) this.#callbacks.lastError(null);
         await this.#saved.wait(Math.min(...pauses.map(([, { untilMs }]) => untilMs)) - now());
         continue;
@@ -111,7 +89,6 @@ export class Sync {
       const left = { tried: Math.max(tried, events.at(-1)?.seq ?? 0), noResponseAtMs: before.noResponseAtMs };
       this.#sent.set(name, left);
       const response = await this.#post("events", run.device, { name, tried }, events.map(asJson));
-      this.#setDisconnected("failure" in response && !response.isFromGateway);
       if ("failure" in response) {
         left.noResponseAtMs = now();
         this.#callbacks.lastError(response.failure);
@@ -133,12 +110,6 @@ export class Sync {
     }
   }
 
-  /** @param {boolean} isDisconnected */
-  #setDisconnected(isDisconnected) {
-    if (this.#isDisconnected && !isDisconnected) this.#listenAgain.signal();
-    this.#isDisconnected = isDisconnected;
-  }
-
   /** Puts one name in backoff while the others continue. @param {string} name @param {number} atLeastMs */
   #backOff(name, atLeastMs) {
     const failures = 1 + (this.#inBackoff.get(name)?.failures ?? 0);
@@ -149,8 +120,8 @@ export class Sync {
   async #handleResponse(run, response) {
     const { name } = run;
     if (response.landed >= run.events[0].seq) {
-      const { landed, version } = response;
-      await this.#store.markCommitted(name, landed, version).catch(ifFull(() => this.#store.markCommitted(name, landed, version, true)));
+      const { landed } = response;
+      await this.#store.markCommitted(name, landed).catch(ifFull(() => this.#store.markCommitted(name, landed, true)));
     }
     if (response.rejected) {
       this.#sent.delete(name);
@@ -158,7 +129,7 @@ export class Sync {
       await this.#callbacks.rejected({ ...response.rejected, name });
     }
     if (response.regressed !== undefined) await this.#recover(name, response.regressed);
-    this.#callbacks.changed(name);
+    this.#callbacks.changed();
   }
 
   /** Repairs the queue when the log has events under this device id that it never sent. @param {string} name @param {number} highest */
@@ -202,86 +173,6 @@ export class Sync {
       return { ...failure, failure: "no connection" };
     }
   }
-
-  /** @param {AbortSignal} leadership */
-  async #listen(leadership) {
-    let failures = 0;
-    while (!leadership.aborted) {
-      this.#stream = new AbortController();
-      const { signal } = this.#stream;
-      const names = await this.#store.subscribe();
-      if (names.length === 0) {
-        if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
-        continue;
-      }
-      try {
-        const query = new URLSearchParams({ user: this.#user, log: await this.#store.source() });
-        for (const { name, after, at, first } of names) {
-          query.append("name", name);
-          query.append("after", `${after}-${at}-${first}`); // lets the gateway detect a replaced history
-        }
-        const response = await this.#fetch(`${this.#url}events?${query}`, {
-          headers: { Accept: "text/event-stream" },
-          cache: "no-store",
-          redirect: "manual",
-          signal,
-        });
-        if (response.ok && response.body && response.headers.get("Content-Type")?.startsWith("text/event-stream")) {
-          failures = 0;
-          await this.#copy(response.body, names.map(({ name }) => name));
-        }
-      } catch (error) {
-        // Reconnect from the stored position. With a full store, sending continues but copying stops.
-        if (/** @type {Error} */ (error).name === "QuotaExceededError") this.#callbacks.lastError("not enough storage for incoming events");
-      }
-      this.#callbacks.live(false);
-      if (!signal.aborted) await this.#listenAgain.wait(this.#isDisconnected ? Infinity : pauseMs(++failures));
-    }
-  }
-
-  /** @param {ReadableStream<Uint8Array>} body @param {string[]} names */
-  async #copy(body, names) {
-    const reader = body.getReader();
-    const decoder = new TextDecoder();
-    let text = "";
-    for (;;) {
-      const silence = setTimeout(() => this.#stream.abort(), STREAM_TIMEOUT_MS);
-      const { done, value } = await reader.read().finally(() => clearTimeout(silence));
-      if (done) return;
-      const messages = (text + decoder.decode(value, { stream: true })).split("\n\n");
-      text = messages.pop() ?? "";
-      await this.#take(messages.map(parse), names);
-    }
-  }
-
-  /** @param {{event: string, data: any}[]} messages @param {string[]} names */
-  async #take(messages, names) {
-    /** @type {Batch[]} */
-    let batches = [];
-    const flush = async () => {
-      for (const [name, some] of Map.groupBy(batches, (batch) => batch.name)) {
-        if (!(await this.#store.receive(name, some))) this.#stream.abort(); // reconnect from the stored position
-        this.#callbacks.changed(name);
-      }
-      batches = [];
-    };
-    for (const { event, data } of messages) {
-      if (event === "batch") batches.push(data);
-      if (event === "log") await this.#store.source(data.log);
-      if (event === "forbidden") names.splice(names.indexOf(data.name), 1);
-      if (event === "reset" || event === "forbidden") {
-        await flush();
-        await this.#store.reset(data.name, data.after ?? 0);
-        this.#callbacks.changed(data.name);
-      }
-      if (event === "live") {
-        await flush();
-        await this.#store.confirm(names);
-        this.#callbacks.live(true);
-      }
-    }
-    await flush();
-  }
 }
 
 /** @param {import("./store.js").Entry} entry */
@@ -289,16 +180,6 @@ const asJson = ({ seq, id, type, ms, data }) => JSON.stringify({ seq, id, type, 
 
 /** @template T @param {() => Promise<T>} otherwise @returns {(error: Error) => Promise<T>} */
 const ifFull = (otherwise) => (error) => (error.name === "QuotaExceededError" ? otherwise() : Promise.reject(error));
-
-/** Parses one server-sent event. @param {string} text */
-function parse(text) {
-  const fields = { event: "", data: "" };
-  for (const line of text.split("\n")) {
-    if (line.startsWith("event: ")) fields.event = line.slice(7);
-    if (line.startsWith("data: ")) fields.data = line.slice(6);
-  }
-  return { event: fields.event, data: fields.data && JSON.parse(fields.data) };
-}
 
 /** Returns the backoff delay with jitter. @param {number} failures The number of consecutive failures. */
 const pauseMs = (failures) => Math.min(PAUSE_MAX_MS, PAUSE_FIRST_MS * 2 ** Math.min(failures - 1, 10)) * (0.5 + Math.random() / 2);
