@@ -26,6 +26,7 @@ from landed.inbox.admission import read_provider_events
 from landed.inbox.classification import find_differences
 from landed.inbox.provider import Provider
 from landed.inbox.registry import sources_of
+from landed.log.limits import Limits
 from landed.log.model import Appended, Write
 from landed.log.offline.models import plan_repair
 from landed.log.protocol.messages import WatchChanges
@@ -355,7 +356,7 @@ def test_the_cost_of_processing_uuids_with_colliding_hashes_is_linear_in_their_n
         plan_repair(0, key(1), (), owners=dict(enumerate(ids)), reported=0)
 
     def watch(ids: list[UUID]) -> None:
-        watches = Watches(SimpleNamespace(position=0, submit=lambda *_: None), loop, 0)
+        watches = Watches(SimpleNamespace(position=0, submit=lambda *_: None), loop, Limits())
         wanted = [WatchChanges(ids=frozenset({id})) for id in ids]
         for watcher in [watches.begin(one, list, "ann", None) for one in wanted]:
             watches.end(watcher)

@@ -65,7 +65,7 @@ class EmbeddedLog(Log):
         response: WireResponse
         if isinstance(request, ListAggregates):
             listed: asyncio.Future[WireResponse] = asyncio.get_running_loop().create_future()
-            list_page(request, self._engine, listed.set_result)
+            list_page(request, self._engine, listed.set_result, num_shards=1)
             response = await asyncio.shield(listed)
         else:
             check_values(request)

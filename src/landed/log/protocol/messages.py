@@ -159,6 +159,7 @@ class ListedAggregate(NamedTuple):
     first_version: int
     version: int
     last_ms: int
+    """0 if the aggregate is deleted."""
 
 
 class ListedAggregates(NamedTuple):

@@ -175,7 +175,7 @@ class Access:
         try:
             key = base64.b64decode(presented, validate=True)
         except (binascii.Error, ValueError):
-            return Failure(KEY_UNKNOWN)
+            return Failure(KEY_MISSING if asked.api_key is None else KEY_UNKNOWN)
         if asked.api_key is not None and len(key) != KEY_BYTES:
             return Failure(
                 KEY_UNKNOWN
@@ -183,7 +183,10 @@ class Access:
         # The lookup is by hash, so its timing reveals nothing about the key.
         caller = self._callers.get(hashed(key))
         if caller is None:  # checked first, because verifying a signature is expensive
-            return Failure(KEY_UNKNOWN)
+            if asked.api_key is not None:
+                return Failure(KEY_UNKNOWN)
+            detail = "set LANDED_API_KEY, or register the key pair with `landed log keygen`"
+            return Failure(KEY_MISSING, {"detail": detail})
         if asked.public_key is None:
             return caller
         public = verify_proof(asked, now_ms())

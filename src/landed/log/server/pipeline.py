@@ -14,7 +14,20 @@ from typing import Final
 
 from msgspec import Struct
 
-from landed.log.model import Busy, FeedPage, FeedRead, Misrouted, Request, Unknown, Write
+from landed.log.ids import ClientId
+from landed.log.limits import ROUTING_RULES, Limits
+from landed.log.model import (
+    Busy,
+    Delete,
+    FeedPage,
+    FeedRead,
+    Misrouted,
+    Request,
+    Trim,
+    Unknown,
+    Write,
+)
+from landed.log.model.validation import check_routing
 from landed.log.protocol.connection import (
     NEED_DATA,
     ProtocolViolation,
@@ -34,9 +47,10 @@ from landed.log.protocol.messages import (
     Probe,
     ProbedLog,
     WatchChanges,
+    WireRequest,
     WireResponse,
 )
-from landed.log.server.access import UNKNOWN_CALLER, Access, Caller, now_ms, record
+from landed.log.server.access import UNKNOWN_CALLER, WRONG_CLIENT, Access, Caller, now_ms, record
 from landed.log.server.state import LATENCY_MAX_MS, Share, Shared, Watcher
 from landed.log.storage.interface import Engine
 from landed.log.storage.listing import list_page
@@ -56,10 +70,26 @@ def _identified(identify: Identify) -> Identified | Failure:
     return public if isinstance(public, Failure) else Identified(client_id_of(public))
 
 
+def _check_watch_routing(wanted: WatchChanges, limits: Limits) -> Misrouted | None:
+    """Return the rejection of a watch that does not select exactly one shard, or ``None``."""
+    count = limits.num_shards
+    if wanted.shard is not None:
+        return None if wanted.shard < count else Misrouted(True, count, "there is no such shard")
+    if count == 1:
+        return None
+    ids = (wanted.orgs, wanted.types, wanted.ids)[ROUTING_RULES.index(limits.routing_rule)]
+    if not ids:
+        return Misrouted(True, count, f"set shard_id, or filter by {limits.routing_rule}")
+    if len({id_.int % count for id_ in ids}) > 1:
+        return Misrouted(False, count, "the ids are on different shards")
+    return None
+
+
 def dispatch(
     request: Request | Identify | Probe | ListRequest,
     engine: Engine,
     done: Callable[[WireResponse | Failure], None],
+    num_shards: int,
 ) -> None:
     """Start executing a request.
 
@@ -71,7 +101,7 @@ def dispatch(
         identity = engine.identity
         done(ProbedLog(identity.log_id, identity.restore_epoch, engine.position))
     elif isinstance(request, ListRequest):
-        list_page(request, engine, done)
+        list_page(request, engine, done, num_shards)
     else:
         engine.submit(request, done)
 
@@ -132,6 +162,7 @@ class RequestPipeline:
     __slots__ = (
         "_held",
         "_is_ending",
+        "_proven_id",
         "_requests_max",
         "_shared",
         "_wire",
@@ -192,6 +223,7 @@ class RequestPipeline:
         self._is_ending = False
         self.violation = None
         self.caller = None
+        self._proven_id: ClientId | None = None  # only without access control
         self.owed_s = 0.0
         self.share = None
         self.undecoded = 0
@@ -259,7 +291,7 @@ class RequestPipeline:
         shared, caller = self._shared, self.caller
         if caller is not None:
             room = min(room, ceil((TURN_S - self.owed_s) / REQUEST_S))
-        elif shared.access is not None:
+        elif shared.access is not None or self._proven_id is not None:
             return 0
         writes = self._wire.plain_writes(room, WEIGHED_BYTES)
         shared.counters.requests[_WRITE] += len(writes)
@@ -295,7 +327,7 @@ class RequestPipeline:
             self.owed_s += REQUEST_S + cost_s
         elif cost_s > LIGHT_S:
             self.owed_s += cost_s
-        if shared.access is not None and (early := self._authorize(shared.access, received)):
+        if early := self._admit(received.request):
             self._begin(received).done(early)
         elif isinstance(received.request, Write):
             exchange = self._begin(received)
@@ -362,24 +394,46 @@ class RequestPipeline:
         if undecoded:
             self._shared.admission.dropped(undecoded)
 
-    def _authorize(self, access: Access, received: Received) -> Identified | Failure | None:
-        """Check a client's credentials and its permission to make a request.
+    def _admit(self, request: WireRequest) -> Identified | Failure | Misrouted | None:
+        """Return the response to a request that must not be executed, or ``None``."""
+        shared = self._shared
+        if shared.access is not None and (self.caller is None or isinstance(request, Identify)):
+            return self._authenticate(shared.access, request)
+        rejection = self._check_permission(request)
+        if rejection is None:
+            return None
+        who = self.address if self.caller is None else self.caller.name
+        record(shared.on_event, who, request, rejection)
+        # The protocol reports a routing error before a missing permission.
+        if isinstance(request, Write | Delete):
+            return check_routing(request, shared.limits) or rejection
+        if isinstance(request, WatchChanges):
+            return _check_watch_routing(request, shared.limits) or rejection
+        return rejection
 
-        Return ``None`` if the request may be executed. Otherwise, return the response to send,
-        which is a rejection or the result of the handshake. An unauthenticated client gets an error
-        response and is then disconnected.
+    def _check_permission(self, request: WireRequest) -> Failure | None:
+        if self.caller is not None:
+            return self.caller.check_permission(request)
+        proven = self._proven_id
+        if (
+            proven is not None
+            and isinstance(request, Write | Trim | Delete)
+            and request.client_id != proven
+        ):
+            detail = f"this connection must use client ID {proven}, not {request.client_id}"
+            return Failure(WRONG_CLIENT, {"detail": detail})
+        return None
+
+    def _authenticate(self, access: Access, request: WireRequest) -> Identified | Failure:
+        """Check a client's credentials, and return the result of the handshake.
+
+        An unauthenticated client gets an error response and is then disconnected.
         """
-        request = received.request
         if isinstance(request, Identify):
             found = self.caller or access.by_key(request)
             if isinstance(found, Caller):
                 self.know(found)
                 return found.identified
-        elif self.caller is not None:
-            rejection = self.caller.check_permission(request)
-            if rejection is not None:
-                record(self._shared.on_event, self.caller.name, request, rejection)
-            return rejection
         else:
             detail = "set LANDED_API_KEY, or use a client certificate listed in the callers file"
             found = Failure(UNKNOWN_CALLER, {"detail": detail})
@@ -408,16 +462,18 @@ class RequestPipeline:
             done = self._weighed(exchange, 0.0)
         if self._is_ending and isinstance(request, FeedRead):
             request = request._replace(wait_ms=0)
-        dispatch(request, shared.engine, done)
-        if isinstance(request, Identify) and isinstance(exchange.response, Failure):
+        dispatch(request, shared.engine, done, shared.limits.num_shards)
+        if isinstance(exchange.response, Identified):
+            self._proven_id = exchange.response.client_id
+        elif isinstance(request, Identify):
             self._violated(ProtocolViolation("the client's proof of identity is invalid", None, 0))
 
     def _watch(self, exchange: PipelinedRequest, wanted: WatchChanges) -> None:
         """Subscribe the client to change notifications, or reject its request to watch."""
         latency_ms = wanted.latency_ms or 0
         owner = self.address if self.caller is None else self.caller.proof
-        if wanted.shard:
-            exchange.done(Misrouted(True, 1, "all changes are reported on shard 0"))
+        if (misrouted := _check_watch_routing(wanted, self._shared.limits)) is not None:
+            exchange.done(misrouted)
         elif latency_ms > LATENCY_MAX_MS:
             details = {"requested_ms": latency_ms, "max_ms": LATENCY_MAX_MS}
             exchange.done(Failure(LATENCY_TOO_HIGH, details))

@@ -12,6 +12,7 @@ from landed._internal.instrumentation import EventCallback
 from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.model import FeedKind, FeedPage, FeedRead, LogResponse
+from landed.log.model.validation import shard_of
 from landed.log.protocol.messages import Change, ChangeKind, Changes, Operation, WatchChanges
 from landed.log.server.access import Access, Caller
 from landed.log.storage.interface import Engine
@@ -338,6 +339,7 @@ class _Entry(NamedTuple):
     key: AggregateKey
     kind: FeedKind
     version: int
+    shard: int
 
 
 class Watcher:
@@ -372,6 +374,7 @@ class Watcher:
         key, version, wanted = entry.key, entry.version, self.wanted
         if (
             entry.position <= self._after
+            or wanted.shard not in (None, entry.shard)
             or (wanted.orgs is not None and key.org not in wanted.orgs)
             or (wanted.types is not None and key.type not in wanted.types)
             or (wanted.ids is not None and key.id not in wanted.ids)
@@ -486,10 +489,8 @@ class _Owner:
 class Watches:
     """All change subscriptions of a server. They share one reader of the change feed."""
 
-    def __init__(
-        self, engine: Engine, loop: asyncio.AbstractEventLoop, unfiltered_max: int
-    ) -> None:
-        self._unfiltered_max = unfiltered_max
+    def __init__(self, engine: Engine, loop: asyncio.AbstractEventLoop, limits: Limits) -> None:
+        self._limits = limits
         self._engine = engine
         self._loop = loop
         self._by_id: defaultdict[bytes | None, dict[_Owner, dict[Watcher, None]]] = defaultdict(
@@ -510,7 +511,7 @@ class Watches:
         """
         if wanted.ids is None and (owner := self._owners.get(owner_name)) is not None:
             unfiltered = self._by_id.get(None, {}).get(owner, ())
-            if len(unfiltered) >= self._unfiltered_max:
+            if len(unfiltered) >= self._limits.unfiltered_watches_max:
                 return False
         return self._names + _names_in(wanted) <= NAMES_MAX
 
@@ -580,7 +581,8 @@ class Watches:
         self._after = response.next_after
         affected: dict[_Owner, None] = {}
         for found in response.entries:
-            entry = _Entry(found.position, found.key, found.kind, found.version)
+            shard = shard_of(found.key, self._limits)
+            entry = _Entry(found.position, found.key, found.kind, found.version, shard)
             for id_ in (found.key.id.bytes, None):
                 for owner, watchers in self._by_id.get(id_, {}).items():
                     owner.enqueue(entry, watchers)
@@ -659,7 +661,7 @@ class Shared:
         self.limits = limits
         self.on_event = on_event
         self.counters = Counters()
-        self.watches = Watches(engine, loop, limits.unfiltered_watches_max)
+        self.watches = Watches(engine, loop, limits)
         self.admission = Admission(limits.admitted_bytes_max)
         self.sessions: dict[Served, None] = {}
         """All sessions, including disconnected ones with unfinished requests."""

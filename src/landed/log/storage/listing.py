@@ -30,16 +30,19 @@ from landed.log.storage.interface import Engine, submit_all
 
 
 def list_page(
-    request: ListRequest, engine: Engine, done: Callable[[LogResponse | Listed], None]
+    request: ListRequest,
+    engine: Engine,
+    done: Callable[[LogResponse | Listed], None],
+    num_shards: int,
 ) -> None:
     """List one page of the log's organizations, aggregate types or aggregates.
 
-    The page is passed to the callback ``done``. Its pagination cursor is a log position. A listing
-    always covers the whole log, so ``request.shard`` must be 0. For any other shard number,
-    ``done`` receives the error response ``Misrouted``.
+    The page is passed to the callback ``done``. Its pagination cursor is a log position. Shard 0
+    lists the whole log, and the other shards are empty. If ``request.shard`` is not below
+    ``num_shards``, ``done`` receives the error response ``Misrouted``.
     """
-    if request.shard:
-        done(Misrouted(True, 1, "everything is listed on shard 0"))
+    if request.shard >= num_shards:
+        done(Misrouted(True, num_shards, "there is no such shard"))
         return
 
     def found(page: LogResponse) -> None:
@@ -64,7 +67,10 @@ def list_page(
             details = submit_all(engine, [GetDetails(key) for key in newest])
             details.add_done_callback(looked_up)
 
-    engine.submit(FeedRead(request.cursor or 0), found)
+    if request.shard:
+        found(FeedPage((), 0, True))
+    else:
+        engine.submit(FeedRead(request.cursor or 0), found)
 
 
 def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
@@ -90,7 +96,7 @@ def _current(
             found.is_deleted,
             found.first_version,
             0 if found.is_deleted else found.version,
-            found.last_server_ms,
+            0 if found.is_deleted else found.last_server_ms,
         )
         for entry, found in zip(entries, responses, strict=True)
         if isinstance(found, Details)

@@ -115,7 +115,7 @@ def test_an_unregistered_public_key_is_rejected_without_checking_its_signature(
     access = Access(callers(tmp_path))
     monkeypatch.setattr("landed.log.server.access.verify_proof", None)
     stranger = base64.b64encode(b"a public key").decode()
-    assert access.by_key(Identify(stranger, "1", stranger)) == Failure(KEY_UNKNOWN)
+    assert access.by_key(Identify(stranger, "1", stranger)).code == 10005
 
 
 def new_key_pair(path: Path) -> Path:
