@@ -51,7 +51,7 @@ async def serve(
         access_log=False,
         backlog=ACCEPTED_AT_ONCE,
         server_header=False,
-        http=_Timely,  # httptools does not limit the header size
+        http=TimedProtocol,  # httptools does not limit the header size
         h11_max_incomplete_event_size=HEAD_BYTES_MAX,
         limit_concurrency=connections_max,
         timeout_graceful_shutdown=grace_s,
@@ -82,7 +82,7 @@ class _Open:
         await self._app(scope, receive, send)
 
 
-class _Timely(H11Protocol):
+class TimedProtocol(H11Protocol):
     """An HTTP protocol that closes connections that do not start or finish a request in time.
 
     Otherwise, a few hundred idle connections could use up the connection limit.

@@ -208,8 +208,9 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
     if address is None:
         yield
         return
-    from landed._internal.admin_server import AdminPage, Reply, serve_admin
+    from landed._internal.admin_server import serve_admin
     from landed._internal.process import on_thread
+    from landed._internal.replies import AdminPage, Reply
     from landed.ops import endpoints
 
     async def check_readiness() -> Reply:
@@ -224,12 +225,9 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
         "/readyz": check_readiness,
     }
     at = parse_address(address, "--admin")
-    server = await serve_admin(pages, host=at.host, port=at.port)
-    typer.echo(f"landed worker: metrics at http://{server.host}:{server.port}/metrics", err=True)
-    try:
+    async with serve_admin(pages, host=at.host, port=at.port) as port:
+        typer.echo(f"landed worker: metrics at http://{at._replace(port=port)}/metrics", err=True)
         yield
-    finally:
-        await server.close()
 
 
 def alert_rules() -> None:

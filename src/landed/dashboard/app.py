@@ -28,12 +28,12 @@ from starlette.concurrency import run_in_threadpool
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response, StreamingResponse
 
-from landed._internal.admin_server import Reply
 from landed._internal.asgi import with_full_path
 from landed._internal.config import dev_token
 from landed._internal.errors import StorageError
 from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
 from landed._internal.process import on_thread
+from landed._internal.replies import Reply
 from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
 from landed._internal.task_errors import ActionRejectedError, ApprovalMissingError
 from landed.dashboard import activity

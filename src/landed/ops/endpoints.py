@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Final
 
-from landed._internal.admin_server import PROMETHEUS, Reply
 from landed._internal.config import read_setting
+from landed._internal.replies import PROMETHEUS, Reply
 from landed.ops import health, metrics
 from landed.worker.runtime import Runtime
 

@@ -187,6 +187,7 @@ print("went on")
         assert process.wait(60) == 0, "nor does it wait at its end"
 
 
+@pytest.mark.real_loop
 async def test_the_log_server_stops_with_an_error_after_a_commit_with_an_unknown_outcome(
     monkeypatch, capsys
 ):

@@ -231,7 +231,6 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
 
 async def _serve(options: ServeOptions) -> None:
     """Open the event log's storage, serve clients until shutdown, then close everything."""
-    from landed._internal.admin_server import serve_admin
     from landed._internal.clock import SystemClock
     from landed._internal.errors import StorageError
     from landed.cli.options import log_to
@@ -263,19 +262,19 @@ async def _serve(options: ServeOptions) -> None:
         stack.push_async_callback(server.close)
         following = asyncio.create_task(_watch_files(options.security, server, access, tls, events))
         stack.callback(following.cancel)
-        operator = None
+        admin = None
         if options.admin is not None:
+            from landed._internal.admin_server import serve_admin
+
             host, port = options.admin
-            operator = await serve_admin(pages(server, events), host=host, port=port)
-            stack.push_async_callback(operator.close)
-            events("admin.listening", {"host": operator.host, "port": operator.port})
+            serving = serve_admin(pages(server, events), host=host, port=port)
+            admin = ListenAddress(host, await stack.enter_async_context(serving))
+            events("admin.listening", {"host": admin.host, "port": admin.port})
             # Registered again so that the server closes first and /readyz reports the shutdown.
             stack.push_async_callback(server.close)
         typer.echo(f"landed: listening on {ListenAddress(server.host, server.port)}")
-        if operator is not None:
-            typer.echo(
-                f"landed: metrics on http://{ListenAddress(operator.host, operator.port)}/metrics"
-            )
+        if admin is not None:
+            typer.echo(f"landed: metrics on http://{admin}/metrics")
         await _first_of(ending, server.wait_stopped())
     if engine.is_stopped:
         raise StorageError(

@@ -8,9 +8,9 @@ from http import HTTPStatus
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
-from landed._internal.admin_server import PROMETHEUS, AdminPage, Reply
 from landed._internal.instrumentation import EventCallback
 from landed._internal.metrics import Metric
+from landed._internal.replies import PROMETHEUS, AdminPage, Reply
 
 if TYPE_CHECKING:
     import prometheus_client
