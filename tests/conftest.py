@@ -134,7 +134,6 @@ SLOW = (
     "tests/integration/",
     "tests/simulation/",
     "tests/small_worlds/",
-    "tests/unit/log/storage/sqlite/test_damage.py",
 )
 """The expensive suites. CI runs them after ``make test``, which must fit in ten minutes."""
 

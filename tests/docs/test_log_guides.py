@@ -1,8 +1,10 @@
 """The guides about aggregates and the event log."""
 
 import asyncio
+import re
+import sqlite3
 import sys
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from pathlib import Path
 from uuid import UUID, uuid4
 
@@ -16,7 +18,7 @@ from landed.log import AggregateKey, Delete, DeletePart, Event, Read, Write, com
 from landed.log.commands import NewEvent, RetryPolicy, fingerprint
 from tests.docs.shop import IMPORTS, Redemption
 from tests.support import forked
-from tests.support.pages import Page
+from tests.support.pages import ROOT, Page
 
 pytestmark = pytest.mark.real_loop
 
@@ -151,6 +153,22 @@ async def test_the_examples_of_changing_a_log_by_hand_and_following_its_feed_run
         await page.run("log.feed(", log=log)
     assert details.is_deleted
     assert capsys.readouterr().out.endswith(f"{KEY} DELETED\n")
+
+
+async def test_the_statements_that_query_check_and_back_up_a_sqlite_log_run(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    text = (ROOT / "docs/guides/engines.md").read_text("utf-8")
+    query, check, back_up = re.findall(r"```sql\n(.*?)```", text, re.DOTALL)
+    async with await landed.connect("sqlite:///log.db") as log:
+        await append(log, 3)
+        with closing(sqlite3.connect("log.db")) as db:
+            assert [row[:2] for row in db.execute(query)] == [(KEY.id.hex.upper(), 3)]
+            assert db.execute(check).fetchall() == [("ok",)]
+            db.execute(back_up)
+        original = await log.info()
+    async with await landed.connect("sqlite:///backup.db") as backup:
+        assert await backup.info() == original
+        assert await stored_values(backup) == [b"tea"] * 3
 
 
 async def stock_page(log) -> Page:

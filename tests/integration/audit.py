@@ -9,15 +9,14 @@ from __future__ import annotations
 import shutil
 import sqlite3
 import tempfile
-from collections import defaultdict
+from contextlib import closing
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
-from tests.integration.packs import entries, heads
-
-WRITTEN = 1
+DELETED, WRITTEN, TRIMMED = 0, 1, 3
+LIVE = 1
 
 
 class Found(NamedTuple):
@@ -32,36 +31,51 @@ class Found(NamedTuple):
     value: bytes
 
 
-def audit(path: Path) -> list[Found]:
-    """Every event in the file, in the order of positions.
+class Audit(NamedTuple):
+    """Everything in the file."""
+
+    events: list[Found]
+    """In the order of positions."""
+    heads: dict[bytes, Any]
+    """The rows of ``heads``, by key."""
+
+
+def audit(path: Path) -> Audit:
+    """Read the whole file.
 
     Raises:
-        AssertionError: a row is torn, or versions or event numbers have a gap or a double.
+        AssertionError: The file is corrupt, a number has a gap or a duplicate, a removed batch is
+            still there, or a head or a highest sequence does not agree with the entries.
     """
     with tempfile.TemporaryDirectory() as folder:
         for file in path.parent.glob(path.name + "*"):
             if not file.name.endswith("-shm"):
                 shutil.copy(file, folder)
-        connection = sqlite3.connect(Path(folder) / path.name)
-        try:
-            assert [("ok",)] == connection.execute("PRAGMA integrity_check").fetchall()
-            rows = [entry for entry in entries(connection) if entry.kind == WRITTEN]
-            keys = {number: key for number, (key, _) in heads(connection).items()}
-        finally:
-            connection.close()
+        with closing(sqlite3.connect(Path(folder) / path.name)) as db:
+            assert [("ok",)] == db.execute("PRAGMA integrity_check").fetchall()
+            sequences = {(a, c): highest for a, c, highest in db.execute("SELECT * FROM sequences")}
+            db.row_factory = sqlite3.Row
+            heads = {row["aggregate"]: row for row in db.execute("SELECT * FROM heads")}
+            entries = db.execute("SELECT * FROM entries ORDER BY position").fetchall()
+    newest = {row["aggregate"]: row for row in entries}
+    assert newest.keys() == heads.keys()
     found: list[Found] = []
-    newest: dict[tuple[bytes, int], int] = defaultdict(int)
-    numbered: dict[tuple[bytes, int], int] = defaultdict(int)
-    for row in rows:
-        position, version, client = row.position, row.version, row.client
-        key, life = keys[row.aggregate], row.generation
-        assert newest[key, life] + 1 == version, f"version {version} at {position}"
-        newest[key, life] = version
-        events = msgspec.msgpack.decode(row.body)
-        assert len(events) == row.event_count
-        for client_seq, number, event_id, _ms, _major, _minor, value, _iv in events:
-            assert numbered[key, life] + 1 == number, f"event {number} at {position}"
-            numbered[key, life] = number
-            found.append(Found(position, key, version, client, client_seq, event_id, value))
-        assert numbered[key, life] == row.event_seq
-    return found
+    versions: dict[int, list[int]] = {number: [] for number in heads}
+    event_seqs: dict[int, list[int]] = {number: [] for number in heads}
+    for position, number, kind, version, client, _user, _ms, body in entries:
+        if kind == WRITTEN:
+            versions[number].append(version)
+            for seq, event_seq, event_id, *_, value, _iv in msgspec.msgpack.decode(body):
+                assert seq <= int.from_bytes(sequences.get((number, client), b""))
+                event_seqs[number].append(event_seq)
+                key = heads[number]["key"]
+                found.append(Found(position, key, version, client, seq, event_id, value))
+    for number, head in heads.items():
+        is_live, seqs = head["lifecycle"] == LIVE, event_seqs[number]
+        assert is_live == (newest[number]["kind"] != DELETED)
+        assert head["last_ms"] == newest[number]["server_ms"]
+        readable = range(head["first_version"], head["version"] + 1) if is_live else ()
+        assert versions[number] == list(readable)
+        assert seqs == list(range(head["event_seq"] - len(seqs) + 1, head["event_seq"] + 1))
+        assert head["first_version"] != 1 or seqs[:1] in ([], [1])
+    return Audit(found, {head["key"]: head for head in heads.values()})

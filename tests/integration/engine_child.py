@@ -131,7 +131,7 @@ async def run_life(engine: ControlledEngine, number: int, seed: int) -> None:
 
 
 async def main(path: str, seed: int, state: dict[str, list[int]]) -> None:
-    limits = Limits(replayed_max=200)
+    limits = Limits()
     engine: ControlledEngine
     if path.startswith("postgresql:"):
         engine = await open_postgres(dsn(path), limits=limits, clock=SystemClock())

@@ -19,9 +19,8 @@ from landed.log.limits import Limits
 from landed.log.model import Appended, SequenceInFlight, SequenceTaken, Write
 from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.maintenance import verify
 from tests.integration import engine_child as child
-from tests.integration.engine_audit import audit
+from tests.integration.audit import audit
 from tests.support import forked
 
 ROOT = Path(__file__).parents[2]
@@ -123,7 +122,7 @@ def rounds(path: Path, count: int, acks: int, seed: int) -> None:
             path, known, acks=generator.randrange(acks // 2, acks), seed=seed * 1_000 + round
         )
         check(path, known)
-    assert verify(path).is_sound
+    audit(path)
     assert sum(known.acknowledged.values()) >= count * acks // 2
 
 

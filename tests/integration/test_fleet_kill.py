@@ -20,7 +20,6 @@ from uuid import UUID
 import httpx
 import pytest
 
-from landed.log.storage.sqlite.maintenance import verify
 from tests.integration.accounts_process import Process, replica
 from tests.integration.audit import audit
 from tests.integration.process import Serving
@@ -215,7 +214,7 @@ async def live(folder: Path, blows: list[str], seed: int) -> None:
 
 def check(path: Path, responses: dict[UUID, tuple[UUID, dict[str, int]]]) -> None:
     """Every acknowledged deposit is in the file once, at the reported version, and nothing else is."""
-    found = audit(path)
+    found = audit(path).events
     counts = Counter(event.event_id for event in found)
     assert counts == {key.bytes: 1 for key in responses}
     places = {(event.key, event.version): event.event_id for event in found}
@@ -223,7 +222,6 @@ def check(path: Path, responses: dict[UUID, tuple[UUID, dict[str, int]]]) -> Non
         version = reported["aggregateVersion"]
         assert places[account_key(account).packed, version] == key.bytes
         assert reported["balanceCents"] == CENTS * version
-    assert verify(path).is_sound
 
 
 async def test_log_server_and_replicas_survive_sigkill_sigstop_a_full_disk_and_lost_responses(

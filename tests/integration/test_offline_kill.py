@@ -18,7 +18,7 @@ import pytest
 from landed import connect
 from landed.log.ids import AggregateKey
 from landed.log.offline import DeviceQueue
-from tests.integration.engine_audit import audit
+from tests.integration.audit import audit
 from tests.integration.process import Serving
 from tests.support import forked
 

@@ -82,7 +82,7 @@ class Writer:
 def check(path, writers: list[Writer]) -> None:
     """Compare the file with what the writers know."""
     by_part: dict[tuple[bytes, bytes], list[int]] = {}
-    for found in audit(path):
+    for found in audit(path).events:
         assert value(UUID(bytes=found.client), found.client_seq) == found.value
         assert found.client_seq.to_bytes(16) == found.event_id
         by_part.setdefault((found.client, found.key), []).append(found.client_seq)

@@ -92,7 +92,7 @@ async def test_a_failed_log_server_disk_flush_fails_its_write_and_the_one_behind
         async with dial(serving.port) as peer:
             page = await peer.ask(Read(key(1)))
             assert [1, 2] == [batch.events[0].client_seq for batch in page.batches]
-    assert [b"x", b"again"] == [found.value for found in audit(path)]
+    assert [b"x", b"again"] == [found.value for found in audit(path).events]
 
 
 async def test_on_sigterm_the_log_server_finishes_received_writes_and_keeps_them_after_a_restart(
@@ -113,7 +113,7 @@ async def test_on_sigterm_the_log_server_finishes_received_writes_and_keeps_them
             assert Appended((9,)) == await peer.ask(write(1, 9))
         code, errors = serving.stop(signal.SIGINT)
         assert 0 == code, errors
-    assert list(range(1, 10)) == [found.client_seq for found in audit(path)]
+    assert list(range(1, 10)) == [found.client_seq for found in audit(path).events]
 
 
 def test_log_serve_on_a_port_in_use_prints_a_one_line_error_and_exits_with_1():

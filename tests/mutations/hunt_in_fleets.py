@@ -82,6 +82,13 @@ def _on_a_file(seed: int) -> RunPlan:
     return draw(seed, replicas=2, engine="sqlite")
 
 
+def _with_power_cuts(seed: int) -> RunPlan:
+    """The log is in a file, and the only fault of its machine is a power cut during a flush."""
+    return replace(
+        _on_a_file(seed), disturbances=("crash_torn",), disturb_every_s=0.02, is_mortal=True
+    )
+
+
 def _beside_a_foreign_writer(seed: int) -> RunPlan:
     """Two callers with one request each on one account, lost responses, and a foreign writer.
 
@@ -254,5 +261,6 @@ def _is_reported(entry: TimelineEntry) -> bool:
 
 FLEET: Final = _ground("fleet", _two_replicas)
 FILE: Final = _ground("fleet on a file", _on_a_file)
+POWER_CUTS: Final = _ground("fleet with power cuts", _with_power_cuts)
 BESIDE: Final = _ground("beside a foreign writer", _beside_a_foreign_writer)
 CROWDED: Final = _ground("two writers at one aggregate", _on_one_slow_aggregate)

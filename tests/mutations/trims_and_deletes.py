@@ -17,7 +17,7 @@ from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.log.storage.memory import MemoryStore
 from landed.log.storage.sqlite.store import SqliteStore
-from tests.mutations.hunt_in_fleets import CROWDED, FILE, FLEET
+from tests.mutations.hunt_in_fleets import CROWDED, FILE, FLEET, POWER_CUTS
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 
 _rule: Final = partial(mutation, Half.LOG, ground=FLEET)
@@ -166,7 +166,7 @@ def batch_cut_short(swap: Swap) -> None:
 def reclaimed_too_far(swap: Swap) -> None:
     reclaim = MemoryStore.reclaim
 
-    def greedy(self: MemoryStore) -> int:
+    def greedy(self: MemoryStore, **_options: bool) -> int:
         for at, (key, generation, below) in enumerate(self._dead):
             self._dead[at] = key, generation, below + 1
         return reclaim(self)
@@ -178,6 +178,7 @@ def reclaimed_too_far(swap: Swap) -> None:
     rule="All parts of a write survive a crash together",
     patch="a group is committed in two transactions",
     caught_by=_AT_ONCE,
+    ground=POWER_CUTS,
 )
 def committed_in_two(swap: Swap) -> None:
     commit = SqliteStore.commit

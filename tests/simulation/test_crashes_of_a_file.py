@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from landed.log.model import ANY, Delete, DeletePart, Part, Trim, Write
-from landed.log.storage.sqlite.maintenance import verify
+from tests.integration.audit import audit
 from tests.simulation.fleet.disk.torn_writes import (
     SECTOR_BYTES,
     DiskImage,
@@ -36,7 +36,7 @@ def fill(log: LogFile) -> None:
 
 def change_everything(log: LogFile) -> None:
     """One group with every kind of row: batches of one and two parts, a new aggregate, a trim, a
-    delete, an anchor, a mark that changes its place, a payload of many pages."""
+    delete, a second client, a payload of many pages."""
     parts = tuple(Part(key(number), (event(100),), ANY, True, True) for number in (0, 1))
     log.commit(
         Write(B, parts),
@@ -54,8 +54,7 @@ def position_of(image: DiskImage, path: Path) -> int:
     write_image(path, image)
     with opened(path) as log:
         position = log.position
-    report = verify(path)
-    assert report.is_sound, report.findings
+    audit(path)
     return position
 
 
@@ -136,7 +135,8 @@ def test_a_power_cut_during_sqlite_wal_recovery_loses_no_committed_event(
     path = tmp_path / "recovered" / "log.db"
     path.parent.mkdir()
     write_image(path, after)
-    with opened(path):
+    with opened(path) as log:
+        log.store.reclaim()  # a checkpoint
         recovered = read_image(path)
     assert recovered.file != after.file
     rng = Random(7)

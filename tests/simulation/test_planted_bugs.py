@@ -5,7 +5,6 @@ Each test patches one rule away, in the test only, and counts how many seeds it 
 
 from __future__ import annotations
 
-from dataclasses import replace
 from itertools import islice
 
 from landed._internal.errors import OutcomeUnknownError
@@ -17,10 +16,7 @@ from landed.log.model.requests import ANY
 from landed.log.projections import MemoryProjection
 from landed.log.storage.group_commit import writer
 from landed.log.storage.memory import MemoryStore
-from landed.log.storage.sqlite.writes import Appender
-from tests.simulation.fleet.actors.server_disk import Disk
-from tests.simulation.fleet.explore import explore, simulate
-from tests.simulation.fleet.plan import draw
+from tests.simulation.fleet.explore import explore
 
 SEEDS = 150
 
@@ -138,22 +134,6 @@ def test_the_simulator_detects_a_log_store_that_persists_only_one_account_of_a_m
 
     monkeypatch.setattr(MemoryStore, "commit", half)
     assert is_found("a_transfer_is_atomic", start=10, runs=10)
-
-
-def test_the_simulator_detects_a_log_store_that_splits_a_group_commit_into_separate_appends(
-    monkeypatch,
-):
-    append = Appender.append
-
-    def one_by_one(self, group):
-        for staged in group:
-            append(self, [staged])
-
-    monkeypatch.setattr(Appender, "append", one_by_one)
-    monkeypatch.setattr(Disk, "prefers_large", lambda self: True)
-    torn = {"disturbances": ("crash_torn",), "disturb_every_s": 0.02, "is_mortal": True}
-    plans = (replace(draw(seed, engine="sqlite"), **torn) for seed in range(SEEDS))
-    assert any(simulate(plan, is_reported=False).violations for plan in plans)
 
 
 def test_the_simulator_detects_a_log_writer_that_treats_an_unknown_commit_as_rolled_back(

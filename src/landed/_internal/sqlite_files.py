@@ -1,4 +1,4 @@
-"""Permissions, locks, safety checks and backups for SQLite files.
+"""Permissions, locks and safety checks for SQLite files.
 
 SQLite stores recent commits in a write-ahead log next to the database. If that file is removed,
 commits still succeed, but are lost when the process exits.
@@ -10,11 +10,10 @@ import os
 import sqlite3
 import struct
 import sys
-from contextlib import closing, suppress
-from pathlib import Path
+from contextlib import suppress
 from typing import Final
 
-from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.errors import StorageError
 from landed._internal.process import keep_open
 
 _SUFFIXES: Final = ("", "-wal", "-shm")
@@ -76,7 +75,7 @@ class OpenFiles:
                 raise StorageError(
                     (
                         f"{name} was removed, renamed or replaced while it was open. Restart the "
-                        "process. To copy a database that is in use, run `landed log backup`."
+                        "process. To copy a database that is in use, use `VACUUM INTO`."
                     ),
                     is_outcome_known=False,
                 )
@@ -126,45 +125,3 @@ def _set_lock(descriptor: int, start: int, length: int, *, is_locked: bool) -> N
         kind = fcntl.F_RDLCK if is_locked else fcntl.F_UNLCK
         flock = struct.pack("hhqqi4x", kind, os.SEEK_SET, start, length, 0)
         fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, flock)
-
-
-def back_up(source: Path, target: Path) -> int:
-    """Copy a consistent snapshot of a live database. Return the size of the copy in bytes.
-
-    Raises:
-        ConfigurationError: The source does not exist, or the target already exists.
-        StorageError: The copy failed. The target was not created.
-    """
-    if not source.is_file():
-        raise ConfigurationError(f"There is no database at {source}. Check the path.")
-    if target.exists():
-        raise ConfigurationError(f"{target} already exists. Choose another file.")
-    draft = target.with_name(target.name + ".new")
-    # Opening a closed WAL database needs write access. But after a crash, a writable connection
-    # would checkpoint the write-ahead log before the next owner can inspect it.
-    mode = "ro" if Path(f"{source}-wal").exists() else "rw"
-    try:
-        draft.unlink(missing_ok=True)
-        create_private(draft)
-        with (
-            closing(sqlite3.connect(f"{source.absolute().as_uri()}?mode={mode}", uri=True)) as old,
-            closing(sqlite3.connect(draft)) as new,
-        ):
-            old.backup(new)
-        _flush(draft)
-        draft.rename(target)
-        _flush(target.parent)
-    except (sqlite3.Error, OSError) as error:
-        raise StorageError(f"Cannot copy {source} to {target}: {error}") from error
-    finally:
-        with suppress(OSError):
-            draft.unlink(missing_ok=True)
-    return target.stat().st_size
-
-
-def _flush(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

@@ -61,8 +61,7 @@ COMMANDS: Final = {
         "version": ("app", "Print the version."),
     },
     "Event log": {
-        # The repair module adds the last commands to the group.
-        "log": ("log.repair", "Serve, read, copy and repair an event log."),
+        "log": ("log.entries", "Serve, read and copy an event log."),
     },
 }
 """Each command's module and help line, by section of the help.

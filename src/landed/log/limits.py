@@ -68,9 +68,7 @@ class Limits:
     """Commits faster than this run on the event loop's thread, because a thread switch costs more
     than a flush to a fast disk.
 
-    For slower commits, only the flush moves to another thread, as long as writing the rows takes
-    less than this per 64 changes and less than 16 times this in total. 0 always uses a separate
-    thread.
+    0 always uses a separate thread.
     """
     inline_lookup_ms: float = 1.0
     """Lookups of uncached aggregates that are faster than this run on the event loop's thread."""
@@ -85,11 +83,6 @@ class Limits:
     """Maximum aggregate heads in the cache. The default keeps a server below 150 MB."""
     cached_sequences_max: int = 106_496
     """Maximum client sequences in the cache, not counting each head's last writer."""
-    replayed_max: int = 65_536
-    """Approximate maximum of entries that SQLite replays after a crash (about half a second).
-
-    Lower values write heads more often, which slows down writes.
-    """
     readers_max: int = 4
     """Number of reader threads, each with its own connection.
 

@@ -99,7 +99,6 @@ def find_examples():
         text = re.sub(r"0198…|\b(ORG|TYPE|ID)\b", lambda _: str(uuid4()), text).replace("…", "")
         examples[" ".join(path)] = shlex.split(text), {one.name for one in command.params}
     examples["migrate"] = ["migrate", "--app", "shop:landed"], examples["migrate"][1]
-    examples["log copy"][0][-1] = "sqlite:///copy.db"
     return examples
 
 
@@ -118,7 +117,6 @@ WITH_APP = [
 ]
 WITH_DATABASE = [name for name, (_, options) in EXAMPLES.items() if "database" in options]
 WITH_LOG = [
-    "log copy",
     "log list",
     "log read",
     "log serve",

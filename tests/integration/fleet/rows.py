@@ -24,7 +24,7 @@ _ENTRIES = (
 def of_sqlite(path: Path) -> Rows:
     """The rows of a file; see ``audit`` for what is checked on the way."""
     rows: Rows = defaultdict(list)
-    for found in audit(path):
+    for found in audit(path).events:
         event_id = None if found.event_id is None else UUID(bytes=found.event_id)
         rows[found.key].append((found.version, event_id))
     return rows

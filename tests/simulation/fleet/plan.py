@@ -206,28 +206,28 @@ def _draw_crashes(rng: Random) -> tuple[str, ...]:
 
 def _draw_limits(rng: Random) -> Limits:
     usual = Limits()
-    return replace(
+    limits = replace(
         usual,
         cached_heads_max=rng.choice((1, usual.cached_heads_max)),
         cached_sequences_max=rng.choice((1, usual.cached_sequences_max)),
         group_writes_max=rng.choice((1, 2, usual.group_writes_max)),
-        replayed_max=rng.choice((1, 4, usual.replayed_max)),
-        readers_max=rng.choice((1, usual.readers_max)),
     )
+    rng.randrange(3)  # unused, so that recorded seeds keep their plans
+    return replace(limits, readers_max=rng.choice((1, usual.readers_max)))
 
 
 def _draw_pace(seed: int, limits: Limits) -> Limits:
-    """In some runs heads are written back late, commits have one path from the start, pages are small.
+    """In some runs commits have one path from the start, pages are small.
 
     A commit takes no virtual time, so a limit above ``timing.UNKNOWN_MS`` keeps all of them on the
     loop's thread; with the usual one the paths change within a run.
     """
     rng = Random(f"{seed}/pace")  # apart, so that old seeds keep everything else
     tight = Random(f"{seed}/tight")  # likewise
+    rng.randrange(6)  # unused, likewise
     return replace(
         limits,
         queued_writes_max=tight.choice((6, limits.queued_writes_max, limits.queued_writes_max)),
-        replayed_max=rng.choice((*[limits.replayed_max] * 3, 8, 16, 64)),
         inline_commit_ms=rng.choice((0.0, limits.inline_commit_ms, 2 * UNKNOWN_MS)),
         inline_lookup_ms=0.0,  # so that more may happen beside a lookup
         max_response_size=rng.choice((_SMALL_PAGE, limits.max_response_size)),

@@ -19,7 +19,6 @@ from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, FeedRead, Read
 from landed.log.projections import MemoryProjection
-from landed.log.storage.sqlite.maintenance import verify
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.foreign_writer import HOST as FOREIGN_WRITER
 from tests.simulation.fleet.actors.foreign_writer import run_foreign_writer
@@ -30,7 +29,7 @@ from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.actors.server_restarts import ADDRESS, HOST, RestartingServer
 from tests.simulation.fleet.bank.domain import Deposit
 from tests.simulation.fleet.disk.faulty_store import Flaw
-from tests.simulation.fleet.disk.file_reader import File, filed
+from tests.simulation.fleet.disk.file_reader import File, filed, find_inconsistencies
 from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 from tests.simulation.fleet.plan import RunPlan
 from tests.support.simulated.event_loop import on_host, sim_loop
@@ -38,8 +37,6 @@ from tests.support.simulated.event_loop import on_host, sim_loop
 SERVICE: Final = UUID("5e771ce0-0000-4000-8000-000000000001")
 _RECORDED_LATER: Final = {"crash_server", "fail_flush", *Flaw}
 """Faults that are recorded when they happen: at the next flush, if there is one."""
-_SOON_S: Final = 1.0
-"""Where dead batches are looked for so often, none is left in the end."""
 _LATE_S: Final = 60.0
 """Long enough for the last stalled segment to arrive and the last idle connection to be dropped."""
 
@@ -80,7 +77,7 @@ class SimulatedRun:
             path = self._disk.path
             file = None if path is None else filed(path)
             if path is not None:
-                history.broken += verify(path).findings
+                history.broken += find_inconsistencies(path)
             history.truth = await self._read_log()
             self._compare(file)
         finally:
@@ -106,12 +103,6 @@ class SimulatedRun:
         if file is not None:
             truth.filed = file.by_key()
             self._history.broken += durable.misses(file.operations)
-            if self._plan.limits.reclaim_after_s <= _SOON_S:
-                self._history.broken += [
-                    f"version {operation.version} of {operation.key} is dead, and in the file after all that time"
-                    for operation in file.operations
-                    if operation.batch is not None and durable.is_dead(operation)
-                ]
             operations = [
                 *file.operations,
                 *(operation for operation in operations if durable.is_dead(operation)),

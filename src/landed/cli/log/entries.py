@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
-from landed.cli.log.copy import copy
 from landed.cli.log.key import keygen
+from landed.cli.log.restored import restored
 from landed.cli.log.serve import serve
 from landed.cli.operator import CommandResult, command, key_of
 
@@ -54,7 +54,7 @@ T = TypeVar("T")
 log = typer.Typer()
 log.command()(serve)
 log.command()(keygen)
-log.command()(copy)
+command(log)(restored)
 log.add_typer(
     projection, name="projection", help="Rebuild stored states from the log.", no_args_is_help=True
 )

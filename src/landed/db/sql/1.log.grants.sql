@@ -10,14 +10,14 @@ TO :"role";
 
 GRANT SELECT, INSERT, UPDATE ON
     landed.landed_log,
+    landed.landed_log_heads,
+    landed.landed_log_sequences,
     landed.landed_projections
 TO :"role";
 
 GRANT SELECT, INSERT, UPDATE, DELETE ON
     landed.landed_folds,
     landed.landed_log_dead,
-    landed.landed_log_heads,
-    landed.landed_log_sequences,
     landed.landed_request_responses,
     landed.landed_views
 TO :"role";

@@ -318,7 +318,11 @@ class Log(ABC):
     async def reclaim(self) -> bool:
         """Remove trimmed and deleted events from storage now, instead of after ``reclaim_after_s``.
 
-        Return ``False`` if the log is on a server, which removes them on its own schedule.
+        Return ``False`` if the log is on a server, which removes them on its own schedule. A SQLite
+        log rebuilds its file, which blocks writes and needs free space of twice the file's size.
+
+        Raises:
+            StorageError: The storage failed, or another process is reading a SQLite log.
         """
         return False
 

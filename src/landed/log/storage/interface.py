@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
-from types import MappingProxyType, MethodType
-from typing import Any, NamedTuple, Protocol
+from collections.abc import Callable, Sequence
+from types import MethodType
+from typing import NamedTuple, Protocol
 from uuid import UUID
 
 from msgspec import Struct
@@ -45,9 +45,9 @@ class AggregateState:
         "client",
         "highest_seq",
         "key",
+        "number",
         "pending_client",
         "pending_seq",
-        "row",
         "used_in",
         "visible",
     )
@@ -66,11 +66,8 @@ class AggregateState:
     """The client (as ``UUID.int``) that ``highest_seq`` belongs to. Usually the only writer."""
     highest_seq: int
     """The highest committed client_seq of ``client``."""
-    row: Any
-    """The store's row for the aggregate as of the last commit, or None if it must be looked up.
-
-    Only the store uses it, on the commit thread.
-    """
+    number: int
+    """The store's number for the aggregate, or 0. Only ``LogStore.commit`` uses it."""
     used_in: int
     """The lookup count when this entry was last marked as recently used, or -1."""
 
@@ -79,8 +76,7 @@ class AggregateState:
         self.visible = self.accepted = head
         self.pending_client = self.client = None
         self.pending_seq = 0
-        self.highest_seq = 0
-        self.row = None
+        self.highest_seq = self.number = 0
         self.used_in = -1
 
 
@@ -166,7 +162,7 @@ class Staged(Struct, frozen=True, gc=False):
     up (I18).
     """
     state: AggregateState
-    """The aggregate's cache entry, shared by all its pending changes. A store may use ``row``."""
+    """The aggregate's cache entry, shared by all its pending changes."""
 
     @property
     def client_id(self) -> ClientId:
@@ -197,8 +193,6 @@ class Stored(NamedTuple):
 
     heads: dict[AggregateKey, Head]
     sequences: dict[tuple[AggregateKey, ClientId], int]
-    rows: Mapping[bytes, object] = MappingProxyType({})
-    """Values for ``AggregateState.row`` by packed key. They save a lookup during the commit."""
 
 
 class LogStore(Protocol):
@@ -229,18 +223,10 @@ class LogStore(Protocol):
         duplicate writes. Keys that were never written are omitted.
         """
 
-    def prepare(self, group: Sequence[Staged], /) -> bool:
-        """Do the CPU-bound work for a commit in advance, without changing what readers see.
+    def try_lock(self) -> bool:
+        """Prepare a commit that will not wait for a database lock, and return whether that worked.
 
-        Calling this method is optional. If it returns, the caller must next call ``commit`` with
-        the same changes, possibly from another thread.
-
-        Returns:
-            False if the work could not be done without waiting for a database lock. ``commit``
-            then waits for the lock.
-
-        Raises:
-            StorageError: The storage failed. Do not call ``commit``.
+        Calling this method is optional. If it returns True, the caller must next call ``commit``.
         """
 
     def commit(self, group: Sequence[Staged]) -> None:
@@ -270,11 +256,12 @@ class LogStore(Protocol):
         The page is limited to about ``budget`` bytes. Trimmed and deleted events are omitted.
         """
 
-    def reclaim(self) -> int:
-        """Free storage by removing some events that were already trimmed or deleted.
+    def reclaim(self, *, is_thorough: bool = False) -> int:
+        """Remove some of what remains in storage of trimmed or deleted events.
 
-        Return the number of batches removed. A batch holds the events that one write appended to
-        one aggregate.
+        Return the number of batches removed, or 0 once nothing remains. A batch holds the events
+        that one write appended to one aggregate. ``is_thorough`` permits work that is too slow for
+        the background, because a caller has asked for the removal.
         """
 
     def close(self) -> None:

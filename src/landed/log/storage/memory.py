@@ -112,8 +112,8 @@ class MemoryStore:
                 {pair: self._sequences[pair] for pair in pairs if pair in self._sequences},
             )
 
-    def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Return True without doing anything. An in-memory commit needs no preparation."""
+    def try_lock(self) -> bool:
+        """Return True. No other application can lock an in-memory log."""
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
@@ -228,7 +228,7 @@ class MemoryStore:
             )
         return FeedEntry(entry.position, entry.key, entry.kind, batch, entry.version)
 
-    def reclaim(self) -> int:
+    def reclaim(self, *, is_thorough: bool = False) -> int:  # noqa: ARG002  # see LogStore
         """Free memory by dropping up to 1,000 trimmed or deleted event batches. Return how many."""
         dropped = 0
         with self._lock:

@@ -102,6 +102,7 @@ class Disk:
         before = read_image(path)
         store = SqliteStore(path, limits=self.limits)
         store.open()
+        store.reclaim()  # a checkpoint
         recovered = read_image(path)
         store.close()
         # The write-ahead log is cut short only when all it holds is flushed to the file.

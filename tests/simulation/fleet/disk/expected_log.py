@@ -170,13 +170,15 @@ class Durable:
         )
 
     def misses(self, operations: Sequence[LogChange]) -> Iterator[str]:
-        """What a file holds otherwise than it was committed: only dead batches may be gone (C13)."""
+        """What a file holds otherwise than it was committed: exactly the dead batches are gone."""
         found = {operation.position: operation for operation in operations}
         for operation in self.operations:
             there = found.pop(operation.position, None)
             if there is None:
                 if not self.is_dead(operation):
                     yield f"the file lacks {_named(operation)}"
+            elif self.is_dead(operation):
+                yield f"the file still holds {_named(operation)}, which was trimmed or deleted"
             elif there != operation:
                 yield f"the file holds {_named(there)} and not {_named(operation)}"
         for operation in found.values():

@@ -95,8 +95,8 @@ class SimStore:
     ) -> Stored:
         return self._store.load(keys, pairs)
 
-    def prepare(self, _group: Sequence[Staged], /) -> bool:
-        """Nothing is done ahead: the commit may never reach the store."""
+    def try_lock(self) -> bool:
+        """Take no lock, because the commit may never reach the store."""
         return True
 
     def commit(self, group: Sequence[Staged]) -> None:
@@ -163,8 +163,8 @@ class SimStore:
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
         return self._store.feed(read, budget)
 
-    def reclaim(self) -> int:
-        return 0 if self.is_dead else self._store.reclaim()
+    def reclaim(self, *, is_thorough: bool = False) -> int:
+        return 0 if self.is_dead else self._store.reclaim(is_thorough=is_thorough)
 
     def close(self) -> None:
         self._store.close()

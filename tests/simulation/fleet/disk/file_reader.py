@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -13,11 +14,13 @@ from msgspec import msgpack
 
 from landed.log.ids import AggregateKey, ClientId, EventId, UserId
 from landed.log.model import Batch, Event, FeedKind
+from tests.integration.audit import audit
 from tests.simulation.fleet.disk.expected_log import LogChange
 
-_KEYS: Final = "SELECT number, key FROM aggregates"
-_PACKS: Final = "SELECT position, entries, bodies FROM packs ORDER BY position"
-_CHECK_BYTES: Final = 4
+_ENTRIES: Final = (
+    "SELECT position, key, kind, entries.version, client, user, server_ms, body "
+    "FROM entries JOIN heads USING (aggregate) ORDER BY position"
+)
 
 
 class Filed(NamedTuple):
@@ -46,31 +49,29 @@ class File(NamedTuple):
 def filed(path: Path) -> File:
     """Read every entry of a closed log, as the comments of its tables say (``schema.py``)."""
     with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as connection:
-        keys: dict[int, bytes] = dict(connection.execute(_KEYS))
-        packs = connection.execute(_PACKS)
-        return File(tuple([operation for pack in packs for operation in _changes(keys, *pack)]))
+        return File(tuple(_changes(connection)))
 
 
-def _changes(
-    keys: dict[int, bytes], first: int, entries: bytes, bodies: bytes
-) -> Iterator[LogChange]:
-    """Take a pack apart: what entries have in common, each entry, and one payload after another."""
-    first_ms, names, rows = msgpack.decode(entries[:-_CHECK_BYTES])
-    at = 0
-    for row in rows:
-        distance, aggregate, kind, _, generation, version, _, _, _, client, user, ms, *_ = row
-        size = row[14]
+def find_inconsistencies(path: Path) -> list[str]:
+    """Compare the file's heads and highest sequences with its entries."""
+    try:
+        audit(path)
+    except AssertionError:
+        return ["the file's heads or highest sequences do not agree with its entries"]
+    return []
+
+
+def _changes(connection: sqlite3.Connection) -> Iterator[LogChange]:
+    deletes: Counter[bytes] = Counter()
+    for position, key, kind, version, client, user, ms, body in connection.execute(_ENTRIES):
         batch = None
         if kind == FeedKind.WRITTEN:
-            events = tuple(
-                [_event(reported) for reported in msgpack.decode(bodies[at : at + size])]
-            )
-            user_id = None if user is None else UserId(UUID(bytes=names[user]))
-            client_id = ClientId(UUID(bytes=names[client]))
-            batch = Batch(version, client_id, user_id, first_ms + ms, events)
-        at += size
-        key = AggregateKey.from_packed(keys[aggregate])
-        yield LogChange(first + distance, key, FeedKind(kind), generation, batch, version)
+            events = tuple([_event(reported) for reported in msgpack.decode(body)])
+            user_id = None if user is None else UserId(UUID(bytes=user))
+            batch = Batch(version, ClientId(UUID(bytes=client)), user_id, ms, events)
+        aggregate, generation = AggregateKey.from_packed(key), deletes[key] + 1
+        yield LogChange(position, aggregate, FeedKind(kind), generation, batch, version)
+        deletes[key] += kind == FeedKind.DELETED
 
 
 def _event(reported: list[Any]) -> Event:

@@ -66,7 +66,7 @@ class ScriptedStore(MemoryStore):
         self._maybe_fail("feed")
         return super().feed(read, budget)
 
-    def reclaim(self) -> int:
+    def reclaim(self, *, is_thorough: bool = False) -> int:
         self._maybe_fail("reclaim")
         return super().reclaim()
 

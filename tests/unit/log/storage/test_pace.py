@@ -30,18 +30,10 @@ class Disk(ScriptedStore):
     def __init__(self) -> None:
         super().__init__(Limits())
         self.commit_ms = 0.1
-        self.prepare_ms = 0.0
         self.now_ms = 0.0
-        self.preparers: list[int] = []
         self.threads: list[int] = []
         self.lookups: list[int] = []
         self.may_reclaim = threading.Event()
-
-    def prepare(self, group: Sequence[Staged], /) -> bool:
-        self.preparers.append(threading.get_ident())
-        self.now_ms += self.prepare_ms
-        self._maybe_fail("prepare")
-        return True
 
     def commit(self, group: Sequence[Staged]) -> None:
         self.threads.append(threading.get_ident())
@@ -52,7 +44,7 @@ class Disk(ScriptedStore):
         self.lookups.append(threading.get_ident())
         return super().load(keys, pairs)
 
-    def reclaim(self) -> int:
+    def reclaim(self, *, is_thorough: bool = False) -> int:
         assert self.may_reclaim.wait(60)
         return 0
 
@@ -113,42 +105,6 @@ async def write_together(writer: GroupCommitWriter, count: int, value: bytes = b
     return set(map(type, await submit_all(writer, writes)))
 
 
-@pytest.mark.parametrize(
-    ("limit_ms", "prepare_ms", "count", "is_on_the_loop"),
-    [
-        (3, 5, 128, True),
-        (3, 7, 128, False),
-        (3, 47, 2048, True),
-        (3, 49, 2048, False),
-        (0, 0, 128, False),
-    ],
-)
-async def test_fast_row_writes_run_on_the_event_loop_while_slow_flushes_run_on_a_worker_thread(
-    limit_ms: float, prepare_ms: float, count: int, is_on_the_loop: bool
-) -> None:
-    disk, mine = Disk(), threading.get_ident()
-    disk.prepare_ms, disk.commit_ms = prepare_ms, 50.0
-    async with opened(disk, inline_commit_ms=limit_ms) as writer:
-        await write_many(writer, 1, 20)
-        assert await write_together(writer, count) == {Appended}
-    assert (disk.preparers[-1] == mine) is is_on_the_loop
-    assert mine not in disk.threads
-
-
-@pytest.mark.parametrize("commit_ms", [0.1, 50.0])
-async def test_the_log_writer_does_not_flush_a_group_of_writes_if_storing_their_rows_failed(
-    commit_ms: float,
-) -> None:
-    disk = Disk()
-    disk.commit_ms = commit_ms
-    async with opened(disk) as writer:
-        await write_many(writer, 1, 40)
-        disk.fail["prepare"] = StorageError("no room")
-        assert await write_together(writer, 128) == {Unknown}
-        assert len(disk.commits) == 40
-        assert await write_together(writer, 128) == {Appended}
-
-
 @pytest.mark.parametrize("commit_ms", [0.1, 50.0])
 async def test_the_log_writer_stores_a_large_group_of_writes_off_the_event_loop_thread(
     commit_ms: float,
@@ -158,7 +114,7 @@ async def test_the_log_writer_stores_a_large_group_of_writes_off_the_event_loop_
     async with opened(disk) as writer:
         await write_many(writer, 1, 40)
         assert await write_together(writer, 128, bytes(32_000)) == {Appended}
-    assert disk.preparers[-1] != threading.get_ident()
+    assert disk.threads[-1] != threading.get_ident()
 
 
 async def test_writes_that_share_one_commit_each_keep_their_own_timestamp() -> None:
@@ -256,7 +212,7 @@ async def test_a_commit_waits_until_a_running_space_reclamation_finishes() -> No
         writing = asyncio.ensure_future(write(writer, 41))
         for _ in range(3):
             await asyncio.sleep(0)
-        assert len(disk.preparers) == 40, "it waits for the thread that both run on"
+        assert len(disk.threads) == 40, "it waits for the thread that both run on"
         disk.may_reclaim.set()
         assert isinstance(await writing, Appended)
         await dropping

@@ -8,19 +8,16 @@ from random import Random
 from uuid import UUID
 
 import pytest
-from msgspec import structs
 
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.log.limits import Limits, with_settings
 from landed.log.model import (
     AggregateMissing,
     Appended,
-    BelowFirstVersion,
     Busy,
     FeedPage,
     FeedRead,
     GetDetails,
-    Head,
     LogResponse,
     NotLoaded,
     Page,
@@ -480,32 +477,6 @@ async def test_a_read_above_the_newest_version_does_not_query_the_store() -> Non
     result = await submit_request(writer, Read(key(1), ReadFilters(2)))
     assert result == Page((), None)
     assert store.reads == []
-    await writer.close()
-
-
-async def test_a_read_that_overlaps_space_reclamation_is_rechecked_against_the_aggregates_state() -> (
-    None
-):
-    writer, store = await open_scripted()
-    await submit_all(writer, [write(key(1), seq) for seq in (1, 2, 3)])
-    fetch = store.read
-
-    def cut_short(read: Read, head: Head, budget: int) -> Page:
-        """What a trim and a reclaim that came in between leave of the page."""
-        page = fetch(read, head, budget)
-        return page._replace(batches=page.batches[2:])
-
-    store.read = cut_short  # type: ignore[method-assign]
-    result = submit_request(writer, Read(key(1)))
-    writer._reads.reclaiming()
-    writer._uncommitted._states[key(1).packed].visible = structs.replace(
-        writer._uncommitted.visible(key(1)), first_version=3
-    )
-    assert await result == BelowFirstVersion(1, 3)
-    result = submit_request(writer, Read(key(1), ReadFilters(3)))
-    writer._reads.reclaiming()
-    del writer._uncommitted._states[key(1).packed]
-    assert isinstance(await result, Page), "looked up again and decided again"
     await writer.close()
 
 

@@ -246,7 +246,6 @@ class _PageRead(NamedTuple):
 
     read: Read
     head: Head
-    reclaims: int
     done: ResponseCallback
 
 
@@ -291,7 +290,9 @@ class LogReader:
         self._waiters: dict[int, _Waiter] = {}
         self._waiter_id = 0
         self._running = 0
-        self._reclaims = 0
+        self._overtaken: list[tuple[Read, ResponseCallback, LogResponse]] = []
+        """Reads that found a trim or delete that is stored and not yet visible, with their result."""
+        self._is_ended = False
         self._recent = RecentEntries(position, response_bytes=limits.max_response_size)
         self.position = position
         """The newest feed position that is durable and visible."""
@@ -337,7 +338,7 @@ class LogReader:
             return Page((), None)
         if not self._queued:
             self._loop.call_soon(self._dispatch)
-        self._queued.append(_PageRead(request, head, self._reclaims, done))
+        self._queued.append(_PageRead(request, head, done))
         return None
 
     def loaded(self, error: BaseException | None, damaged: Damaged) -> None:
@@ -352,14 +353,6 @@ class LogReader:
 
     # --- pages
 
-    def reclaiming(self) -> None:
-        """Record that trimmed or deleted events are about to be removed from storage.
-
-        A read that is already running could miss some events as a result. Such reads are checked
-        for this before their results are returned.
-        """
-        self._reclaims += 1
-
     def _dispatch(self) -> None:
         """Distribute the queued reads among the reader threads, one job per thread."""
         queued, self._queued = self._queued, []
@@ -373,7 +366,7 @@ class LogReader:
     def _read_part(self, part: list[_PageRead]) -> list[LogResponse]:
         budget = self._limits.max_response_size
         responses: list[LogResponse] = []
-        for read, head, _, _ in part:
+        for read, head, _ in part:
             try:
                 responses.append(self._store.read(read, head, budget))
             except StorageError as error:
@@ -387,14 +380,19 @@ class LogReader:
         error = future.exception()
         if error is not None:
             self._on_event("writer.read_failed", {"error": repr(error), "reads": len(part)})
-            for _, _, _, done in part:
+            for _, _, done in part:
                 done(Unknown(f"the store could not be read: {error!r}"))
             self._on_finished()
             return
-        for (read, head, reclaims, done), response in zip(part, future.result(), strict=True):
-            if reclaims != self._reclaims and self._is_outdated(read, head):
-                self.submit(read, done)
-                continue
+        for (read, head, done), response in zip(part, future.result(), strict=True):
+            if isinstance(response, BelowFirstVersion | AggregateMissing):
+                if self._is_outdated(read, head):
+                    self.submit(read, done)
+                    continue
+                if self._uncommitted.has_pending(read.key) and not self._is_ended:
+                    # Responding now would show a change that the next request might not see.
+                    self._overtaken.append((read, done, response))
+                    continue
             if isinstance(response, Unknown):
                 self._on_event("writer.read_failed", {"error": response.detail, "reads": 1})
             done(response)
@@ -437,6 +435,9 @@ class LogReader:
         """
         self._recent.add(group)
         self.position = position = group.staged[-1].position
+        overtaken, self._overtaken = self._overtaken, []
+        for page_read, done, _ in overtaken:
+            self.submit(page_read, done)
         together: dict[FeedRead, list[ResponseCallback]] = {}
         for waiter_id, waiter in list(self._waiters.items()):
             if waiter.read.after < position:
@@ -447,7 +448,11 @@ class LogReader:
             self._fetch(read, callbacks)
 
     def end_waiting(self) -> None:
-        """Send an empty page to every long poll that is waiting for new entries, at shutdown."""
+        """Respond to every read that waits for a commit, at shutdown. Long polls get an empty page."""
+        self._is_ended = True
+        while self._overtaken:
+            _, done, response = self._overtaken.pop(0)
+            done(response)
         for waiter_id in list(self._waiters):
             self._expire(waiter_id)
 

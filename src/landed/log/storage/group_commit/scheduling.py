@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import threading
 from collections import deque
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from concurrent.futures import Executor
@@ -89,10 +88,6 @@ UNKNOWN_MS: Final = 100.0
 """Assumed commit duration before the first measurement."""
 DECAY: Final = 0.8
 """Decay factor per commit. After a one-second stall, recovery takes about 30 fast commits."""
-FAST_CHANGES: Final = 64
-"""Number of changes whose rows can be built well within the limit, excluding disk waits."""
-LIMITS_MAX: Final = 16
-"""A commit that takes this multiple of the limit is slow, regardless of group size."""
 
 _T = TypeVar("_T")
 
@@ -127,14 +122,6 @@ class CommitTiming:
         """Whether recent commits were short enough to run on the event loop."""
         return self.recent_ms < self._limit_ms
 
-    def is_fast_for(self, changes: int) -> bool:
-        """Return whether recent commits were fast enough to run the next one on the event loop.
-
-        The time limit is proportional to ``changes``, the number of changes in the next commit. It
-        is at most 16 times the ``limit_ms`` given to the constructor.
-        """
-        return self.recent_ms < self._limit_ms * min(changes / FAST_CHANGES, LIMITS_MAX)
-
     def record(self, ms: float) -> None:
         """Record that a commit took ``ms`` milliseconds."""
         self.recent_ms = max(ms, self.recent_ms * DECAY)
@@ -167,12 +154,10 @@ class CommitDelay:
         return brings_more and count < self.last_count
 
 
-# --- Choice of the thread that runs a commit: the event loop, the writer thread, or both.
+# --- Choice of the thread that runs a commit: the event loop or the writer thread.
 
 _INLINE_BYTES_MAX: Final = 1024 * 1024
 """Larger groups never run on the event loop, because their rows may spill to disk."""
-_WAKE_TIMEOUT_S: Final = 0.0005
-"""Maximum time that the event loop waits for the writer thread to wake up."""
 
 
 class Committer:
@@ -195,61 +180,28 @@ class Committer:
         self._gate = gate
         self._clock = clock
         self.timing = CommitTiming(inline_ms)
-        """Recent durations of complete commits."""
-        self._preparing = CommitTiming(inline_ms)
-        self._prepared_ms = 0.0
+        """Recent durations of commits."""
 
     def begin(self, group: Group, *, is_store_free: bool) -> asyncio.Future[None]:
         """Start a commit and return a future for the result of ``LogStore.commit``.
 
         ``is_store_free`` means that the writer thread is idle, so the event loop may use the store.
         """
-        loop, staged = asyncio.get_running_loop(), group.staged
-        is_fast = self.timing.is_fast or self._preparing.is_fast_for(len(staged))
-        if not (is_fast and is_store_free and group.bytes <= _INLINE_BYTES_MAX):
-            return loop.run_in_executor(self._thread, self._commit, staged)
-        # Building this group's rows and validating the next group would compete for the GIL. Build
-        # the rows here, so that the next group is validated during the flush.
         try:
-            is_prepared = self._prepare(staged)
-        except Exception as error:  # noqa: BLE001  # reported through the future
-            failed = loop.create_future()
+            self._gate.raise_if_failing()
+        except StorageError as error:
+            failed = asyncio.get_running_loop().create_future()
             failed.set_exception(error)
             return failed
-        if is_prepared and self.timing.is_fast:
-            return run_inline(self._flush, staged)
-        return self._hand_over(staged)
-
-    def _hand_over(self, group: Sequence[Staged]) -> asyncio.Future[None]:
-        """Run the commit on the background writer thread."""
-        begun = threading.Event()
-
-        def flush() -> None:
-            begun.set()
-            self._flush(group)
-
-        future = asyncio.get_running_loop().run_in_executor(self._thread, flush)
-        # While the loop is busy, the thread would get the GIL only after 5 ms.
-        begun.wait(_WAKE_TIMEOUT_S)
-        return future
+        is_fast = self.timing.is_fast and group.bytes <= _INLINE_BYTES_MAX
+        if is_fast and is_store_free and self._store.try_lock():
+            return run_inline(self._commit, group.staged)
+        return asyncio.get_running_loop().run_in_executor(self._thread, self._commit, group.staged)
 
     def _commit(self, group: Sequence[Staged]) -> None:
-        self._prepare(group)
-        self._flush(group)
-
-    def _prepare(self, group: Sequence[Staged]) -> bool:
-        self._gate.raise_if_failing()
-        began_ms = self._clock.monotonic_ms()
-        try:
-            return self._store.prepare(group)
-        finally:
-            self._prepared_ms = self._clock.monotonic_ms() - began_ms
-            self._preparing.record(self._prepared_ms)
-
-    def _flush(self, group: Sequence[Staged]) -> None:
         began_ms = self._clock.monotonic_ms()
         self._store.commit(group)
-        self.timing.record(self._prepared_ms + self._clock.monotonic_ms() - began_ms)
+        self.timing.record(self._clock.monotonic_ms() - began_ms)
 
 
 # --- Incremental background removal of trimmed and deleted batches (rule C13).
@@ -265,18 +217,13 @@ class Reclaimer:
         *,
         interval_s: float,
         on_event: EventCallback,
-        on_start: Callable[[], None],
         on_finished: Callable[[], None],
     ) -> None:
-        """Create the scheduler.
-
-        ``on_start`` is called before each cleanup step, and ``on_finished`` after it.
-        """
+        """Create the scheduler. ``on_finished`` is called after each cleanup step."""
         self._reclaim = reclaim
         self._executor = executor
         self._interval_s = interval_s
         self._on_event = on_event
-        self._began = on_start
         self._on_finished = on_finished
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
@@ -301,14 +248,14 @@ class Reclaimer:
         elif self._timer is None and not self._is_closed:
             self._timer = self._loop.call_later(self._interval_s, self._begin)
 
-    async def run(self) -> int:
-        """Remove some trimmed or deleted events from storage now.
+    async def run(self, step: Callable[[], int] | None = None) -> int:
+        """Remove some trimmed or deleted events from storage now, with ``step`` if it is given.
 
         Return the number of batches removed. A batch holds one write's events for one aggregate.
         """
         while self._running is not None:
             await asyncio.wait([self._running])
-        self._begin()
+        self._begin(step)
         return await asyncio.shield(self._slice())
 
     def close(self) -> None:
@@ -325,12 +272,11 @@ class Reclaimer:
         assert self._running is not None
         return self._running
 
-    def _begin(self) -> None:
+    def _begin(self, step: Callable[[], int] | None = None) -> None:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self._began()
-        self._running = self._loop.run_in_executor(self._executor, self._reclaim)
+        self._running = self._loop.run_in_executor(self._executor, step or self._reclaim)
         self._running.add_done_callback(self._finish)
 
     def _finish(self, future: asyncio.Future[int]) -> None:

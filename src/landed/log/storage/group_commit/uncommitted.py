@@ -565,8 +565,7 @@ class UncommittedState:
         """
         self._lookups += 1
         for key in keys:
-            new = self._states[key.packed] = AggregateState(key, stored.heads.get(key, NEVER))
-            new.row = stored.rows.get(key.packed)
+            self._states[key.packed] = AggregateState(key, stored.heads.get(key, NEVER))
         published = self._published or ()
         for key, client_id in pairs:
             pair = (key.packed, client_id.int)

@@ -11,6 +11,7 @@ import os
 from collections import deque
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import cast
 
 from landed._internal.clock import Clock, ServerTime, WallMs
@@ -153,7 +154,6 @@ class GroupCommitWriter:
             self._writer,
             interval_s=self._limits.reclaim_after_s,
             on_event=self._on_event,
-            on_start=self._reads.reclaiming,
             on_finished=self._check_drained,
         )
 
@@ -234,7 +234,7 @@ class GroupCommitWriter:
         Return the number of batches removed. A batch holds the events that one write appended to
         one aggregate.
         """
-        return await self._reclaimer.run()
+        return await self._reclaimer.run(partial(self._store.reclaim, is_thorough=True))
 
     # --- validation
 

@@ -154,7 +154,6 @@ class PostgresEngine:
             self._writer,
             interval_s=self._limits.reclaim_after_s,
             on_event=self._on_event,
-            on_start=lambda: None,
             on_finished=self._check_drained,
         )
 

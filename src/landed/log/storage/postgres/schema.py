@@ -37,8 +37,8 @@ It prevents reuse of positions that a lost primary or the source of a backup ass
 RIGHTS: Final = {
     "landed.landed_log": "SELECT, INSERT, UPDATE",
     "landed.landed_log_entries": "SELECT, INSERT, DELETE",
-    "landed.landed_log_heads": "SELECT, INSERT, UPDATE, DELETE",  # a copy clears it
-    "landed.landed_log_sequences": "SELECT, INSERT, UPDATE, DELETE",  # a copy clears it
+    "landed.landed_log_heads": "SELECT, INSERT, UPDATE",
+    "landed.landed_log_sequences": "SELECT, INSERT, UPDATE",
     "landed.landed_log_dead": "SELECT, INSERT, UPDATE, DELETE",
 }
 """Privileges required by a role that does not own the tables."""

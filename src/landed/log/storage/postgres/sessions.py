@@ -253,9 +253,6 @@ class StatementPipeline:
 TIMELINE: Final = "left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"
 """SQL expression for the primary's current timeline."""
 
-UNFINISHED: Final = "unfinished copy"
-"""The value of ``cluster`` while a copy is incomplete."""
-
 _LOCK_KEY: Final = 0x6C64_6C6F_6770_6C61
 """The advisory lock that serializes ``sync_identity``."""
 _FOUND: Final = (
@@ -287,8 +284,7 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
     new log positions skip ahead, so that no earlier position is reused. See rule G3 in docs/development/rules.
 
     Raises:
-        IncompatibleStorageError: The sharding settings differ, the log is an incomplete copy, or
-            its positions are exhausted.
+        IncompatibleStorageError: The sharding settings differ, or the log's positions are exhausted.
         StorageError: The database failed.
     """
     try:
@@ -302,7 +298,6 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
             row = connection.execute(_FOUND).fetchone()
             found = None if row is None else _Found._make(row)
             if found is not None:
-                _check_finished(found)
                 _check_sharding(found, limits)
             now = connection.execute(_NOW).fetchone()
             assert now is not None
@@ -358,14 +353,6 @@ def _cluster(connection: psycopg.Connection[Any]) -> str:
             "Cannot identify the PostgreSQL cluster, because pg_control_system() returned no row."
         )
     return str(row[0])
-
-
-def _check_finished(found: _Found) -> None:
-    if found.cluster == UNFINISHED:
-        raise IncompatibleStorageError(
-            f"The database contains an incomplete copy of log {found.log_id}. Run `landed "
-            "log copy` again to finish it, or drop its tables."
-        )
 
 
 def _check_sharding(found: _Found, limits: Limits) -> None:

@@ -1,4 +1,4 @@
-"""Creating, validating and connecting to a SQLite log file."""
+"""Creating, locking and connecting to a SQLite log file."""
 
 from __future__ import annotations
 
@@ -6,12 +6,11 @@ import errno
 import os
 import sqlite3
 import stat
-import sys
+from collections import deque
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
-from typing import BinaryIO, Final, Literal
-from urllib.parse import quote
+from typing import Any, Final
 from uuid import UUID, uuid4
 
 from landed._internal.errors import (
@@ -22,17 +21,195 @@ from landed._internal.errors import (
     StorageInUseError,
 )
 from landed._internal.process import OwnedByProcess, require_posix
-from landed._internal.sqlite_files import create_private
+from landed._internal.sqlite_files import OpenFiles, create_private
 from landed.log.limits import Limits
-from landed.log.storage.sqlite.format import (
-    APPLICATION_ID,
-    HEADS_UNTIL,
-    PAGE_BYTES,
-    SCHEMA_VERSION,
-    TABLES,
-    decode_meta,
-    meta_row,
-)
+from landed.log.storage.interface import LogIdentity
+from landed.log.storage.sqlite.schema import APPLICATION_ID, SCHEMA, SCHEMA_VERSION
+
+BUSY_TIMEOUT_MS: Final = 5_000
+"""Time to wait for another application's lock on the file before failing."""
+READERS_TIMEOUT_MS: Final = 250
+"""Time to wait for readers before emptying the write-ahead log. Commits wait as well."""
+
+_SETTINGS: Final = """
+PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON;
+PRAGMA trusted_schema = OFF; PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY;
+"""
+_WRITER: Final = """
+PRAGMA journal_mode = WAL;
+PRAGMA secure_delete = ON;  -- overwrite removed events
+PRAGMA cache_size = -8192;
+PRAGMA busy_timeout = 0;  -- a commit on the event loop must not wait
+PRAGMA wal_autocheckpoint = 2000;  -- 8 MiB; a checkpoint stalls one commit
+PRAGMA journal_size_limit = 16777216;  -- a long read lets the write-ahead log grow
+"""
+_READER: Final = "PRAGMA query_only = ON;"
+_MAGIC: Final = b"SQLite format 3\x00"
+_SQLITE_MIN: Final = (3, 24, 0)
+
+
+class LogFile(OwnedByProcess):
+    """A log file that this process has locked, with one write connection and pooled readers."""
+
+    _writer: sqlite3.Connection
+
+    def __init__(self, path: str | os.PathLike[str]) -> None:
+        """Resolve the path without opening the file. Raise ``ConfigurationError`` if it is invalid."""
+        self.path = resolve(path)
+        self._lock = FileLock(self.path)
+        self._files: OpenFiles | None = None
+        # deque.pop and deque.append are atomic, so threads can share the pool.
+        self._idle: deque[sqlite3.Connection] = deque()
+
+    def open(self, *, create_with: Limits | None = None) -> tuple[LogIdentity, dict[str, Any]]:
+        """Lock and open the file. Call ``close`` afterwards, also if this fails.
+
+        Args:
+            create_with: The sharding settings of a new log, or None if the log must exist.
+
+        Returns:
+            The log's identity, and its ``num_shards`` and ``routing_rule`` by name.
+
+        Raises:
+            ConfigurationError: The file is not accessible, or is missing and is not to be created.
+            StorageInUseError: This or another process has the log open.
+            IncompatibleStorageError: The file is not a log in this format. It was not changed.
+            StorageDamagedError: The file is corrupt.
+            StorageError: SQLite could not open the file.
+        """
+        if create_with is None and not (self.path.exists() and self.path.stat().st_size):
+            raise ConfigurationError(f"There is no log at {self.path}. Check the path.")
+        self._lock.acquire()
+        with _translating(f"Cannot open {self.path}"):
+            if not _check_header(self.path) and create_with is not None:
+                _create(self.path, create_with)
+            self._writer = _connect(self.path, _WRITER)
+            self.own()
+            try:
+                log_id, epoch, shards, rule = self._execute_waiting(
+                    "SELECT * FROM log", BUSY_TIMEOUT_MS
+                )
+            finally:
+                self._files = OpenFiles(self.path, is_sole=True)
+            if self._writer.execute("PRAGMA journal_mode").fetchone() != ("wal",):
+                raise StorageError(
+                    f"{self.path} cannot use a write-ahead log. Put it on a local file system."
+                )
+            # A killed process may have written a commit without flushing it. Clients must not see
+            # that commit until it is durable (rule C10).
+            _flush(Path(f"{self.path}-wal"))
+            return LogIdentity(UUID(log_id), epoch), {"num_shards": shards, "routing_rule": rule}
+
+    @contextmanager
+    def reading(self) -> Iterator[sqlite3.Connection]:
+        """Yield a pooled connection in a read transaction. Any thread may call this."""
+        with _translating(f"Cannot read {self.path}"):
+            try:
+                db = self._idle.pop()
+            except IndexError:
+                db = _connect(self.path, _READER)
+            try:
+                db.execute("BEGIN")
+                yield db
+            finally:
+                db.rollback()
+                self._idle.append(db)
+
+    def try_lock(self) -> bool:
+        """Begin the transaction of the next ``writing`` if that is possible without waiting."""
+        with suppress(sqlite3.Error):  # ``writing`` tries again, and reports the error
+            self._writer.execute("BEGIN IMMEDIATE")
+        return self._writer.in_transaction
+
+    @contextmanager
+    def writing(self) -> Iterator[sqlite3.Connection]:
+        """Yield the write connection in a transaction, then commit and flush it.
+
+        Raises:
+            StorageError: Nothing was written (``is_outcome_known``), or the outcome is unknown.
+        """
+        assert self._files is not None, "call open() first"
+        db, is_committing = self._writer, False
+        try:
+            if not (db.in_transaction or self.try_lock()):
+                self._execute_waiting("BEGIN IMMEDIATE", BUSY_TIMEOUT_MS)
+            yield db
+            is_committing = True
+            db.commit()
+        except (sqlite3.Error, TypeError, ValueError, OverflowError) as error:
+            # With these two codes, a failed COMMIT has not written its commit record.
+            is_known = not is_committing or _code(error) in {
+                sqlite3.SQLITE_FULL,
+                sqlite3.SQLITE_BUSY,
+            }
+            raise _translate(error, f"Cannot write to {self.path}", is_known=is_known) from error
+        finally:
+            db.rollback()
+        self._files.check(db)
+
+    def rewrite(self) -> None:
+        """Rebuild the file from its rows. This takes time and free space in proportion to its size.
+
+        ``secure_delete`` overwrites a removed row, but not a copy that SQLite left behind when it
+        moved the row earlier.
+        """
+        with _translating(f"Cannot rewrite {self.path}"):
+            self._writer.execute("PRAGMA temp_store = FILE")
+            try:
+                self._execute_waiting("VACUUM", BUSY_TIMEOUT_MS)
+            finally:
+                self._writer.execute("PRAGMA temp_store = MEMORY")
+
+    def empty_wal(self) -> None:
+        """Copy the write-ahead log into the file and truncate it, so that no old page remains.
+
+        Raises:
+            StorageError: A reader still uses the write-ahead log, or the disk failed.
+        """
+        with _translating(f"Cannot checkpoint {self.path}"):
+            is_busy, _, _ = self._execute_waiting(
+                "PRAGMA wal_checkpoint(TRUNCATE)", READERS_TIMEOUT_MS
+            )
+        if is_busy:
+            raise StorageError(
+                f"Trimmed or deleted events may still be in {self.path}-wal, because another "
+                "connection is using it. Try again when its transaction has ended."
+            )
+
+    def _execute_waiting(self, statement: str, timeout_ms: int) -> Any:
+        self._writer.execute(f"PRAGMA busy_timeout = {timeout_ms}")
+        try:
+            return self._writer.execute(statement).fetchone()
+        finally:
+            self._writer.execute("PRAGMA busy_timeout = 0")
+
+    def close(self) -> None:
+        """Close the connections and unlock the file. Safe to call twice."""
+        while self._idle:
+            self._idle.pop().close()
+        files, self._files = self._files, None
+        if files is not None:
+            files.close(self._writer)
+        self._lock.release()
+
+    def leave_to_parent(self) -> None:
+        """Give up the inherited SQLite files after a fork, leaving them to the parent process."""
+        if self._files is not None:
+            self._files.leave()
+
+
+def raise_restore_epoch(path: str | os.PathLike[str]) -> int:
+    """Record that a closed log was restored from a backup, and return its new restore epoch.
+
+    Projections compare the epoch with the value that they saved, to detect that history may have
+    changed. See ``LogFile.open`` for the errors.
+    """
+    with closing(LogFile(path)) as file:
+        identity, _ = file.open()
+        with file.writing() as db:
+            db.execute("UPDATE log SET restore_epoch = restore_epoch + 1")
+    return identity.restore_epoch + 1
+
 
 # --- The lock file that gives one process exclusive use of a log.
 
@@ -104,24 +281,7 @@ class FileLock(OwnedByProcess):
             os.close(descriptor)
 
 
-# --- Creating, validating and connecting to a SQLite log file.
-
-BUSY_TIMEOUT_S: Final = 5.0
-"""Time to wait for another application's lock on the file before failing."""
-NEVER_WAIT: Final = "PRAGMA busy_timeout = 0"
-WAIT_AGAIN: Final = f"PRAGMA busy_timeout = {int(BUSY_TIMEOUT_S * 1000)}"
-WAL_PAGES: Final = 2_000
-"""Size of the write-ahead log that triggers a checkpoint (8 MiB).
-
-A checkpoint stalls one commit: 53 ms at this size, 100 ms at 4,000 pages, and 175 to 200 ms at
-16,000. Larger sizes do not improve throughput, because few pages are written twice.
-"""
-DRIVER_ERRORS: Final = (sqlite3.Error, UnicodeDecodeError)
-"""The driver raises ``UnicodeDecodeError`` when SQLite's error message quotes corrupt bytes."""
-_EXTRA: Final = "SELECT name FROM sqlite_schema WHERE type IN ('trigger', 'view')"
-_MAGIC: Final = b"SQLite format 3\x00"
-_HEADER_BYTES: Final = 100
-_SQLITE_MIN: Final = (3, 24, 0)
+# --- Creating, validating and connecting to a file.
 
 
 def resolve(path: str | os.PathLike[str]) -> Path:
@@ -155,18 +315,14 @@ def resolve(path: str | os.PathLike[str]) -> Path:
     return resolved
 
 
-def check_header(path: Path) -> bool:
-    """Validate the file header. Return True for a log, and False if the file is missing or empty.
+def _check_header(path: Path) -> bool:
+    """Return True for a log, and False if the file is missing or empty. Raise for any other file.
 
-    Raises:
-        ConfigurationError: The file is not readable and writable.
-        IncompatibleStorageError: The file is not a Landed log.
-        StorageDamagedError: The file is truncated.
+    This does not use SQLite, which would recover and checkpoint a file that is then rejected.
     """
     try:
         with path.open("rb+") as file:
-            header = file.read(_HEADER_BYTES)
-            size = os.fstat(file.fileno()).st_size
+            header = file.read(100)
     except FileNotFoundError:
         return False
     except OSError as error:
@@ -175,240 +331,105 @@ def check_header(path: Path) -> bool:
         ) from None
     if not header:
         return False
-    if len(header) < _HEADER_BYTES or not header.startswith(_MAGIC):
+    if not header.startswith(_MAGIC) or int.from_bytes(header[68:72]) != APPLICATION_ID:
+        what = "a SQLite database of another application"
         raise IncompatibleStorageError(
-            f"{path} is not a SQLite database. Specify a Landed log or a new file."
+            f"{path} is {what if header.startswith(_MAGIC) else 'not a SQLite database'}. "
+            "Specify a Landed log or a new file."
         )
-    application = int.from_bytes(header[68:72])
-    if application != APPLICATION_ID:
+    if (version := int.from_bytes(header[60:64])) != SCHEMA_VERSION:
         raise IncompatibleStorageError(
-            f"{path} is a SQLite database of another application (application id "
-            f"{application:#010x}). Specify a Landed log or a new file."
-        )
-    if size < 2 * PAGE_BYTES:
-        raise StorageDamagedError(
-            f"{path} is truncated at {size} bytes. Restore it from a backup.", is_outcome_known=True
+            f"{path} is a log in format {version}, but this version of Landed reads only format "
+            f"{SCHEMA_VERSION}. The file was not changed. Open it with the version of Landed that "
+            "created it, or specify a new file."
         )
     return True
 
 
-def create(path: Path, limits: Limits, *, log_id: UUID | None = None) -> None:
-    """Create an empty log atomically, by building a temporary file and renaming it.
-
-    Raises:
-        StorageError: The log could not be created. The temporary file is removed.
-    """
+def _create(path: Path, limits: Limits) -> None:
+    """Create an empty log atomically, by building a temporary file and renaming it."""
     if sqlite3.sqlite_version_info < _SQLITE_MIN:
         raise ConfigurationError(
             f"SQLite {sqlite3.sqlite_version} is too old. Use a Python build with SQLite "
             "3.24 or newer."
         )
-    leftover = path.with_name(path.name + "-wal")
+    leftover = Path(f"{path}-wal")
     if leftover.exists() and leftover.stat().st_size:
         raise StorageDamagedError(
             f"{path} is missing, but {leftover.name} still exists and contains changes. "
             f"Restore the log file, or move {leftover.name} away to start a new log."
         )
-    draft = path.with_name(path.name + ".new")
+    draft = Path(f"{path}.new")
     draft.unlink(missing_ok=True)
     try:
-        _build(draft, limits, log_id or uuid4())
+        create_private(draft)
+        with closing(_connect(draft, "")) as db:
+            db.executescript(
+                f"BEGIN; PRAGMA application_id = {APPLICATION_ID}; "
+                f"PRAGMA user_version = {SCHEMA_VERSION}; {SCHEMA}"
+            )
+            row = (str(uuid4()), limits.num_shards, limits.routing_rule)
+            db.execute("INSERT INTO log VALUES (?, 0, ?, ?)", row)
+            db.commit()
         draft.replace(path)
-        descriptor = os.open(path.parent, os.O_RDONLY)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
-    except sqlite3.Error as error:
-        raise translate_error(error, f"Cannot create {path}") from error
-    except OSError as error:
-        raise StorageError(f"Cannot create {path}: {error.strerror}") from error
+        _flush(path.parent)
     finally:
         draft.unlink(missing_ok=True)
 
 
-def _build(draft: Path, limits: Limits, log_id: UUID) -> None:
-    create_private(draft)
-    connection = sqlite3.connect(draft, isolation_level=None)
+def _connect(path: Path, settings: str) -> sqlite3.Connection:
+    """Open a connection with explicit transactions. It never creates the file."""
+    db = sqlite3.connect(
+        f"{path.as_uri()}?mode=rw",
+        uri=True,
+        isolation_level=None,
+        timeout=BUSY_TIMEOUT_MS / 1000,
+        check_same_thread=False,
+    )
     try:
-        connection.execute(f"PRAGMA page_size = {PAGE_BYTES}")
-        connection.execute("PRAGMA auto_vacuum = INCREMENTAL")
-        _set_durable(connection)
-        connection.execute("BEGIN IMMEDIATE")
-        connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
-        connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
-        for table in TABLES:
-            connection.execute(table)
-        settings = {
-            "log_id": str(log_id),
-            "restore_epoch": "0",
-            "num_shards": str(limits.num_shards),
-            "routing_rule": limits.routing_rule,
-            HEADS_UNTIL: "0",
-        }
-        connection.executemany(
-            "INSERT INTO meta VALUES (?, ?, ?)", [meta_row(*item) for item in settings.items()]
-        )
-        connection.execute("COMMIT")
-        connection.execute("PRAGMA journal_mode = WAL")
-    finally:
-        connection.close()
+        db.executescript(_SETTINGS + settings)
+    except BaseException:
+        db.close()
+        raise
+    return db
 
 
-def connect(
-    path: Path, *, cache_kib: int, is_writer: bool = False, mode: Literal["ro", "rw"] = "rw"
-) -> sqlite3.Connection:
-    """Open a connection with the log's standard settings. It is read-only unless ``is_writer``.
-
-    Transactions are explicit. The driver's implicit transactions start as reads, and upgrading one
-    to a write can fail regardless of the busy timeout.
-
-    Raises:
-        StorageError: The file cannot be opened.
-    """
-    try:
-        connection = sqlite3.connect(
-            f"file:{quote(str(path))}?mode={mode}",
-            uri=True,
-            isolation_level=None,
-            timeout=BUSY_TIMEOUT_S,
-            check_same_thread=False,
-            cached_statements=64,
-        )
-    except sqlite3.Error as error:
-        raise translate_error(error, f"Cannot open {path}") from error
-    try:
-        _set_durable(connection)
-        connection.execute(f"PRAGMA cache_size = -{cache_kib}")
-        connection.execute("PRAGMA trusted_schema = OFF")
-        connection.execute("PRAGMA cell_size_check = ON")
-        if is_writer:
-            connection.execute("PRAGMA secure_delete = ON")  # overwrite deleted data
-            connection.execute("PRAGMA journal_mode = WAL")
-            connection.execute(f"PRAGMA wal_autocheckpoint = {WAL_PAGES}")
-            # The WAL grows while a reader blocks checkpoints, and would otherwise keep that size.
-            connection.execute(f"PRAGMA journal_size_limit = {2 * WAL_PAGES * PAGE_BYTES}")
-        else:
-            connection.execute("PRAGMA query_only = ON")
-    except DRIVER_ERRORS as error:
-        connection.close()
-        raise translate_error(error, f"Cannot open {path}") from error
-    return connection
-
-
-def _set_durable(connection: sqlite3.Connection) -> None:
-    """Make SQLite flush every commit on this connection to disk."""
-    connection.execute("PRAGMA synchronous = FULL")
-    connection.execute("PRAGMA fullfsync = ON")
-    connection.execute("PRAGMA checkpoint_fullfsync = ON")
-
-
-def read_meta(connection: sqlite3.Connection, path: Path) -> dict[str, str]:
-    """Check the file's schema version and return its ``meta`` table as a dictionary.
-
-    The keys include ``log_id``, ``num_shards`` and ``routing_rule``.
-
-    Raises:
-        StorageError: The file system does not support a write-ahead log.
-        IncompatibleStorageError: The schema version differs, or the file has triggers or views.
-        StorageDamagedError: The settings are corrupt.
-    """
-    try:
-        (mode,) = connection.execute("PRAGMA journal_mode").fetchone()
-        (version,) = connection.execute("PRAGMA user_version").fetchone()
-        if version != SCHEMA_VERSION:
-            raise IncompatibleStorageError(
-                f"{path} has schema version {version}, but this version of Landed requires "
-                f"{SCHEMA_VERSION}. Open it with the version of Landed that created it."
-            )
-        if mode != "wal":
-            raise StorageError(
-                f"{path} cannot use a write-ahead log (journal mode {mode!r}). Put it on a "
-                "local file system."
-            )
-        rows = connection.execute("SELECT name, value, row_check FROM meta").fetchall()
-        extra = connection.execute(_EXTRA).fetchall()
-    except DRIVER_ERRORS as error:
-        raise translate_error(error, f"Cannot read {path}") from error
-    if extra:
-        names = ", ".join(str(name) for (name,) in extra)
-        raise IncompatibleStorageError(
-            f"{path} has unexpected triggers or views that could alter writes: {names}. Drop "
-            "them, then run `landed log verify PATH`."
-        )
-    settings = dict(decode_meta(row) for row in rows)
-    if (
-        missing := {"log_id", "restore_epoch", "num_shards", "routing_rule", HEADS_UNTIL}
-        - settings.keys()
-    ):
-        raise StorageDamagedError(
-            f"{path} is missing the settings {', '.join(sorted(missing))}. Restore it from a "
-            "backup."
-        )
-    return settings
-
-
-def flush_recovered_wal(connection: sqlite3.Connection, path: Path) -> None:
-    """Flush SQLite's write-ahead log to disk when the log file is opened, then checkpoint it.
-
-    A killed process may have written a commit without flushing it. Clients must not see that commit
-    until it is durable. The checkpoint is skipped if the disk is full, so that reads still work.
-    See rule C10 in docs/development/rules.
-
-    Raises:
-        StorageError: The flush failed.
-        sqlite3.Error: The checkpoint failed for a reason other than a full disk.
-    """
-    try:
-        descriptor = os.open(path.with_name(path.name + "-wal"), os.O_RDWR)
-    except FileNotFoundError:
-        return
+def _flush(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
-    except OSError as error:
-        raise StorageError(f"Cannot flush {path.name}-wal: {error.strerror}") from error
     finally:
         os.close(descriptor)
+
+
+@contextmanager
+def _translating(action: str) -> Iterator[None]:
+    """Convert errors of the driver, and those of decoding a corrupt row, to ``StorageError``."""
     try:
-        connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
-    except sqlite3.Error as error:
-        if getattr(error, "sqlite_errorcode", 0) & 0xFF != sqlite3.SQLITE_FULL:
-            raise
+        yield
+    except (sqlite3.Error, OSError) as error:
+        raise _translate(error, action) from error
+    except ConfigurationError:  # it is a ValueError
+        raise
+    except (TypeError, ValueError) as error:
+        raise StorageDamagedError(
+            f"{action}: a row is corrupt. Restore the log from a backup."
+        ) from error
 
 
-def check_sharding(settings: dict[str, str], limits: Limits, path: Path) -> None:
-    """Check that the sharding settings match those the log was created with.
-
-    See rule G3 in docs/development/rules.
-
-    Raises:
-        IncompatibleStorageError: The shard count or routing rule differs.
-    """
-    for name, wanted in (
-        ("num_shards", str(limits.num_shards)),
-        ("routing_rule", limits.routing_rule),
-    ):
-        if settings[name] != wanted:
-            raise IncompatibleStorageError(
-                f"{path} was created with {name}={settings[name]}, not {wanted}, and this "
-                f"setting cannot change. Start with --set {name}={settings[name]}"
-            )
+def _code(error: Exception) -> int:
+    """Return SQLite's primary result code, or 0 for other errors."""
+    return getattr(error, "sqlite_errorcode", 0) & 0xFF
 
 
-def translate_error(
-    error: Exception, action: str, *, is_outcome_known: bool = True
-) -> StorageError:
+def _translate(error: Exception, action: str, *, is_known: bool = True) -> StorageError:
     """Convert a driver error to a ``StorageError`` whose message starts with ``action``."""
-    damage = sqlite3.SQLITE_CORRUPT if isinstance(error, UnicodeDecodeError) else 0
-    code = getattr(error, "sqlite_errorcode", damage)
-    match code & 0xFF:
+    match _code(error):
         case sqlite3.SQLITE_CORRUPT | sqlite3.SQLITE_NOTADB:
             return StorageDamagedError(
-                (
-                    f"{action}: the file is damaged ({error}). Stop the log and run `landed log "
-                    "verify PATH`."
-                ),
-                is_outcome_known=is_outcome_known,
+                f"{action}: the file is damaged ({error}). Check it with `PRAGMA integrity_check`, "
+                "and restore it from a backup.",
+                is_outcome_known=is_known,
             )
         case sqlite3.SQLITE_FULL:
             text = "the disk is full. Nothing was written. Free some space and retry."
@@ -418,83 +439,4 @@ def translate_error(
             text = f"the file cannot be opened or written ({error}). Check its permissions."
         case _:
             text = str(error)
-    return StorageError(f"{action}: {text}", is_outcome_known=is_outcome_known)
-
-
-# --- Detection of a corrupt write-ahead log.
-#
-# SQLite silently discards everything after the first frame with a bad checksum, assuming an
-# interrupted commit. One flipped bit can therefore discard acknowledged commits, whose versions would
-# then be reused.
-
-_CACHE_KIB: Final = 64
-_WAL_HEADER_BYTES: Final = 32
-_FRAME_HEADER_BYTES: Final = 24
-_SALT: Final = slice(16, 24)
-_FRAME_SALT: Final = slice(8, 16)
-_FRAME_COMMIT: Final = slice(4, 8)
-"""Nonzero in the last frame of a commit."""
-_INDEX_LAST: Final = slice(16, 20)
-"""The number of the last valid frame, in native byte order (see SQLite's walformat.html)."""
-
-
-def check_wal_recovery(path: Path) -> None:
-    """Check that SQLite's crash recovery did not silently drop committed transactions.
-
-    SQLite ignores its write-ahead log (WAL) from the first corrupt frame onward. Normally that
-    drops only the last, unfinished transaction. If the ignored part has a commit followed by more
-    frames, then a finished transaction was lost.
-
-    Call this before opening a write connection, because closing that connection deletes the WAL.
-
-    Raises:
-        StorageDamagedError: Committed transactions were dropped.
-        StorageError: The file cannot be read.
-    """
-    if not path.with_name(path.name + "-wal").exists():
-        return
-    try:
-        with closing(connect(path, cache_kib=_CACHE_KIB, mode="ro")) as connection:
-            connection.execute("SELECT count(*) FROM sqlite_master").fetchone()
-            _check_frames(path)
-    except sqlite3.Error as error:
-        raise translate_error(error, f"Cannot open {path}") from error
-
-
-def _check_frames(path: Path) -> None:
-    try:
-        with (
-            path.with_name(path.name + "-wal").open("rb") as wal,
-            path.with_name(path.name + "-shm").open("rb") as index,
-        ):
-            last = int.from_bytes(index.read(_INDEX_LAST.stop)[_INDEX_LAST], sys.byteorder)
-            is_committed = False
-            for is_end in _frames_behind(wal, last):
-                if is_committed:
-                    raise StorageDamagedError(
-                        (
-                            f"{path.name}-wal is damaged after frame {last}, so acknowledged "
-                            "changes cannot be read. Restore the log and this file from a "
-                            "backup."
-                        ),
-                        is_outcome_known=True,
-                    )
-                is_committed = is_end
-    except FileNotFoundError:
-        return
-
-
-def _frames_behind(wal: BinaryIO, last: int) -> Iterator[bool]:
-    """Scan SQLite's write-ahead log after frame number ``last``, yielding one bool per frame.
-
-    True means that the frame commits a transaction. Stale frames from before SQLite last reset the
-    file are skipped.
-    """
-    header = wal.read(_WAL_HEADER_BYTES)
-    if len(header) < _WAL_HEADER_BYTES:
-        return
-    size = _FRAME_HEADER_BYTES + int.from_bytes(header[8:12])
-    wal.seek(_WAL_HEADER_BYTES + last * size)
-    while len(frame := wal.read(size)) == size:
-        if frame[_FRAME_SALT] == header[_SALT]:
-            yield any(frame[_FRAME_COMMIT])
+    return StorageError(f"{action}: {text}", is_outcome_known=is_known)

@@ -4,272 +4,280 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections import deque
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
-from typing import Final, TypeVar
-from uuid import UUID
+from collections.abc import Sequence
+from contextlib import closing
+from functools import cache
+from itertools import chain
+from typing import Any, Final
 
-from landed._internal.errors import StorageError
-from landed._internal.process import OwnedByProcess
-from landed._internal.sqlite_files import OpenFiles
+from landed._internal.errors import IncompatibleStorageError, StorageDamagedError
 from landed.log.ids import AggregateKey, ClientId
-from landed.log.limits import Limits
+from landed.log.limits import MIB, Limits
 from landed.log.model import (
     AggregateMissing,
+    Batch,
     BelowFirstVersion,
+    FeedEntry,
+    FeedKind,
     FeedPage,
     FeedRead,
     Head,
+    Lifecycle,
     Page,
     Read,
 )
+from landed.log.model.requests import select, selects_batch
+from landed.log.protocol.codec import decode_events
 from landed.log.storage.interface import LogIdentity, Staged, Stored
-from landed.log.storage.sqlite.file import (
-    FileLock,
-    check_header,
-    check_sharding,
-    check_wal_recovery,
-    connect,
-    create,
-    flush_recovered_wal,
-    read_meta,
-    resolve,
-    translate_error,
+from landed.log.storage.sqlite.file import LogFile
+from landed.log.storage.sqlite.schema import decode_head, decode_ids
+
+ENTRY_BYTES: Final = 128
+"""Approximate size of an entry in a response, without its events."""
+SCANNED_BYTES_MAX: Final = 4 * MIB
+"""A page ends after this much of the log was filtered out, so that a read takes bounded time."""
+
+_ADD_ENTRIES: Final = "INSERT OR FAIL INTO entries VALUES {}"
+_SET_HEADS: Final = (
+    "INSERT OR FAIL INTO heads VALUES {} ON CONFLICT (aggregate) DO UPDATE SET "
+    + ", ".join(f"{name} = excluded.{name}" for name in Head.__struct_fields__)
 )
-from landed.log.storage.sqlite.format import HEADS_UNTIL, HeadRow
-from landed.log.storage.sqlite.reads import (
-    check_newest,
-    find_heads_by_key,
-    find_highest_seq,
-    read_feed,
-    read_page,
-    replay,
+_RAISE_SEQUENCES: Final = (
+    "INSERT OR FAIL INTO sequences VALUES {} "
+    "ON CONFLICT (aggregate, client) DO UPDATE SET highest = max(highest, excluded.highest)"
 )
-from landed.log.storage.sqlite.writes import Appender, DirtyHeads, reclaim
+_REMOVE: Final = "DELETE FROM entries WHERE aggregate = ? AND kind = 1 AND version < ?"
+_NEWEST: Final = "SELECT position, server_ms FROM entries ORDER BY position DESC LIMIT 1"
+_HEAD: Final = "SELECT * FROM heads WHERE key = ?"
+_HIGHEST: Final = (
+    "SELECT highest FROM heads JOIN sequences USING (aggregate) WHERE key = ? AND client = ?"
+)
+_BATCHES: Final = (
+    "SELECT version, client, user, server_ms, body FROM entries "
+    "WHERE aggregate = ? AND kind = 1 AND version BETWEEN ? AND ? ORDER BY version"
+)
+_FEED: Final = (
+    "SELECT position, key, kind, entries.version, client, user, server_ms, body "
+    "FROM entries LEFT JOIN heads USING (aggregate) WHERE position > ? ORDER BY position"
+)
 
-_T = TypeVar("_T")
 
-_WRITER_CACHE_KIB: Final = 8_192
-"""Only new keys touch random pages, and a larger cache did not make them faster."""
-_READER_CACHE_KIB: Final = 2_048
-"""SQLite's default. The operating system caches the rest."""
+class SqliteStore:
+    """A ``LogStore`` for one SQLite file, with one row for each batch, aggregate and writer."""
 
+    identity: LogIdentity
+    """The log's UUID and restore epoch. Available after ``open``."""
 
-class SqliteStore(OwnedByProcess):
-    """A ``LogStore`` for one SQLite file. Every read verifies checksums.
-
-    One connection performs all writes. Each read borrows a connection from a pool.
-    """
-
-    def __init__(
-        self, path: str | os.PathLike[str], *, limits: Limits, replica_of: UUID | None = None
-    ) -> None:
-        """Create the store. The file is not accessed until ``open``.
-
-        Args:
-            path: Path of the log file.
-            limits: This process's limits and sharding settings.
-            replica_of: The log id, if this file is a replica of a log that is durable elsewhere. A
-                new file gets this id, and commits are not flushed. A power failure can lose only
-                the latest commits, which are then replayed.
+    def __init__(self, path: str | os.PathLike[str], *, limits: Limits) -> None:
+        """Create the store. The file is not opened until ``open``.
 
         Raises:
             ConfigurationError: The path is invalid.
         """
-        self._path = resolve(path)
+        self._file = LogFile(path)
         self._limits = limits
-        self._replica_of = replica_of
-        self._lock = FileLock(self._path)
-        self._writer: sqlite3.Connection | None = None
-        self._files: OpenFiles | None = None
-        self._appender: Appender | None = None
-        self._dirty = DirtyHeads({}, until=0, changes_max=0)
-        # deque.pop and deque.append are atomic, so threads can share the pool.
-        self._idle: deque[sqlite3.Connection] = deque()
-        self._identity: LogIdentity | None = None
-
-    @property
-    def identity(self) -> LogIdentity:
-        """The log's UUID, and the number of times that the log was restored from a backup.
-
-        Available only after ``open``.
-        """
-        assert self._identity is not None, "call open() first"
-        return self._identity
 
     def open(self) -> tuple[int, int]:
-        """Open the log, creating it if it does not exist.
-
-        Complete commits that a killed process left in the write-ahead log are flushed before they
-        become readable. See rule C10 in docs/development/rules.
+        """Open the log, creating it if it does not exist. See ``LogFile.open`` for the errors.
 
         Returns:
             The highest position ever used and the last server time, or (0, 0) for an empty log.
-
-        Raises:
-            ConfigurationError: The path is invalid or not accessible.
-            StorageInUseError: This or another process has the log open.
-            IncompatibleStorageError: The file is not a Landed log, or its schema or sharding
-                settings differ.
-            StorageDamagedError: The file is corrupt.
-            StorageError: SQLite could not open the file.
         """
-        self._lock.acquire()
         try:
-            return self._open()
+            self.identity, sharding = self._file.open(create_with=self._limits)
+            self._check_sharding(sharding)
+            with self._file.reading() as db:
+                # The newest entry is never removed, because a trim or delete adds a newer one.
+                position, last_ms = db.execute(_NEWEST).fetchone() or (0, 0)
         except BaseException:
             self.close()
             raise
+        return position, last_ms
 
-    def _open(self) -> tuple[int, int]:
-        if not check_header(self._path):
-            create(self._path, self._limits, log_id=self._replica_of)
-        if self._replica_of is None:
-            check_wal_recovery(self._path)
-        writer = self._writer = connect(self._path, cache_kib=_WRITER_CACHE_KIB, is_writer=True)
-        if self._replica_of is not None:
-            writer.execute("PRAGMA synchronous = NORMAL")
-        self.own()
-        self._files = OpenFiles(self._path, is_sole=True)
-        settings = read_meta(writer, self._path)
-        check_sharding(settings, self._limits, self._path)
-        self._identity = LogIdentity(UUID(settings["log_id"]), int(settings["restore_epoch"]))
-        try:
-            flush_recovered_wal(writer, self._path)
-            until = int(settings[HEADS_UNTIL])
-            dirty = replay(writer, until)
-            ends = check_newest(writer, dirty)
-            self._dirty = DirtyHeads(dirty, until=until, changes_max=self._limits.replayed_max)
-            self._appender = Appender(writer, self._dirty, position=ends[0])
-        except sqlite3.Error as error:
-            raise translate_error(error, f"Cannot open {self._path}") from error
-        return ends
+    def _check_sharding(self, sharding: dict[str, Any]) -> None:
+        for name, value in sharding.items():
+            if value != (wanted := getattr(self._limits, name)):
+                raise IncompatibleStorageError(
+                    f"{self._file.path} was created with {name}={value}, not {wanted}, and this "
+                    f"setting cannot change. Start with --set {name}={value}"
+                )
 
     def load(
         self, keys: Sequence[AggregateKey], pairs: Sequence[tuple[AggregateKey, ClientId]]
     ) -> Stored:
-        """Return the versions of aggregates and the highest sequence numbers of clients.
+        """Return the heads of aggregates and the highest sequences of clients."""
+        with self._file.reading() as db:
+            heads = {key: decode_head(row) for key in keys if (row := _find_head(db, key))}
+            sequences = {
+                (key, client): int.from_bytes(row[0])
+                for key, client in pairs
+                if (row := db.execute(_HIGHEST, (key.packed, client.bytes)).fetchone())
+            }
+        return Stored(heads, sequences)
 
-        The writer uses them to detect version conflicts and duplicate writes. Only index lookups
-        are needed. See rule I17 in docs/development/rules.
-
-        Raises:
-            StorageDamagedError: A row is corrupt.
-        """
-        dirty = self._dirty.rows  # read first: heads that are clean by now are in the file
-        return self._reading(lambda connection: _load(connection, keys, pairs, dirty))
-
-    def prepare(self, group: Sequence[Staged], /) -> bool:
-        """Write the changes in a transaction that stays open until ``commit`` is called.
-
-        Return False, without waiting, if another application has locked the file.
-        """
-        assert self._appender is not None, "call open() first"
-        return self._appender.prepare(group)
+    def try_lock(self) -> bool:
+        """Begin the next commit's transaction. Return False if another application has the lock."""
+        return self._file.try_lock()
 
     def commit(self, group: Sequence[Staged]) -> None:
         """Store a set of changes atomically and durably. See ``LogStore.commit``."""
-        assert self._appender is not None, "call open() first"
-        assert self._writer is not None, "call open() first"
-        assert self._files is not None, "call open() first"
-        self._appender.append(group)
-        self._files.check(self._writer)
+        with self._file.writing() as db:
+            numbers = _find_numbers(db, group)
+            _write(db, group, numbers)
+        for staged in group:
+            staged.state.number = numbers[staged.key.packed]
 
     def read(
         self, read: Read, head: Head, budget: int
     ) -> Page | BelowFirstVersion | AggregateMissing:
-        """Return one page of an aggregate's events. See ``LogStore.read``."""
-        dirty = self._dirty.rows
-        return self._reading(lambda connection: read_page(connection, read, head, budget, dirty))
+        """Return one page of an aggregate's events. See ``LogStore.read``.
+
+        Raises:
+            StorageDamagedError: A batch is missing although it was not trimmed or deleted.
+        """
+        filters = read.filters
+        version = max(filters.from_version, head.first_version)
+        end = head.version if filters.to_version is None else min(head.version, filters.to_version)
+        batches: list[Batch] = []
+        spent = skipped = 0
+        with self._file.reading() as db:
+            row = _find_head(db, read.key)
+            now = decode_head(row)
+            if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
+                return AggregateMissing(read.key)
+            if version < now.first_version:
+                return BelowFirstVersion(filters.from_version, now.first_version)
+            with closing(db.execute(_BATCHES, (row[0], version, end))) as rows:
+                for found, client, user, server_ms, body in rows:
+                    if found != version:
+                        break
+                    size, selected = ENTRY_BYTES + len(body), None
+                    batch = Batch(version, *decode_ids(client, user), server_ms, ())
+                    if selects_batch(filters, batch):
+                        selected = select(filters, Batch(*batch[:4], decode_events(body)))
+                    if skipped > SCANNED_BYTES_MAX or (
+                        selected and spent and spent + size > budget
+                    ):
+                        return Page(tuple(batches), version)
+                    if selected is None:
+                        skipped += size
+                    else:
+                        spent += size
+                        batches.append(selected)
+                    version += 1
+        if version <= end:
+            raise StorageDamagedError(
+                f"Version {version} of aggregate {read.key} is missing from {self._file.path}. "
+                "Restore the log from a backup."
+            )
+        return Page(tuple(batches), None)
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
         """Return one page of the changes to all aggregates after position ``read.after``."""
-        dirty = self._dirty.rows
-        return self._reading(lambda connection: read_feed(connection, read, budget, dirty))
+        entries: list[FeedEntry] = []
+        spent, after = 0, read.after
+        with self._file.reading() as db, closing(db.execute(_FEED, (after,))) as rows:
+            for position, packed, kind, version, client, user, server_ms, body in rows:
+                spent += ENTRY_BYTES + len(body or b"")
+                if entries and (len(entries) >= read.limit or spent > budget):
+                    return FeedPage(tuple(entries), after, False)
+                batch = None
+                if kind == FeedKind.WRITTEN:
+                    batch = Batch(
+                        version, *decode_ids(client, user), server_ms, decode_events(body)
+                    )
+                key = AggregateKey.from_packed(packed)
+                entries.append(FeedEntry(position, key, FeedKind(kind), batch, version))
+                after = position
+        return FeedPage(tuple(entries), after, True)
 
-    def reclaim(self) -> int:
-        """Remove some trimmed or deleted event batches from the file, and return how many."""
-        assert self._writer is not None, "call open() first"
-        assert self._appender is not None, "call open() first"
-        return reclaim(self._writer, self._appender)
+    def reclaim(self, *, is_thorough: bool = False) -> int:
+        """Empty the write-ahead log, which may still hold removed events, and return 0.
+
+        A trim or delete has already removed its batches from the tables. With ``is_thorough``, the
+        file is rebuilt first.
+        """
+        if is_thorough:
+            self._file.rewrite()
+        self._file.empty_wal()
+        return 0
 
     def close(self) -> None:
-        """Save cached aggregate versions, then close and unlock the log file.
-
-        Safe to call twice.
-        """
-        while self._idle:
-            self._idle.pop().close()
-        writer, self._writer = self._writer, None
-        appender, self._appender = self._appender, None
-        files, self._files = self._files, None
-        if appender is not None:
-            # If this fails, the next open rebuilds the heads, as after a crash.
-            with suppress(StorageError):
-                appender.write_back()
-        if files is not None and writer is not None:
-            files.close(writer)
-        elif writer is not None:
-            writer.close()
-        self._lock.release()
-
-    def leave_to_parent(self) -> None:
-        """Give up the inherited SQLite files after a fork, leaving them to the parent process."""
-        if self._files is not None:
-            self._files.leave()
-
-    def _reading(self, work: Callable[[sqlite3.Connection], _T]) -> _T:
-        """Call ``work`` with a pooled connection, in one read transaction."""
-        connection = self._borrow()
-        try:
-            connection.execute("BEGIN")
-            return work(connection)
-        except sqlite3.Error as error:
-            raise translate_error(error, "Cannot read the log") from error
-        finally:
-            self._give_back(connection)
-
-    def _borrow(self) -> sqlite3.Connection:
-        try:
-            return self._idle.pop()
-        except IndexError:
-            return connect(self._path, cache_kib=_READER_CACHE_KIB)
-
-    def _give_back(self, connection: sqlite3.Connection) -> None:
-        """End the read transaction and return the connection to the pool."""
-        try:
-            if connection.in_transaction:
-                connection.execute("ROLLBACK")
-        except sqlite3.Error:
-            connection.close()
-        else:
-            self._idle.append(connection)
+        """Close and unlock the log file. Safe to call twice."""
+        self._file.close()
 
 
-def _load(
-    connection: sqlite3.Connection,
-    keys: Sequence[AggregateKey],
-    pairs: Sequence[tuple[AggregateKey, ClientId]],
-    dirty: Mapping[bytes, HeadRow],
-) -> Stored:
-    wanted = {key.packed for key in keys} | {key.packed for key, _ in pairs}
-    # Read the dirty heads before the first statement fixes the snapshot. A head that became dirty
-    # later could have a new last writer, while the snapshot lacks the previous writer's highest
-    # sequence.
-    found = {packed: row for packed in wanted if (row := dirty.get(packed)) is not None}
-    found |= find_heads_by_key(connection, wanted - found.keys())
-    sequences: dict[tuple[AggregateKey, ClientId], int] = {}
-    for pair in pairs:
-        row = found.get(pair[0].packed)
-        if row is None:
-            continue
-        client = pair[1].bytes
-        is_last = client == row.last_writer
-        highest_seq = (
-            row.highest_seq if is_last else find_highest_seq(connection, row.number, client)
+def _find_head(db: sqlite3.Connection, key: AggregateKey) -> Any:
+    """Return the aggregate's row of ``heads``, or None if it was never written."""
+    return db.execute(_HEAD, (key.packed,)).fetchone()
+
+
+def _find_numbers(db: sqlite3.Connection, group: Sequence[Staged]) -> dict[bytes, int]:
+    """Return the number of each aggregate in a group, by its packed key."""
+    numbers: dict[bytes, int] = {}
+    for staged in group:
+        if staged.state.number:
+            numbers[staged.key.packed] = staged.state.number
+        elif staged.key.packed not in numbers:
+            row = _find_head(db, staged.key)
+            numbers[staged.key.packed] = staged.position if row is None else row[0]
+    return numbers
+
+
+def _write(db: sqlite3.Connection, group: Sequence[Staged], numbers: dict[bytes, int]) -> None:
+    """Write a group's rows, and remove the batches that it trims or deletes."""
+    entries: list[tuple[Any, ...]] = []
+    heads: dict[int, tuple[Any, ...]] = {}
+    sequences: list[tuple[Any, ...]] = []
+    for staged in group:
+        key, head, body = staged.key.packed, staged.head, staged.body
+        number, version, last_ms = numbers[key], head.version, head.last_ms
+        # The driver binds a bytearray directly, but searches for an adapter for bytes.
+        client = bytearray(head.last_client.int.to_bytes(16))
+        user = None if head.last_user is None else head.last_user.bytes
+        heads[number] = (
+            number,
+            bytearray(key),
+            int(head.lifecycle),
+            head.generation,
+            version,
+            head.event_seq,
+            head.first_version,
+            int(head.allow_recreate),
+            int(head.allow_continuation),
+            last_ms,
+            client,
+            user,
         )
-        if highest_seq:
-            sequences[pair] = highest_seq
-    heads = {key: row.head for key in keys if (row := found.get(key.packed)) is not None}
-    return Stored(heads, sequences, found)
+        if body is None:
+            _insert(db, _ADD_ENTRIES, entries)  # they may be among the batches to remove
+            entries.clear()
+            is_trim = staged.kind is FeedKind.TRIMMED
+            version = head.first_version if is_trim else version
+            db.execute(_REMOVE, (number, version if is_trim else version + 1))
+        elif staged.highest_seq:
+            sequences.append((number, client, bytearray(staged.highest_seq.to_bytes(8))))
+        entries.append(
+            (staged.position, number, int(staged.kind), version, client, user, last_ms, body)
+        )
+    _insert(db, _ADD_ENTRIES, entries)
+    _insert(db, _SET_HEADS, list(heads.values()))
+    _insert(db, _RAISE_SEQUENCES, sequences)
+
+
+def _insert(db: sqlite3.Connection, statement: str, rows: Sequence[tuple[Any, ...]]) -> None:
+    """Insert rows with few statements.
+
+    ``executemany`` releases the GIL for each row, and then waits for a busy event loop to return it.
+    """
+    at = 0
+    for count in (64, 16, 4, 1):  # few sizes, so that the prepared statements stay cached
+        while len(rows) - at >= count:
+            values = list(chain.from_iterable(rows[at : at + count]))
+            db.execute(_with_values(statement, len(rows[0]), count), values)
+            at += count
+
+
+@cache
+def _with_values(statement: str, columns: int, rows: int) -> str:
+    return statement.format(", ".join([f"({', '.join('?' * columns)})"] * rows))

@@ -16,7 +16,6 @@ from landed.db.engines import open_engine
 from landed.log.model import ANY, Mutation, Part, Write
 from landed.log.storage.group_commit.uncommitted import Group
 from landed.log.storage.sqlite import file as sqlite_file
-from landed.log.storage.sqlite.format import EntryFields, Pack, pack
 from landed.testing.app_harness import ManualClock
 from tests.unit.log.storage.sqlite.logfile import A, LogFile, event, key, opened, raw
 
@@ -29,8 +28,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def connections(log: LogFile) -> list[sqlite3.Connection]:
-    assert log.store._writer is not None
-    return [log.store._writer, *log.store._idle]
+    return [log.store._file._writer, *log.store._file._idle]
 
 
 def test_every_pooled_connection_uses_full_synchronous_mode(path: Path) -> None:
@@ -39,7 +37,8 @@ def test_every_pooled_connection_uses_full_synchronous_mode(path: Path) -> None:
         together = threading.Barrier(4, timeout=30)
 
         def read(_: int) -> None:
-            log.store._reading(lambda _connection: together.wait())
+            with log.store._file.reading():
+                together.wait()
 
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(read, range(4)))
@@ -71,25 +70,6 @@ def test_sqlite_connections_enable_secure_delete_even_if_it_is_off_by_default(
     app_engine.dispose()
 
 
-def test_only_one_storage_module_calls_sqlite3_connect() -> None:
-    rooms = Path(sqlite_file.__file__).parents[2]
-    found = [
-        file.name
-        for file in (rooms / "storage").rglob("*.py")
-        if "sqlite3.connect(" in file.read_text()
-    ]
-    assert ["file.py"] == found
-    assert Path(sqlite_file.__file__).read_text().count("sqlite3.connect(") == 2  # one makes files
-
-
-def test_a_write_on_a_read_only_connection_raises(path: Path) -> None:
-    with opened(path) as log:
-        with pytest.raises(StorageError, match="cannot be opened or written"):
-            log.store._reading(lambda connection: connection.execute("DELETE FROM packs"))
-        log.write(key(1), 1)
-        assert [1] == log.versions(key(1))
-
-
 def test_a_writer_waits_for_another_processs_lock_and_then_writes(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -112,9 +92,9 @@ def test_a_writer_waits_for_another_processs_lock_and_then_writes(
         assert [1] == log.versions(key(1))
 
 
-def test_a_lock_timeout_writes_nothing_and_the_next_write_commits(path: Path) -> None:
+def test_a_lock_timeout_writes_nothing_and_the_next_write_commits(path: Path, monkeypatch) -> None:
     with opened(path) as log, raw(path) as foreign:
-        connections(log)[0].execute("PRAGMA busy_timeout = 1")
+        monkeypatch.setattr(sqlite_file, "BUSY_TIMEOUT_MS", 1)
         foreign.execute("BEGIN IMMEDIATE")
         with pytest.raises(StorageError, match="Nothing was written") as caught:
             log.write(key(1), 1)
@@ -126,29 +106,6 @@ def test_a_lock_timeout_writes_nothing_and_the_next_write_commits(path: Path) ->
         log.write(key(1), 1)
 
 
-def test_a_failed_read_or_commit_leaves_no_sqlite_transaction_open(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with opened(path) as log:
-        log.write(key(1), 1)
-
-        def fail(_: object) -> None:
-            raise ZeroDivisionError
-
-        with pytest.raises(ZeroDivisionError):
-            log.store._reading(fail)
-        for broken in ("INSERT INTO nowhere VALUES (1)", "INSERT INTO meta VALUES (1)"):
-            with monkeypatch.context() as patch:
-                patch.setattr("landed.log.storage.sqlite.writes.INSERT_PACK", broken)
-                with pytest.raises(StorageError) as caught:
-                    log.commit(Write(A, (Part(key(1), (event(2),), ANY, True, False),)))
-                assert caught.value.is_outcome_known
-            assert not any(connection.in_transaction for connection in connections(log))
-    with opened(path) as log:
-        assert [1] == log.versions(key(1))
-        assert log.position == 1
-
-
 def test_a_commit_that_fails_halfway_stores_nothing_and_leaves_no_gap_in_log_positions(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -158,11 +115,7 @@ def test_a_commit_that_fails_halfway_stores_nothing_and_leaves_no_gap_in_log_pos
         group = Group()
         log.stage(group, Write(A, parts))
         with monkeypatch.context() as patch:
-
-            def fail_late(drafted: list[EntryFields]) -> list[Pack]:
-                return [*pack(drafted[:3]), (5, None, b"")]  # type: ignore[list-item]
-
-            patch.setattr("landed.log.storage.sqlite.writes.pack", fail_late)
+            patch.setattr("landed.log.storage.sqlite.store._RAISE_SEQUENCES", "not SQL")
             with pytest.raises(StorageError):
                 log.store.commit(group.staged)
     with opened(path) as log:
@@ -177,7 +130,7 @@ def _write_through(path: str, first: int, count: int) -> None:
     connection = sqlite3.connect(path, isolation_level=None, timeout=30)
     for number in range(first, first + count):
         connection.execute("BEGIN IMMEDIATE")
-        connection.execute("UPDATE dead SET start = ? WHERE position = -1", (number,))
+        connection.execute("UPDATE heads SET version = ? WHERE aggregate = -1", (number,))
         connection.execute("COMMIT")
     connection.close()
 
@@ -195,54 +148,19 @@ def test_two_processes_that_write_concurrently_wait_for_each_other(path: Path) -
         assert other.exitcode == 0
 
 
-def test_a_lookup_returns_no_stale_version_while_cached_aggregate_metadata_is_being_persisted(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Whatever was durable when a lookup began is found by it, dirty or written back (rule I17)."""
-    monkeypatch.setattr("landed.log.storage.sqlite.writes.WRITE_BACK_SLICE", 1)
-    rounds = 120
-    durable = 1
-    with opened(path, replayed_max=4) as log:
-        log.fill(key(1), key(2), seqs=[1])
-
-        def write() -> None:
-            nonlocal durable
-            for seq in range(2, rounds):
-                log.fill(key(1), key(2), seqs=[seq])
-                durable = seq
-
-        def read() -> int:
-            looks = 0
-            while not writing.done():
-                least = durable
-                found = log.store.load([key(1), key(2)], [(key(1), A)])
-                versions = [head.version for head in found.heads.values()]
-                assert [least, least] <= [min(versions), max(versions)]
-                assert least <= found.sequences[key(1), A]
-                looks += 1
-            return looks
-
-        with ThreadPoolExecutor(3) as pool:
-            writing = pool.submit(write)
-            looks = [pool.submit(read), pool.submit(read)]
-            writing.result(60)
-            assert all(look.result(60) for look in looks)
-
-
-def test_the_wal_file_shrinks_after_a_long_read_transaction_ends(path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(sqlite_file, "WAL_PAGES", 50)
+def test_the_wal_file_shrinks_after_a_long_read_transaction_ends(path: Path) -> None:
     wal = Path(f"{path}-wal")
     with opened(path) as log, closing(sqlite3.connect(path)) as reader:
         log.write(key(1), 1)
         reader.execute("BEGIN")
         reader.execute("SELECT count(*) FROM sqlite_schema").fetchall()
         for seq in range(2, 40):
-            log.write(key(1), seq, value=b"x" * 50_000)
-        assert wal.stat().st_size > 2_000_000
+            log.write(key(1), seq, value=b"x" * 600_000)
+        assert wal.stat().st_size > 20 * 2**20
         reader.rollback()
         for seq in range(40, 44):
             log.write(key(1), seq)
-        assert wal.stat().st_size < 500_000
+        assert wal.stat().st_size <= 16 * 2**20
 
 
 def test_server_timestamps_keep_advancing_when_the_clock_is_behind_the_last_stored_timestamp() -> (

@@ -5,19 +5,19 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed._internal.errors import StorageError
+from landed._internal.errors import StorageDamagedError, StorageError
 from landed.log.limits import Limits
 from landed.log.model import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
 from landed.log.storage.group_commit.scheduling import CommitTiming
 from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.maintenance import verify
+from tests.integration.audit import audit
 from tests.support import forked
 from tests.unit.log.storage.sqlite.logfile import A, LogFile, event, key, opened, raw
 
@@ -54,7 +54,7 @@ def test_at_the_sqlite_page_limit_commits_fail_atomically_and_succeed_once_it_is
     path: Path,
 ) -> None:
     with opened(path) as log:
-        writer = log.store._writer
+        writer = log.store._file._writer
         assert writer is not None
         (pages,) = writer.execute("PRAGMA page_count").fetchone()
         writer.execute(f"PRAGMA max_page_count = {pages + 200}")
@@ -64,7 +64,7 @@ def test_at_the_sqlite_page_limit_commits_fail_atomically_and_succeed_once_it_is
         assert [seq, seq] == [len(log.batches(key(at))) for at in (1, 2)]
         writer.execute(f"PRAGMA max_page_count = {pages + 2_000}")
         log.fill(key(1), key(2), seqs=[seq + 1])
-    assert verify(path).is_sound
+    audit(path)
     with opened(path) as log:
         assert list(range(1, seq + 2)) == log.versions(key(1)) == log.versions(key(2))
 
@@ -111,14 +111,14 @@ def test_on_a_full_disk_commits_fail_atomically_and_succeed_once_space_is_freed(
             assert list(range(1, seq + 1)) == log.versions(key(1)) == log.versions(key(2))
             ballast.unlink()
             log.fill(key(1), key(2), seqs=[seq + 1], value=bytes(50_000))
-        assert verify(disk / "log.db").is_sound
+        audit(disk / "log.db")
         with opened(disk / "log.db") as log:
             assert list(range(1, seq + 2)) == log.versions(key(1)) == log.versions(key(2))
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or sys.platform != "linux", reason="mounts a small disk")
 def test_creating_a_log_on_a_full_disk_raises_and_leaves_only_the_lock_file(tmp_path: Path) -> None:
-    with small_disk(tmp_path / "disk", 32 * 1024) as disk:
+    with small_disk(tmp_path / "disk", 16 * 1024) as disk:
         with pytest.raises(StorageError, match="the disk is full"), opened(disk / "log.db"):
             pass
         assert ["log.db.lock"] == [file.name for file in disk.iterdir()]
@@ -174,11 +174,10 @@ class Breaking:
         raise error
 
 
-@pytest.fixture(params=["the loop's", "the writer's", "both"])
+@pytest.fixture(params=["the loop's", "the writer's"])
 def on_each_thread(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Commit there, however long it takes."""
     monkeypatch.setattr(CommitTiming, "is_fast", request.param == "the loop's")
-    monkeypatch.setattr(CommitTiming, "is_fast_for", lambda *_: request.param == "both")
 
 
 @pytest.mark.real_loop
@@ -188,27 +187,14 @@ async def test_a_write_rejected_by_a_full_disk_commits_once_when_space_is_freed(
     first = Write(A, (Part(key(1), (event(1),), ANY, True, True),))
     large = Write(A, (Part(key(1), (event(2)._replace(value=bytes(50_000)),), 1, True, True),))
     assert Appended((1,)) == await submit_request(writer, first)
-    writer._store._writer.execute("PRAGMA max_page_count = 1").fetchall()
+    writer._store._file._writer.execute("PRAGMA max_page_count = 1").fetchall()
     assert isinstance(await submit_request(writer, large), Unknown)
-    writer._store._writer.execute("PRAGMA max_page_count = 1000").fetchall()
+    writer._store._file._writer.execute("PRAGMA max_page_count = 1000").fetchall()
     assert Appended((2,)) == await submit_request(writer, large)
     await writer.close()
-    assert verify(path).is_sound
+    audit(path)
     with opened(path) as log:
         assert log.versions(key(1)) == [1, 2]
-
-
-@pytest.mark.real_loop
-async def test_a_write_rolled_back_before_its_flush_returns_unknown_instead_of_success(
-    path: Path,
-) -> None:
-    """Guards against the driver, whose ``commit`` succeeds where there is no transaction."""
-    writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
-    store, prepare = writer._store, writer._store.prepare
-    store.prepare = lambda group: (prepare(group), store._writer.rollback())
-    result = await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
-    await writer.close()
-    assert isinstance(result, Unknown)
 
 
 @pytest.mark.real_loop
@@ -221,8 +207,8 @@ async def test_an_unknown_commit_outcome_stops_the_log_writer_and_the_reopened_l
     first = Write(A, (Part(key(1), (event(1),), ANY, True, True),))
     second = Write(A, (Part(key(1), (event(2),), ANY, True, True),))
     assert Appended((1,)) == await submit_request(writer, first)
-    appender = writer._store._appender  # type: ignore[attr-defined]
-    appender._connection = Breaking(appender._connection, lands=lands)
+    file = writer._store._file  # type: ignore[attr-defined]
+    file._writer = Breaking(file._writer, lands=lands)
     assert isinstance(await submit_request(writer, second), Unknown)
     assert writer.is_stopped
     assert isinstance(await submit_request(writer, second), Unknown)
@@ -240,10 +226,7 @@ async def test_a_corrupt_aggregate_is_unreadable_while_other_aggregates_stay_ava
         log.fill(key(1), seqs=range(1, 5))
         log.fill(key(2), seqs=range(1, 300))
     with raw(path) as connection:
-        (states,) = connection.execute("SELECT states FROM heads").fetchone()
-        first = range(112, 2 * 112)  # the slot of number 1; there is no number 0
-        damaged = bytes([0 if at in first else byte for at, byte in enumerate(states)])
-        connection.execute("UPDATE heads SET states = ?", (damaged,))
+        connection.execute("UPDATE heads SET last_client = x'00' WHERE key = ?", (key(1).packed,))
     writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
     try:
         for _ in range(2):
@@ -260,14 +243,31 @@ async def test_a_corrupt_aggregate_is_unreadable_while_other_aggregates_stay_ava
         before, rejected, after = await submit_all(writer, writes)
         assert (before, after) == (Appended((300,)), Appended((1,)))
         assert isinstance(rejected, NotLoaded)
-        assert "aggregate" in rejected.detail
+        assert "a row is corrupt" in rejected.detail
     finally:
         await writer.close()
 
 
-@pytest.mark.parametrize("where", ["writes.encode_events", "format._states_of"])
+@pytest.mark.parametrize(
+    ("damage", "message"),
+    [
+        ("DELETE FROM entries WHERE version = 2", "Version 2 of aggregate .* is missing"),
+        ("DELETE FROM entries WHERE version = 3", "Version 3 of aggregate .* is missing"),
+        ("UPDATE entries SET body = x'c1' WHERE version = 2", "a row is corrupt"),
+    ],
+)
+def test_a_read_raises_if_a_batch_is_missing_or_cannot_be_decoded(
+    path: Path, damage: str, message: str
+) -> None:
+    with opened(path) as log, raw(path) as connection:
+        log.fill(key(1), seqs=[1, 2, 3])
+        connection.execute(damage)
+        with pytest.raises(StorageDamagedError, match=message):
+            log.page(key(1))
+
+
 def test_an_encoding_error_fails_the_commit_with_a_known_outcome_and_a_retry_succeeds(
-    path: Path, monkeypatch: pytest.MonkeyPatch, where: str
+    path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def reject(*_: object) -> bytes:
         raise OverflowError("int too big to convert")
@@ -275,7 +275,7 @@ def test_an_encoding_error_fails_the_commit_with_a_known_outcome_and_a_retry_suc
     with opened(path) as log:
         log.fill(key(1), seqs=[1])
         with monkeypatch.context() as broken:
-            broken.setattr(f"landed.log.storage.sqlite.{where}", reject)
+            broken.setattr("landed.log.storage.interface.encode_events", reject)
             before = log.position
             with pytest.raises(StorageError) as caught:
                 log.fill(key(1), key(2), seqs=[2])
@@ -285,24 +285,6 @@ def test_an_encoding_error_fails_the_commit_with_a_known_outcome_and_a_retry_suc
         log._sequences.clear()
         log.fill(key(1), key(2), seqs=[2])
         assert 2 == log.stored_highest_seq(key(1))
-
-
-@pytest.mark.parametrize("lands", [False, True])
-def test_reclaiming_space_after_an_unknown_commit_outcome_keeps_a_clients_highest_sequence(
-    path: Path, lands: bool
-) -> None:
-    """Guards against a write that lands twice: only the dead batches still knew its sequence."""
-    with opened(path) as log:
-        for seq in (1, 2, 3):
-            log.write(key(1), seq)
-        log.delete(key(1))
-        log.store._appender._connection = Breaking(log.store._writer, lands=lands)
-        with pytest.raises(StorageError):
-            log.write(key(2), 1)
-        with suppress(StorageError):
-            log.store.reclaim()
-    with opened(path) as log:
-        assert log.stored_highest_seq(key(1)) == 3
 
 
 @pytest.mark.real_loop
@@ -321,4 +303,4 @@ async def test_the_event_loop_is_not_blocked_while_another_connection_locks_the_
     await writer.close()
     assert not responded
     assert await waiting == Appended((2,))
-    assert verify(path).is_sound
+    audit(path)

@@ -18,7 +18,7 @@ from landed.log.storage.interface import submit_request
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from tests.unit.log.storage.sqlite.logfile import A, event, key, opened
 
-_LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM meta').fetchall()"
+_LOOK = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute('SELECT * FROM log').fetchall()"
 
 
 def _write(seq: int) -> Write:

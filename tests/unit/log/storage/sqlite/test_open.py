@@ -19,7 +19,7 @@ from landed._internal.errors import (
 )
 from landed.log.limits import Limits
 from landed.log.storage.sqlite import SqliteStore
-from landed.log.storage.sqlite.format import SCHEMA_VERSION
+from landed.log.storage.sqlite.schema import APPLICATION_ID, SCHEMA_VERSION
 from tests.support import forked
 from tests.support.lines import next_line
 from tests.unit.log.storage.sqlite.logfile import key, opened, raw
@@ -47,7 +47,7 @@ def test_opening_a_log_in_a_missing_directory_raises_and_says_to_create_the_dire
     assert "Create it first" in rejection(tmp_path / "no" / "log.db", ConfigurationError)
 
 
-@pytest.mark.parametrize("content", [b"hello", b"hello" * 1000, b"SQLite format 3\x00"])
+@pytest.mark.parametrize("content", [b"hello", b"hello" * 1000])
 def test_a_non_sqlite_file_is_rejected_as_a_log_and_left_unchanged(
     path: Path, content: bytes
 ) -> None:
@@ -66,18 +66,22 @@ def test_another_applications_database_is_rejected_as_a_log_and_left_unchanged(p
     assert {"log.db", "log.db.lock"} == {file.name for file in path.parent.iterdir()}
 
 
-@pytest.mark.parametrize("version", [SCHEMA_VERSION - 1, SCHEMA_VERSION + 1])
-def test_a_file_with_another_schema_version_is_rejected(path: Path, version: int) -> None:
-    """A file whose tables this version does not know must not be read by guesswork."""
-    with opened(path):
-        pass
-    with raw(path) as connection:
-        connection.execute(f"PRAGMA user_version = {version}")
+@pytest.mark.parametrize("version", [1, SCHEMA_VERSION + 1])
+def test_a_log_in_another_format_is_rejected_and_left_unchanged(path: Path, version: int) -> None:
+    """Its process was killed, so merely opening it with SQLite would move the WAL into the file."""
+    with raw(path.with_name("running.db")) as running:
+        running.executescript(
+            f"PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = {version};"
+            "PRAGMA journal_mode = WAL; CREATE TABLE packs (position INTEGER PRIMARY KEY)"
+        )
+        before = {end: path.with_name(f"running.db{end}").read_bytes() for end in ("", "-wal")}
+    for end, content in before.items():
+        Path(f"{path}{end}").write_bytes(content)
     message = rejection(path, IncompatibleStorageError)
     assert (
-        f"has schema version {version}, but this version of Landed requires {SCHEMA_VERSION}"
-        in message
+        f"is a log in format {version}, but this version of Landed reads only format 2" in message
     )
+    assert before == {end: Path(f"{path}{end}").read_bytes() for end in before}
 
 
 def test_reopening_a_log_with_a_different_partition_count_or_routing_rule_is_rejected(
@@ -119,7 +123,7 @@ def test_opening_a_log_file_truncated_after_its_header_reports_corruption(path: 
         log.write(key(1), 1)
     with path.open("rb+") as file:
         file.truncate(4096)
-    assert "is truncated" in rejection(path, StorageDamagedError)
+    assert "is damaged" in rejection(path, StorageDamagedError)
 
 
 def test_opening_a_log_file_truncated_in_the_middle_reports_corruption(path: Path) -> None:
@@ -127,7 +131,7 @@ def test_opening_a_log_file_truncated_in_the_middle_reports_corruption(path: Pat
         log.write(key(1), 1)
     with path.open("rb+") as file:
         file.truncate(path.stat().st_size - 2 * 4096)
-    assert "landed log verify" in rejection(path, StorageDamagedError)
+    assert "PRAGMA integrity_check" in rejection(path, StorageDamagedError)
 
 
 def test_opening_a_missing_log_file_with_a_leftover_wal_raises_and_creates_no_new_log(
@@ -171,36 +175,6 @@ def test_opening_a_half_created_log_creates_it_again_and_removes_the_temporary_f
     with opened(path) as log:
         log.write(key(1), 1)
     assert {"log.db", "log.db.lock"} == {file.name for file in path.parent.iterdir()}
-
-
-def test_opening_a_log_with_a_corrupt_stored_setting_reports_corruption(path: Path) -> None:
-    with opened(path):
-        pass
-    with raw(path) as connection:
-        connection.execute("UPDATE meta SET value = '2' WHERE name = 'num_shards'")
-    assert "'num_shards' is corrupt" in rejection(path, StorageDamagedError)
-
-
-def test_a_log_with_a_corrupt_newest_entry_is_not_opened(path: Path) -> None:
-    with opened(path) as log:
-        log.fill(key(1), seqs=range(1, 10))
-    with raw(path) as connection:
-        connection.execute("UPDATE packs SET entries = zeroblob(length(entries))")
-    assert "the pack at position 1 " in rejection(path, StorageDamagedError)
-
-
-def test_opening_a_log_whose_aggregate_metadata_is_older_than_its_entries_reports_corruption(
-    path: Path,
-) -> None:
-    with opened(path) as log:
-        log.write(key(1), 1)
-    with raw(path) as connection:
-        (old,) = connection.execute("SELECT * FROM heads").fetchall()
-    with opened(path) as log:
-        log.write(key(1), 2)
-    with raw(path) as connection:
-        connection.execute("REPLACE INTO heads VALUES (?, ?)", old)
-    assert "does not match its latest entry" in rejection(path, StorageDamagedError)
 
 
 def test_the_log_id_and_the_count_of_backup_restores_are_unchanged_after_reopening(

@@ -21,8 +21,6 @@ from landed.log.model import (
     Write,
 )
 from landed.log.storage.group_commit.uncommitted import Group
-from landed.log.storage.sqlite.format import ANCHOR_EVERY, DecodedPack, whole_packs
-from landed.log.storage.sqlite.reads import EXAMINED_MAX
 from tests.unit.log.storage.sqlite.logfile import (
     BUDGET,
     NOW_MS,
@@ -174,47 +172,29 @@ def test_highest_sequences_survive_trim_delete_recreate_reclaim_and_restart(path
         assert (log.stored_highest_seq(key(1)), log.stored_highest_seq(key(1), B)) == (3, 3)
 
 
-def test_the_cost_of_an_aggregate_lookup_does_not_grow_with_its_history(path: Path) -> None:
+def test_the_cost_of_a_lookup_and_a_read_does_not_grow_with_the_log(path: Path) -> None:
     """Log rules I17 and I18: the instructions SQLite runs are counted, not the time."""
 
     def steps(log: LogFile) -> int:
-        connection = log.store._borrow()
-        count = 0
-
-        def tick() -> int:
-            nonlocal count
-            count += 1
-            return 0
-
-        connection.set_progress_handler(tick, 1)
-        log.store._give_back(connection)
+        ticks: list[None] = []
+        with log.store._file.reading() as connection:
+            connection.set_progress_handler(lambda: ticks.append(None), 1)
         log.store.load([key(1)], [(key(1), A), (key(1), B), (key(1), ClientId(UUID(int=0xC)))])
+        assert len(log.page(key(1), ReadFilters(3, 7)).batches) == 5
+        assert len(log.store.feed(FeedRead(3, limit=5), BUDGET).entries) == 5
         connection.set_progress_handler(None, 1)
-        return count
+        return len(ticks)
 
     with opened(path) as log:
-        log.fill(key(1), seqs=range(1, 11), clients=(A, B))
-    with opened(path) as log:  # no head is dirty, so all of it is looked up in the file
+        log.fill(key(1), key(2), seqs=range(1, 11), clients=(A, B))
         young = steps(log)
-        log.fill(key(1), seqs=range(11, 2_000), clients=(A, B))
-        assert 0 < steps(log) < young, "its head is dirty, and found without a look at the file"
-    with opened(path) as log:
-        assert young == steps(log)
+        clients = tuple(ClientId(UUID(int=100 + number)) for number in range(300))
+        log.fill(key(1), seqs=range(11, 2_000), clients=clients)
+        log.fill(*map(key, range(3, 400)), seqs=[1])
+        assert 0 < steps(log) < 1.1 * young
 
 
 # --- pages
-
-
-@pytest.mark.parametrize("count", [1, ANCHOR_EVERY - 1, ANCHOR_EVERY, 3 * ANCHOR_EVERY + 5])
-def test_any_version_range_of_an_aggregate_can_be_read(path: Path, count: int) -> None:
-    with opened(path) as log:
-        log.fill(key(1), key(2), seqs=range(1, count + 1))
-        for low in {1, 2, ANCHOR_EVERY, ANCHOR_EVERY + 1, 2 * ANCHOR_EVERY, count, count + 1}:
-            for high in {low - 1, low, low + 70, None}:
-                page = log.page(key(1), ReadFilters(low, high))
-                end = count if high is None else min(high, count)
-                assert list(range(low, end + 1)) == [batch.version for batch in page.batches]
-                assert page.next_version is None
 
 
 def test_paginated_reads_respect_the_byte_limit_and_skip_no_batch(path: Path) -> None:
@@ -235,10 +215,9 @@ def test_paginated_reads_respect_the_byte_limit_and_skip_no_batch(path: Path) ->
 def test_a_read_that_matches_nothing_returns_an_empty_page_and_a_cursor_at_the_scan_limit(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("landed.log.storage.sqlite.reads.EXAMINED_MAX", 100)
-    assert EXAMINED_MAX > 1_000
+    monkeypatch.setattr("landed.log.storage.sqlite.store.SCANNED_BYTES_MAX", 1_000_000)
     with opened(path) as log:
-        log.fill(key(1), seqs=range(1, 251))
+        log.fill(key(1), seqs=range(1, 251), value=bytes(9_900))
         cursors: list[int | None] = []
         cursor: int | None = 1
         while cursor is not None:
@@ -249,19 +228,12 @@ def test_a_read_that_matches_nothing_returns_an_empty_page_and_a_cursor_at_the_s
         assert [101, 201, None] == cursors
 
 
-def test_a_read_of_one_client_sequence_decodes_only_the_matching_payload(path: Path) -> None:
+def test_a_read_of_one_client_sequence_does_not_decode_other_clients_payloads(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 101), clients=(B,))
         log.fill(key(1), seqs=range(1, 101), value=b"mine")
         with raw(path) as connection:
-            for first, blob, bodies in list(whole_packs(connection, 0)):
-                kept = [
-                    (body if entry.version == 150 else bytes(entry.size))
-                    for entry, body in DecodedPack((first, blob, bodies)).after(0)
-                ]
-                connection.execute(
-                    "UPDATE packs SET bodies = ? WHERE position = ?", (b"".join(kept), first)
-                )
+            connection.execute("UPDATE entries SET body = x'c1' WHERE client = ?", (B.bytes,))
         wanted = ReadFilters(1, min_client_seq=50, max_client_seq=50, include_client=A)
         (batch,) = log.page(key(1), wanted).batches
         assert (batch.version, batch.client_id, batch.events[0].value) == (150, A, b"mine")
@@ -320,12 +292,6 @@ def test_a_read_that_races_with_a_trim_or_delete_is_rejected_and_not_truncated(p
         log.delete(key(2))
         log.delete(key(3))
         log.write(key(3), 11)
-        for number, head in heads.items():
-            before = log.store.read(Read(key(number)), head, BUDGET)
-            assert isinstance(before, Page)
-            assert len(before.batches) == 10
-        while log.store.reclaim():
-            pass
         results = [log.store.read(Read(key(at)), head, BUDGET) for at, head in heads.items()]
         assert [
             BelowFirstVersion(1, 6),
@@ -401,9 +367,7 @@ def test_the_feed_returns_readable_batches_trims_and_deletes_in_order(path: Path
                 pass
 
 
-def test_feed_pages_are_limited_by_entry_count_bytes_and_entries_scanned(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_feed_pages_are_limited_by_entry_count_and_bytes(path: Path) -> None:
     with opened(path) as log:
         log.fill(key(1), seqs=range(1, 31), value=bytes(1_000))
         log.trim(key(1), 21)
@@ -413,9 +377,6 @@ def test_feed_pages_are_limited_by_entry_count_bytes_and_entries_scanned(
         page = log.store.feed(FeedRead(23, limit=100), 2_500)
         assert [24, 25] == [entry.position for entry in page.entries]
         assert (page.next_after, page.is_at_end) == (25, False)
-        monkeypatch.setattr("landed.log.storage.sqlite.reads.EXAMINED_MAX", 10)
-        page = log.store.feed(FeedRead(0), BUDGET)
-        assert (page.entries, page.next_after, page.is_at_end) == ((), 10, False)
         page = log.store.feed(FeedRead(30), BUDGET)
         assert [31] == [entry.position for entry in page.entries]
         assert (page.next_after, page.is_at_end) == (31, True)

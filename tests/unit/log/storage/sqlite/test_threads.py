@@ -1,6 +1,6 @@
 """Everything at once on the engine's real threads, which no simulated run interleaves.
 
-Small caches, so that lookups never end; a few heads written back at a time; commits on their own thread; writers
+Small caches, so that lookups never end; commits on their own thread; writers
 who take each other's place, lives that end and begin again, and everybody repeating himself. The
 interpreter changes threads as often as it can.
 """
@@ -36,7 +36,7 @@ from landed.log.model import (
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import submit_request
 from landed.log.storage.sqlite import open_sqlite
-from landed.log.storage.sqlite.maintenance import verify
+from tests.integration.audit import audit
 
 KEYS = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in range(8_000)]
 AT_ONCE = 16
@@ -47,7 +47,6 @@ LIMITS = Limits(
     inline_commit_ms=0,
     cached_heads_max=12,
     cached_sequences_max=4,
-    replayed_max=32,
     reclaim_after_s=0.01,
 )
 
@@ -161,4 +160,4 @@ async def test_concurrent_threads_neither_duplicate_nor_lose_writes(
         assert positions == sorted(set(positions))
         missed = {entry.position for entry in readable} - set(positions)
         assert not missed
-    assert not verify(path).findings
+    audit(path)
