@@ -117,6 +117,7 @@ WITH_APP = [
 ]
 WITH_DATABASE = [name for name, (_, options) in EXAMPLES.items() if "database" in options]
 WITH_LOG = [
+    "log copy",
     "log list",
     "log read",
     "log serve",

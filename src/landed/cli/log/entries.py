@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
+from landed.cli.log.copy import copy
 from landed.cli.log.key import keygen
 from landed.cli.log.restored import restored
 from landed.cli.log.serve import serve
@@ -54,6 +55,7 @@ T = TypeVar("T")
 log = typer.Typer()
 log.command()(serve)
 log.command()(keygen)
+command(log)(copy)
 command(log)(restored)
 log.add_typer(
     projection, name="projection", help="Rebuild stored states from the log.", no_args_is_help=True

@@ -253,7 +253,7 @@ class StatementPipeline:
 TIMELINE: Final = "left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"
 """SQL expression for the primary's current timeline."""
 
-_LOCK_KEY: Final = 0x6C64_6C6F_6770_6C61
+IDENTITY_LOCK: Final = 0x6C64_6C6F_6770_6C61
 """The advisory lock that serializes ``sync_identity``."""
 _FOUND: Final = (
     "SELECT log_id, restore_epoch, num_shards, routing_rule, cluster, table_oid, timeline, shift "
@@ -293,7 +293,7 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
             # Do not wait for a standby, so that a primary without one can still be read. This is
             # safe: later commits follow this one in the WAL and do wait.
             connection.execute("SET LOCAL synchronous_commit = local")
-            connection.execute("SELECT pg_advisory_xact_lock(%s)", (_LOCK_KEY,))
+            connection.execute("SELECT pg_advisory_xact_lock(%s)", (IDENTITY_LOCK,))
             cluster = _cluster(connection)
             row = connection.execute(_FOUND).fetchone()
             found = None if row is None else _Found._make(row)

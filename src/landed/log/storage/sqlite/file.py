@@ -53,10 +53,16 @@ class LogFile(OwnedByProcess):
 
     _writer: sqlite3.Connection
 
-    def __init__(self, path: str | os.PathLike[str]) -> None:
-        """Resolve the path without opening the file. Raise ``ConfigurationError`` if it is invalid."""
+    def __init__(
+        self, path: str | os.PathLike[str], *, advice: str = "stop that process first"
+    ) -> None:
+        """Resolve the path without opening the file. ``advice`` is shown if the file is in use.
+
+        Raises:
+            ConfigurationError: The path is invalid.
+        """
         self.path = resolve(path)
-        self._lock = FileLock(self.path)
+        self._lock = FileLock(self.path, advice=advice)
         self._files: OpenFiles | None = None
         # deque.pop and deque.append are atomic, so threads can share the pool.
         self._idle: deque[sqlite3.Connection] = deque()
@@ -223,7 +229,7 @@ class FileLock(OwnedByProcess):
 
     __slots__ = ("_advice", "_descriptor", "_path")
 
-    def __init__(self, log: Path, *, advice: str = "use landed log serve to share it") -> None:
+    def __init__(self, log: Path, *, advice: str) -> None:
         self._path = log.with_name(log.name + ".lock")
         self._advice = advice
         self._descriptor: int | None = None

@@ -74,7 +74,7 @@ class SqliteStore:
         Raises:
             ConfigurationError: The path is invalid.
         """
-        self._file = LogFile(path)
+        self._file = LogFile(path, advice="use landed log serve to share it")
         self._limits = limits
 
     def open(self) -> tuple[int, int]:

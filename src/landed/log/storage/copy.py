@@ -1,0 +1,130 @@
+"""Copying a stopped SQLite log into PostgreSQL, in one transaction.
+
+The copy preserves everything that clients can observe: batches, trims, deletes, heads, client
+sequences and feed positions.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from typing import Any, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from landed._internal.errors import StorageDamagedError
+from landed.log.ids import AggregateKey
+from landed.log.limits import MIB, Limits
+from landed.log.model import FeedKind
+from landed.log.postgres.dsn import Dsn
+from landed.log.protocol.codec import decode_events
+from landed.log.storage.interface import AggregateState, LogIdentity, Staged
+from landed.log.storage.postgres.loading import LogLoader
+from landed.log.storage.sqlite.file import LogFile
+from landed.log.storage.sqlite.schema import decode_head, decode_ids
+
+ROWS_MAX: Final = 2_000
+BYTES_MAX: Final = 8 * MIB
+"""Limits of one INSERT statement."""
+
+_ENTRIES: Final = (
+    "SELECT heads.*, position, kind, entries.version, client, user, server_ms, body "
+    "FROM entries LEFT JOIN heads USING (aggregate) ORDER BY position"
+)
+_COUNTS: Final = (
+    "SELECT (SELECT count(*) FROM entries), (SELECT count(*) FROM heads), "
+    "(SELECT count(*) FROM sequences)"
+)
+_HEAD_WIDTH: Final = 12
+
+
+class CopyResult(NamedTuple):
+    """The identity of a finished copy, and the number of rows in each of its tables."""
+
+    identity: LogIdentity
+    entries: int
+    aggregates: int
+    sequences: int
+
+
+def copy_log(
+    path: str | os.PathLike[str], dsn: Dsn, *, progress: Callable[[int, int], None]
+) -> CopyResult:
+    """Copy a log file into a database that has no log. The copy's restore epoch is one higher.
+
+    ``progress`` receives the number of rows that were copied, and their total.
+
+    Raises:
+        ConfigurationError: There is no log at ``path``, or the database already has one.
+        StorageError: The file is in use or damaged, or the database failed. Nothing was copied,
+            unless ``is_outcome_known`` is false.
+    """
+    with closing(LogFile(path)) as file:
+        identity, sharding = file.open()
+        with file.reading() as db, LogLoader(dsn, identity, Limits(**sharding)) as loader:
+            (finding,) = db.execute("PRAGMA integrity_check(1)").fetchone()
+            if finding != "ok":
+                raise StorageDamagedError(
+                    f"{file.path} is damaged ({finding}). Restore it from a backup."
+                )
+            counts = db.execute(_COUNTS).fetchone()
+            done = 0
+            for copied in _copy_rows(db, loader):
+                done += copied
+                progress(done, sum(counts))
+            return CopyResult(loader.commit(), *counts)
+
+
+def _copy_rows(db: sqlite3.Connection, loader: LogLoader) -> Iterator[int]:
+    """Copy all rows, and yield the number of rows of each statement."""
+    for rows in _chunks(db, _ENTRIES):
+        loader.add_entries([_decode_entry(row) for row in rows], _numbers(rows))
+        yield len(rows)
+    for rows in _chunks(db, "SELECT * FROM heads"):
+        loader.add_heads({row[1]: decode_head(row) for row in rows}, _numbers(rows))
+        yield len(rows)
+    for rows in _chunks(db, "SELECT * FROM sequences"):
+        loader.add_sequences({(row[0], row[1]): int.from_bytes(row[2]) for row in rows})
+        yield len(rows)
+
+
+def _chunks(db: sqlite3.Connection, query: str) -> Iterator[list[Any]]:
+    """Yield the rows of a query in lists of bounded size. Only the last column can be large."""
+    rows, size = [], 0
+    for row in db.execute(query):
+        rows.append(row)
+        size += len(row[-1] or b"")
+        if len(rows) >= ROWS_MAX or size >= BYTES_MAX:
+            yield rows
+            rows, size = [], 0
+    if rows:
+        yield rows
+
+
+def _numbers(rows: list[Any]) -> dict[bytes, int]:
+    """Return the aggregates' numbers by key. Both engines use the position of the first entry."""
+    return {row[1]: row[0] for row in rows}
+
+
+def _decode_entry(row: Any) -> Staged:
+    """Rebuild the change that a row of ``_ENTRIES`` records.
+
+    Every stored batch belongs to its aggregate's current generation. A trim or delete gets that
+    generation and the current event number too, because no reader uses them.
+    """
+    key, head = AggregateKey.from_packed(row[1]), decode_head(row[:_HEAD_WIDTH])
+    position, kind, version, client, user, server_ms, body = row[_HEAD_WIDTH:]
+    events = None if body is None else decode_events(body)
+    client_id, user_id = decode_ids(client, user)
+    head = replace(
+        head,
+        version=version,
+        first_version=version,
+        event_seq=events[-1].event_seq if events else head.event_seq,
+        last_ms=server_ms,
+        last_client=client_id,
+        last_user=user_id,
+    )
+    return Staged(key, FeedKind(kind), position, head, events, 0, AggregateState(key, head))
