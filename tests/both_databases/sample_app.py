@@ -24,7 +24,9 @@ notes = Table("notes", MetaData(), Column("id", Integer, primary_key=True), Colu
 class SampleApp:
     """An application named ``tests``, with Stripe's webhooks and an API whose responses a test sets."""
 
-    def __init__(self, db: AppDb, driver: str | None = None, *, is_pooled: bool = False) -> None:
+    def __init__(
+        self, db: AppDb, driver: str | None = None, *, is_pooled: bool = False, **stripe: Any
+    ) -> None:
         """With async sessions on a driver, or with plain ones."""
         self.db = db
         sessions: Any
@@ -38,7 +40,7 @@ class SampleApp:
             )
         self.sessions = sessions
         self.landed = Landed("tests", sessions, caller="anonymous")
-        self.stripe = self.landed.webhooks(Stripe(SECRET))
+        self.stripe = self.landed.webhooks(Stripe(SECRET, **stripe))
         self.requested: list[httpx.Request] = []
         self.responses: Any = lambda _request: httpx.Response(200, json={"ok": True})
         self.api = Api("acme", "https://acme.example")

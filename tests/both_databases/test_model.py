@@ -57,7 +57,7 @@ ONE_SLOT = {"on_unknown": "retry", "backoff": 60, "concurrency": 1}
 VERSIONED = {"order_by": "{profile}", "version": "{revision}"}
 FOUND = {
     "an event is erased right after its handler": Scenario(
-        App((Function("h1"),)), (Wait(1), Deliver(101), Erase(customer=1))
+        App((Function("h1"),)), (Wait(1), Deliver(101), Erase(101))
     ),
     "a quarantined event has a conflict": Scenario(
         App(), (Deliver(101), Deliver(101, flaw="changed"), Operate(choice=2))

@@ -53,7 +53,7 @@ COMMANDS: Final = {
         "catch-up": ("catch_up", "Fetch missed webhooks from Stripe's event list."),
         "projection": ("projection", "List, rebuild and remove projections."),
         "restore": ("restore", "Prepare a database that was restored from a backup."),
-        "erase": ("erase", "Erase the stored data about a customer or other subject."),
+        "erase": ("erase", "Erase stored payloads by subject, key or id."),
         "admin": ("admin", "Encrypt, audit, remove a handler."),
         "retention": ("admin", "Show the retention period and the size of each table."),
         "doctor": ("doctor", "Check a database and its settings."),

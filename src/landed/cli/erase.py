@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import time
+from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, Final
+from uuid import uuid5
 
 import typer
 
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 SHOWN: Final = 20
 """The maximum number of rows in the preview."""
-_NOT_REACHED: Final = "Not covered: your own tables, backups, and data sent to other systems"
+_NOT_REACHED: Final = "Not covered: other payloads that mention it, your own tables, backups, and data sent to other systems"
 STILL_IN_FILE: Final = (
     "The old data is still in SQLite's -wal file, because another process is reading. Run this "
     "command again."
@@ -41,15 +42,17 @@ def _erase(
     what: Annotated[
         str,
         typer.Argument(
-            metavar="SUBJECT",
-            help="order/77, or a customer's id or email address as it appears in events.",
+            metavar="[SUBJECT]",
+            help="An event's subject or id, an effect's or a job's key such as order/77, or an id "
+            "that the dashboard shows.",
+            show_default=False,
         ),
-    ],
+    ] = "",
     caller: Annotated[
         str | None,
         typer.Option(
             "--caller",
-            help="Also erase all stored responses to this caller, such as 481 or User:481.",
+            help="Erase all stored responses to this caller, such as 481 or User:481.",
         ),
     ] = None,
     tenant: Annotated[
@@ -75,24 +78,31 @@ def _erase(
         bool,
         typer.Option(
             "--names",
-            help="Also erase readable identities, such as an email address used as a key.",
+            help="Also erase subjects, keys and operators' notes, such as an email address used as a key.",
         ),
     ] = False,
     is_confirmed: Annotated[
         bool, typer.Option("--yes", help="Erase the data. Without this, only show a preview.")
     ] = False,
 ) -> CommandResult:
-    """Erase the payloads of all events, effects, jobs and responses that mention a subject.
+    """Erase the payloads of the events, effects and jobs with a subject, key or id, and of what they caused.
 
-    Without --yes, this only shows a preview. All stored payloads are searched. Digests are
-    retained, so duplicates are still detected. Unfinished work keeps its payload, so run the
-    command again when it has finished. With --yes, the exit code is 1 if data was left, or if
-    payloads could not be searched.
+    Without --yes, this only shows a preview. Payloads are not searched, so a value that is only
+    inside a payload is not found. Digests are retained, so duplicates are still detected.
+    Unfinished work keeps its payload, so run the command again when it has finished. The exit code
+    is 1 if nothing matches, or if data was left despite --yes.
 
     Example: landed erase order/77 --database sqlite:///app.db --yes --reason "request of May 3"
+
+    Example: landed erase --caller 481 --database sqlite:///app.db --yes
     """
     from landed._internal.errors import ConfigurationError
+    from landed.db.engines import overwrite_erased
 
+    if not (what := what.strip()) and (caller is None or log is not None):
+        raise ConfigurationError(
+            "No subject was specified. Pass one such as order/77, or pass only --caller."
+        )
     name = app_name or (None if db is None else db.context.name)
     if name is None or (db is None and log is None):
         raise ConfigurationError(
@@ -105,13 +115,25 @@ def _erase(
     remarks: list[str] = []
     lines: list[str] = []
     if db is not None:
-        scope = None if caller is None else (name, caller)
-        erasing = {"with_names": with_names} if is_confirmed else None
-        found |= _in_database(db, action, what, tenant, scope, lines, remarks, erasing)
+        if what:
+            erasing = {"with_names": with_names} if is_confirmed else None
+            found |= _in_database(db, action, what, tenant, lines, remarks, erasing)
+        if caller is not None:
+            found["responses"] = _in_responses(
+                db, action, caller, tenant, remarks, is_confirmed=is_confirmed
+            )
+        if is_confirmed and not overwrite_erased(db.engine):
+            remarks.append(STILL_IN_FILE)
     if log is not None:
         found["aggregates"] = run_coroutine(
             _in_log(log, name, what, tenant, lines, remarks, is_confirmed=is_confirmed)
         )
+    if not any(found.values()):
+        nothing = (
+            f"Nothing matches {what or caller}. Only subjects, keys and ids are compared, and payloads "
+            "are not searched. It may also have been erased or deleted already"
+        )
+        return CommandResult(found, [nothing, *remarks], is_success=False)
     summary = ", ".join(
         f"{found[one]:,} {word}{'s' * (found[one] != 1)}" for one, word in _WORDS.items()
     )
@@ -121,10 +143,9 @@ def _erase(
     if caller is not None:
         remarks.append("An aggregate's events keep their caller until that aggregate is erased")
     if is_confirmed:
-        gaps = ("needed", "unreadable", "binary", "kept", "is_too_short")
-        is_whole = not any(map(found.get, gaps)) and STILL_IN_FILE not in remarks
+        is_whole = not found.get("needed") and STILL_IN_FILE not in remarks
         return CommandResult(
-            found, [f"Erased the data in {summary}", *remarks], is_success=is_whole
+            found, [f"Erased the data in {summary}", *lines, *remarks], is_success=is_whole
         )
     first = f"Would erase the data in {summary}"
     return CommandResult(
@@ -140,98 +161,79 @@ def _in_database(
     action: Action,
     what: str,
     tenant: str | None,
-    caller: tuple[str, str] | None,
     lines: list[str],
     remarks: list[str],
     erasing: dict[str, bool] | None,
 ) -> dict[str, Any]:
-    """Count, and optionally erase, the stored payloads that mention the identifier ``what``.
+    """Count, and optionally erase, the events, effects and jobs of a name such as ``order/77``.
 
-    ``what`` is a name such as ``order/77``. Events, external calls, jobs and responses are
-    searched. ``erasing`` holds the options for the erasure; with ``None``, nothing is erased.
-    Output is appended to ``lines``, and warnings to ``remarks``.
+    ``erasing`` holds the options for the erasure; with ``None``, nothing is erased. The matches are
+    appended to ``lines``, and warnings to ``remarks``.
     """
-    from sqlalchemy import select
-
-    from landed._internal.mentions import reference_pattern
-    from landed.db.engines import overwrite_erased
-    from landed.db.migrations import version
-    from landed.idempotency.key_store import name_of, scope_of
-    from landed.idempotency.models import TABLES, keys, scope_digest
-    from landed.idempotency.status import find_responses, purge_responses
-    from landed.ops.erasure import find_mentions, find_postponed, forget
+    from landed.ops.erasure import find_matches, forget
     from landed.ops.timeline import load_timelines
 
-    # A name such as "Customer:7" can be an object's, or a string that contains a colon.
-    names = () if caller is None else (caller[1], name_of(caller[1]))
-    scopes = {scope_of(caller[0], name, tenant) for name in names if caller is not None}
-
-    def read_responses(tx: AppConnection) -> tuple[list[bytes], int]:
-        if not version(tx.conn, TABLES):
-            return [], 0
-        theirs = select(1).where(keys.c.scope_digest.in_(map(scope_digest, scopes))).limit(1)
-        if caller is not None and tx.conn.scalar(theirs) is None:
-            remarks.append(
-                f"No stored response belongs to the caller {caller[1]}. If caller= returns an object, "
-                "as in Django, add its class: --caller User:481. With tenants, pass --tenant"
-            )
-        return find_responses(tx.conn, reference_pattern(what), scopes=scopes)
-
-    mentions = db.read_sync(
-        lambda tx: find_mentions(tx.conn, what, tenant, known=find_postponed(tx, what))
-    )
-    given, unreadable = db.read_sync(read_responses)
-    unreadable += mentions.unreadable
+    matches = db.read_sync(lambda tx: find_matches(tx, what, tenant))
+    newest = sorted(matches.ids, reverse=True)[:SHOWN]
+    lines += [
+        f"  {one.kind} {one.id} about {one.subject}{' (unfinished)' * (one.id in matches.needed)}"
+        for one in db.read_sync(lambda tx: load_timelines(tx, newest)).values()
+    ]
+    lines += [f"  and {len(matches.ids) - SHOWN:,} more"] if len(matches.ids) > SHOWN else []
     found: dict[str, Any] = {
-        "receipts": len(mentions.receipts),
-        "effects": len(mentions.effects),
-        "messages": len(mentions.messages),
-        "needed": len(mentions.needed),
-        "responses": len(given),
-        "unreadable": unreadable,
+        name: len(getattr(matches, name)) for name in ("receipts", "effects", "messages", "needed")
     }
-    if reference_pattern(what) is None:
-        found["is_too_short"] = True
-        remarks.append(
-            f"Payloads were not searched, because {what} would match unrelated values. Name its "
-            f"field too, as in customer/{what}"
-        )
     if erasing is not None:
-        found |= db.act(forget, action, what, mentions, tenant=tenant, **erasing).after
-        now_us = time.time_ns() // 1_000
-        found["responses"] = db.transact_sync(
-            lambda tx: purge_responses(tx.conn, given, now_us=now_us)
-        )
-        if not overwrite_erased(db.engine):
-            remarks.append(STILL_IN_FILE)
-    else:
-        newest = sorted(mentions.ids, reverse=True)[:SHOWN]
-        summary = db.read_sync(lambda tx: load_timelines(tx, newest))
-        lines += [
-            f"  {timeline.kind} {timeline.id} about {timeline.subject}"
-            for timeline in summary.values()
-        ]
-        lines += [f"  and {len(mentions.ids) - SHOWN:,} more"] if len(mentions.ids) > SHOWN else []
+        found |= db.act(forget, action, what, matches, tenant=tenant, **erasing).after
+    if found.get("decisions"):
+        lines.append(f"  decisions on its incidents in the audit log: {found['decisions']:,}")
     if found["needed"]:
         remarks.append(
-            f"Unfinished: {found['needed']:,} of these. Their payloads are still needed. Run "
+            f"Unfinished: {found['needed']:,}. Their payloads are still needed. Run "
             "this command again when they have finished (see `landed incidents list`)"
         )
-    if found.get("kept"):
-        remarks.append(f"Landed cannot erase the subject from {', '.join(found['kept'])}")
-    if tenant is not None and given:
-        remarks.append("Stored responses that mention the subject are included for all tenants")
-    if mentions.binary:
-        found["binary"] = len(mentions.binary)
-        remarks.append(
-            f"Binary events: {found['binary']:,} did not match, but numbers and compressed data "
-            "in them cannot be searched. Erase such an event by its id"
-        )
-    if unreadable:
-        remarks.append(
-            f"Not searched, because their encryption key is missing: {unreadable:,} payloads"
-        )
     return found
+
+
+def _in_responses(
+    db: OpenedDatabase,
+    action: Action,
+    caller: str,
+    tenant: str | None,
+    remarks: list[str],
+    *,
+    is_confirmed: bool,
+) -> int:
+    """Return the number of a caller's stored responses, and erase them if ``is_confirmed``."""
+    from landed.db.migrations import version
+    from landed.idempotency.key_store import name_of, scope_of
+    from landed.idempotency.models import TABLES
+    from landed.idempotency.status import find_responses, purge_responses
+    from landed.ops.audit import Details, perform
+
+    # A name such as "Customer:7" can be an object's, or a string that contains a colon.
+    scopes = {scope_of(db.context.name, name, tenant) for name in (caller, name_of(caller))}
+    digests = db.read_sync(
+        lambda tx: find_responses(tx.conn, scopes) if version(tx.conn, TABLES) else ()
+    )
+
+    def erase(tx: AppConnection) -> None:
+        def work() -> tuple[Details, Details]:
+            return {}, {"responses": purge_responses(tx.conn, digests, now_us=tx.now_us())}
+
+        reason = action.reason.replace(caller, "[erased]")
+        own = replace(action, action_id=uuid5(action.action_id, "responses"), reason=reason)
+        subject = f"caller/{tx.context.content_digest(caller.encode()).hex()[:16]}"
+        perform(tx, own, "responses.erase", subject, work)
+
+    if not digests:
+        remarks.append(
+            f"No stored response belongs to the caller {caller}. If caller= returns an object, "
+            "as in Django, add its class: --caller User:481. With tenants, pass --tenant"
+        )
+    elif is_confirmed:
+        db.transact_sync(erase)
+    return len(digests)
 
 
 async def _in_log(

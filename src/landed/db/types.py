@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 from hashlib import blake2b, sha256
-from typing import Any, Final, Literal
+from typing import Any, Final
 from uuid import UUID
 
 from msgspec import convert
@@ -363,32 +363,9 @@ def uuid(name: str, *, nullable: bool = False, primary_key: bool = False) -> Col
     return Column(name, Id, nullable=nullable, primary_key=primary_key)
 
 
-Personal = Literal["payload", "name", "note", "kept"]
-"""How a column may hold personal data, which determines what ``landed erase`` does with it.
-
-A ``payload`` is erased with its event, effect or task, and with ``--names`` so is a ``name``. With
-``--names``, a ``note`` that quotes the subject is emptied, and a ``kept`` value is reported.
-"""
-
-
-def personal_of(column: Column[Any]) -> Personal | None:
-    """Return how a column may hold personal data, or ``None`` if it cannot."""
-    default = "payload" if isinstance(column.type, Payload | PayloadText) else None
-    found: Personal | None = column.info.get("personal") or default  # type: ignore[assignment]
-    return found
-
-
-def string(
-    name: str,
-    *,
-    nullable: bool = False,
-    default: str | None = None,
-    personal: Personal | None = None,
-) -> Column[object]:
-    """Return a string column. Pass ``personal`` if a customer's data can reach it."""
-    return Column(
-        name, Text, nullable=nullable, server_default=default, info={"personal": personal}
-    )
+def string(name: str, *, nullable: bool = False, default: str | None = None) -> Column[object]:
+    """Return a string column."""
+    return Column(name, Text, nullable=nullable, server_default=default)
 
 
 def time(name: str, *, nullable: bool = False) -> Column[object]:
@@ -416,11 +393,9 @@ def payload(name: str) -> Column[object]:
     return Column(name, PAYLOAD, nullable=True)
 
 
-def payload_text(
-    name: str, *, nullable: bool = False, personal: Personal = "payload"
-) -> Column[object]:
+def payload_text(name: str, *, nullable: bool = False) -> Column[object]:
     """Return a ``PayloadText`` column."""
-    return Column(name, PAYLOAD_TEXT, nullable=nullable, info={"personal": personal})
+    return Column(name, PAYLOAD_TEXT, nullable=nullable)
 
 
 def flag(name: str) -> Column[object]:

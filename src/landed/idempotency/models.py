@@ -344,7 +344,7 @@ fences: Final = Table(
     metadata,
     Column("scope_digest", LargeBinary, primary_key=True),  # a scope may be secret
     Column("domain", Text, primary_key=True),
-    Column("fence_key", Text, primary_key=True, info={"personal": "kept"}),
+    Column("fence_key", Text, primary_key=True),
     Column("version", BigInteger, nullable=False),
     Column("updated_by", LargeBinary, nullable=False),  # the digest of the key that set it
     Column("updated_at", BigInteger, nullable=False),

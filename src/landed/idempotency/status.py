@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
@@ -13,7 +12,6 @@ from sqlalchemy.orm import Session
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.idempotency_key import KEY_LENGTH_MAX
-from landed._internal.keys import UnreadablePayload, if_readable
 from landed.effects.contracts import (
     Contract,
     Expiry,
@@ -136,38 +134,15 @@ def key_status(
     return _run_on(conn, _status)
 
 
-def find_responses(
-    conn: Connection, sought: re.Pattern[bytes] | None, *, scopes: Collection[str] = ()
-) -> tuple[list[bytes], int]:
-    """Find the stored responses that match a pattern or belong to a user, in order to erase them.
+def find_responses(conn: Connection, scopes: Collection[str]) -> Sequence[bytes]:
+    """Return the key digests of a caller's stored responses, to pass to ``purge_responses``.
 
-    Args:
-        conn: A connection in a transaction. Nothing is written.
-        sought: The pattern to find in headers and bodies, or ``None`` to match by scope only.
-        scopes: The ``scope`` values that were passed to ``guard`` for that user.
-
-    Returns:
-        The key digests to pass to ``purge_responses``, and the number of responses that could
-        not be searched because their encryption key is missing.
+    ``scopes`` are the ``scope`` values that were passed to ``guard`` for that caller.
     """
-    found: list[bytes] = []
-    unreadable = 0
-    last = b""
-    while True:
-        page = select(keys).where(keys.c.key_digest > last, keys.c.erased_at.is_(None))
-        rows = conn.execute(page.order_by(keys.c.key_digest).limit(_PAGE)).all()
-        if not rows:
-            return found, unreadable
-        last = rows[-1].key_digest
-        for row in rows:
-            stored = (if_readable(row.headers) or b"") + b"\n" + (if_readable(row.body) or b"")
-            is_theirs = any(row.scope_digest == scope_digest(scope) for scope in scopes)
-            if is_theirs or (sought is not None and sought.search(stored)):
-                found.append(row.key_digest)
-            elif isinstance(row.headers, UnreadablePayload) or isinstance(
-                row.body, UnreadablePayload
-            ):
-                unreadable += 1
+    is_theirs = keys.c.scope_digest.in_([scope_digest(scope) for scope in scopes])
+    return conn.scalars(
+        select(keys.c.key_digest).where(is_theirs, keys.c.erased_at.is_(None))
+    ).all()
 
 
 def purge_responses(conn: Connection, digests: Sequence[bytes], *, now_us: int) -> int:

@@ -1,41 +1,30 @@
-"""Search for all stored data about a subject, such as a customer, and its erasure.
+"""Erasure of the events, effects and jobs that have a subject, a key or an id, and of what they caused.
 
-Erasure has two levels: payloads (1, the default) and readable identities (2). Digests and fingerprints
-are always retained, so duplicates are still detected and no effect is executed twice (rule H39).
+Payloads are never searched. Erasure has two levels: payloads (1, the default) and readable identities
+(2). Digests and fingerprints are always retained, so duplicates are still detected and no effect is
+executed twice (rule H39).
 """
 
 from __future__ import annotations
 
 import hashlib
-import json
-import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import product
 from typing import Any, Final
 from uuid import UUID
 
 from sqlalchemy import (
-    Column,
     ColumnElement,
     Connection,
-    RowMapping,
     Select,
-    Table,
     delete,
-    literal,
-    or_,
     select,
-    tuple_,
     update,
 )
 
-from landed._internal.keys import UnreadablePayload, UnreadableText
-from landed._internal.mentions import BINARY, reference_pattern
-from landed._internal.tenants import format_subject
+from landed._internal.tenants import format_subject, split_scoped
 from landed.db import markers
 from landed.db.connection import AppConnection
-from landed.db.migrations import version
 from landed.db.tables import (
     attempts,
     audit_log,
@@ -43,32 +32,29 @@ from landed.db.tables import (
     effects,
     finished_tasks,
     incidents,
-    metadata,
     quarantine,
     receipt_conflicts,
     receipts,
     reconciliations,
 )
-from landed.db.types import Payload, PayloadText, Personal, hashed, personal_of
+from landed.db.types import Payload, PayloadText, hashed
 from landed.effects import compacted
 from landed.effects.models import TERMINAL
-from landed.idempotency.models import TABLES, fences
-from landed.ops.audit import Action, ActionResult, Details, perform
+from landed.effects.records import EFFECT
+from landed.inbox.receipts import RECEIPT
+from landed.ops.audit import Action, ActionResult, Details, details_of, perform
+from landed.ops.incident_text import Subjects
+from landed.ops.incidents import VERB
 from landed.ops.timeline import subjects_named, tenants_of
-from landed.worker.tasks import MARKER_COLUMNS, all_tasks, marker_of
+from landed.worker import subscriptions
+from landed.worker.tasks import MARKER_COLUMNS, TASK, all_tasks, marker_of
 
 _PAGE: Final = 500
-_OWNERS: Final = ("receipt_id", "effect_id", "task_id")
-"""The columns that give the event, effect or task to which a row belongs."""
-
-
-def _columns(table: Table, *kinds: Personal) -> list[Column[Any]]:
-    return [column for column in table.c if personal_of(column) in kinds]
 
 
 @dataclass
-class Mentions:
-    """The ids of the rows that mention the subject of an erasure request, such as a customer."""
+class Matches:
+    """The ids of the events, effects and tasks that an erasure covers."""
 
     receipts: set[UUID] = field(default_factory=set)
     effects: set[UUID] = field(default_factory=set)
@@ -76,10 +62,6 @@ class Mentions:
     """Jobs and outbox messages."""
     needed: set[UUID] = field(default_factory=set)
     """The unfinished ones among them, whose payloads are still needed."""
-    unreadable: int = 0
-    """The number of payloads that could not be searched because their encryption key is missing."""
-    binary: set[UUID] = field(default_factory=set)
-    """The binary events that did not match, but may have the subject in another encoding."""
 
     @property
     def ids(self) -> set[UUID]:
@@ -87,79 +69,77 @@ class Mentions:
         return self.receipts | self.effects | self.messages
 
 
-def find_mentions(
-    conn: Connection, reference: str, tenant: str | None = None, *, known: Collection[UUID] = ()
-) -> Mentions:
-    """Find the stored events, effects and jobs that contain a value, such as an email address.
+def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -> Matches:
+    """Find the stored events, effects and jobs that have ``reference`` as subject, key or id.
 
-    This scans all stored payloads. The result also has the effects, jobs and messages that the
-    matches caused, and the events that caused matching effects.
+    The result also has the effects, jobs and messages that the matches caused, the events that
+    caused matching effects, and what earlier erasures of ``reference`` left because it was unfinished.
 
     Args:
-        conn: A connection in a read-only transaction.
-        reference: A subject such as ``order/77``, a customer's id or email address, or one of
-            Landed's ids.
-        tenant: Search only this tenant's rows. By default, all rows are searched.
-        known: Further ids that count as matches, from ``find_postponed``.
+        db: A connection in a read-only transaction.
+        reference: An event's subject or id, a key such as ``order/77``, or one of Landed's ids.
+        tenant: Find only this tenant's rows. By default, those of all tenants are found.
     """
-    mentions = Mentions()
-    # An event that matches by itself still has its payload. The others were only an effect's cause.
-    origins = _among(conn, receipts.c.receipt_id, known)
-    found = {*known} - origins | {*subjects_named(conn, reference, limit=None, is_certain=True)}
-    if (sought := reference_pattern(reference)) is not None:
-        for table in metadata.sorted_tables:
-            if columns := _columns(table, "payload", "name"):
-                owner = next(name for name in _OWNERS if name in table.c)
-                for row, _ in _search(conn, columns, sought, mentions, also=owner):
-                    found.add(row[owner])
+    conn, matches, postponed = db.conn, Matches(), _find_postponed(db, reference)
+    # An unfinished event that matches by itself still has its names. The others were only a cause.
+    origins = _among(conn, receipts.c.receipt_id, postponed)
+    found = (postponed - origins).union(
+        subjects_named(conn, reference, limit=None, is_certain=True), _find_jobs(conn, reference)
+    )
     if tenant is not None:
-        found.update(subjects_named(conn, f"{tenant}:{reference}", limit=None, is_certain=True))
-        owners = tenants_of(conn, found | origins | mentions.binary)
-        own = {id for id, owner in owners.items() if owner == tenant}
-        found, origins, mentions.binary = found & own, origins & own, mentions.binary & own
-    mentions.effects = _among(conn, effects.c.effect_id, found)
-    mentions.receipts = _among(conn, receipts.c.receipt_id, found)
-    mentions.messages = _among(conn, all_tasks.c.task_id, found)
+        own = {id for id, owner in tenants_of(conn, found | origins).items() if owner == tenant}
+        found, origins = found & own, origins & own
+    matches.effects = _among(conn, effects.c.effect_id, found)
+    matches.receipts = _among(conn, receipts.c.receipt_id, found)
+    matches.messages = _among(conn, all_tasks.c.task_id, found)
     # The event that caused an effect is erased too. Its other effects are not, as they concern
     # other subjects.
     origins |= {
         UUID(row.cause_id)
-        for row in _rows(conn, effect_causes.c.effect_id, mentions.effects)
+        for row in _rows(conn, effect_causes.c.effect_id, matches.effects)
         if row.cause_kind == "receipt"
     }
-    _add_consequences(conn, mentions)
-    mentions.receipts |= _among(conn, receipts.c.receipt_id, origins)  # some may have been deleted
-    mentions.needed = set(_needed(conn, mentions))
-    is_event_id = reference.strip().lower() in map(str, mentions.receipts)
-    mentions.binary = set() if is_event_id else mentions.binary - mentions.receipts
-    return mentions
+    _add_consequences(conn, matches)
+    matches.receipts |= _among(conn, receipts.c.receipt_id, origins)  # some may have been deleted
+    matches.needed = set(_needed(conn, matches))
+    return matches
 
 
-def _add_consequences(conn: Connection, mentions: Mentions) -> None:
+def _find_jobs(conn: Connection, reference: str) -> Iterator[UUID]:
+    """Yield the jobs of all tenants whose key is ``reference``, with or without its prefix."""
+    abouts = subscriptions.abouts(conn)
+    jobs = select(*all_tasks.c["task_id", "function", "key"]).where(all_tasks.c.kind == "job")
+    for id, function, stored in conn.execute(jobs):
+        key, _ = split_scoped(stored)
+        if reference in (key, f"{function}/{key}", subscriptions.format_key(abouts, function, key)):
+            yield id
+
+
+def _add_consequences(conn: Connection, matches: Matches) -> None:
     """Add the effects, jobs and messages that the matches caused, directly or indirectly."""
     tasks_by_cause: dict[str, list[UUID]] = {}
     query = select(*all_tasks.c["task_id", "cause_digest"])
     for id, digest in conn.execute(query.where(all_tasks.c.cause_digest.is_not(None))):
         tasks_by_cause.setdefault(digest, []).append(id)
-    others, tasks = mentions.receipts | mentions.effects, set(mentions.messages)
+    others, tasks = matches.receipts | matches.effects, set(matches.messages)
     while others or tasks:
         jobs = [row for row in _rows(conn, all_tasks.c.task_id, tasks) if row.kind == "job"]
         causes = {*map(str, others), *(f"{row.function}/{row.key}" for row in jobs)}
         others = {row.effect_id for row in _rows(conn, effect_causes.c.cause_id, causes)}
         tasks = {id for cause in causes for id in tasks_by_cause.get(hashed(cause), ())}
-        others -= mentions.effects
-        tasks -= mentions.messages
-        mentions.effects |= others
-        mentions.messages |= tasks
+        others -= matches.effects
+        tasks -= matches.messages
+        matches.effects |= others
+        matches.messages |= tasks
 
 
-def find_postponed(db: AppConnection, reference: str) -> set[UUID]:
+def _find_postponed(db: AppConnection, reference: str) -> set[UUID]:
     """Return the ids that earlier erasures of ``reference`` skipped because they were unfinished.
 
-    They may have matched only through their cause, whose payload is gone.
+    They may have matched only through their cause, whose names are gone.
     """
     query = select(audit_log.c.after).where(audit_log.c.subject == _audit_subject(db, reference))
-    entries = [json.loads(after or "{}") for after in db.conn.scalars(query)]
+    entries = [details_of(after) for after in db.conn.scalars(query)]
     return {UUID(id) for entry in entries for id in entry.get("postponed", ())}
 
 
@@ -171,22 +151,26 @@ def forget(
     db: AppConnection,
     action: Action,
     reference: str,
-    mentions: Mentions,
+    matches: Matches,
     *,
     with_names: bool = False,
     tenant: str | None = None,
 ) -> ActionResult:
-    """Erase the stored payloads that ``find_mentions`` found, such as for a GDPR request.
+    """Erase the stored payloads that ``find_matches`` found, such as for a GDPR request.
 
     Payloads that are still needed for processing are kept. With ``with_names``, event ids and
-    business keys such as ``order/77`` are erased too, and so are the notes that quote ``reference``.
+    business keys such as ``order/77`` are erased too, and so are operators' notes about them.
     Hashes remain, so duplicates are still detected. The audit log records only how many items were
-    erased, the ids of the unfinished ones, and under ``kept``, the columns in which the reference must stay.
+    erased, and the ids of the unfinished ones.
     """
 
     def work() -> tuple[Details, Details]:
-        mentions.needed = set(_needed(db.conn, mentions))
-        finished = {name: sorted(getattr(mentions, name) - mentions.needed) for name in _PARTS}
+        matches.needed = set(_needed(db.conn, matches))
+        finished = {name: sorted(getattr(matches, name) - matches.needed) for name in _PARTS}
+        every = [id for ids in finished.values() for id in ids]
+        every += [row.task_id for row in _rows(db.conn, all_tasks.c.cause_id, every)]
+        # First, because decisions are found by the names that are erased next.
+        decisions = _erase_audit(db.conn, every, reference, tenant) if with_names else 0
         for page in _pages(finished["receipts"]):
             receipt_payloads(db, page)
             if with_names:
@@ -194,91 +178,62 @@ def forget(
         for page in _pages(finished["effects"]):
             effect_payloads(db.conn, page)
             if with_names:
-                mentions.needed |= effect_identities(db, page)
+                matches.needed |= effect_identities(db, page)
         for page in _pages(finished["messages"]):
             message_bodies(db.conn, page)
-        every = [id for ids in finished.values() for id in ids]
-        handled = [row.task_id for row in _rows(db.conn, all_tasks.c.cause_id, every)]
-        for page in _pages([*every, *handled]):
+        for page in _pages(every):
             notes(db.conn, page)
             if with_names:
                 task_identities(db, page)
-        # Another tenant may have a subject of the same name.
-        sought = reference_pattern(format_subject(reference, tenant)) if with_names else None
         return {}, {
             **{name: len(ids) for name, ids in finished.items()},
-            "needed": len(mentions.needed),
-            "postponed": sorted(map(str, mentions.needed)),
-            "kept": [] if sought is None else _erase_notes(db.conn, sought),
+            "needed": len(matches.needed),
+            "postponed": sorted(map(str, matches.needed)),
+            "decisions": decisions,
         }
 
-    if (quoted := reference_pattern(reference)) is not None:
-        action = replace(action, reason=quoted.sub(b"[erased]", action.reason.encode()).decode())
+    action = replace(action, reason=action.reason.replace(reference, "[erased]"))
     return perform(db, action, "data.erase", _audit_subject(db, reference), work)
 
 
 _PARTS: Final = ("receipts", "effects", "messages")
 
 
-def _erase_notes(conn: Connection, sought: re.Pattern[bytes]) -> list[str]:
-    """Empty every note that matches, and return the names of the columns that must keep a match."""
-    kept = set()
-    for table in (*metadata.sorted_tables, *([fences] if version(conn, TABLES) else [])):
-        for row, column in list(_search(conn, _columns(table, "note", "kept"), sought, Mentions())):
-            if personal_of(column) == "kept":
-                kept.add(f"{table.name}.{column.name}")
-            else:
-                is_row = (one == row[one.name] for one in table.primary_key)
-                conn.execute(update(table).where(*is_row).values({column: ""}))
-    return sorted(kept)
+def _erase_audit(conn: Connection, ids: Sequence[UUID], reference: str, tenant: str | None) -> int:
+    """Empty the reasons of operators' actions on these items. Return the number of erased decisions.
 
-
-def _search(
-    conn: Connection,
-    columns: Sequence[Column[Any]],
-    sought: re.Pattern[bytes],
-    mentions: Mentions,
-    *,
-    also: str | None = None,
-) -> Iterator[tuple[RowMapping, Column[Any]]]:
-    """Yield each row and column of one table whose value matches ``sought``.
-
-    A row has its primary key and the column ``also``. Values that cannot be decrypted are counted
-    in ``mentions.unreadable``.
+    A decision on an incident also stores the name of its subject, and outlives it. Its details are
+    therefore emptied if that name is ``reference``, or the name of one of the items.
     """
-    if not columns:
-        return
-    table = columns[0].table
-    ids = list(table.primary_key.columns)
-    names = {one.name for one in (*ids, *columns)} | {also}
-    query = select(*(one for one in table.c if one.name in names))
-    query = query.where(or_(*(one.is_not(None) for one in columns))).order_by(*ids).limit(_PAGE)
-    rows = conn.execute(query).mappings().all()
-    while rows:
-        for row, column in product(rows, columns):
-            value = row[column.name]
-            mentions.unreadable += isinstance(value, UnreadablePayload | UnreadableText)
-            text = value.encode() if isinstance(value, str) else value
-            if isinstance(text, bytes) and sought.search(text):
-                yield row, column
-            elif column is receipts.c.body and isinstance(text, bytes) and BINARY.search(text):
-                mentions.binary.add(row["receipt_id"])
-        after = [literal(rows[-1][one.name], one.type) for one in ids]
-        rows = conn.execute(query.where(tuple_(*ids) > tuple_(*after))).mappings().all()
+    names = {format_subject(reference, tenant)}
+    for page in _pages([str(id) for id in ids]):
+        subjects = [f"{kind}/{id}" for kind in (RECEIPT, EFFECT, TASK) for id in page]
+        conn.execute(update(audit_log).where(audit_log.c.subject.in_(subjects)).values(reason=""))
+        query = select(incidents).where(incidents.c.subject_id.in_(page))
+        rows = conn.execute(query).mappings().all()
+        names.update(one.about for one in map(Subjects(conn, rows).describe, rows))
+    decided = select(*audit_log.c["action_id", "before"]).where(audit_log.c.action.startswith(VERB))
+    found = [
+        id for id, before in conn.execute(decided) if details_of(before).get("subject") in names
+    ]
+    for page in _pages(found):
+        emptied = update(audit_log).values(reason="", before="", after="")
+        conn.execute(emptied.where(audit_log.c.action_id.in_(page)))
+    return len(found)
 
 
-def _needed(conn: Connection, mentions: Mentions) -> Iterator[UUID]:
+def _needed(conn: Connection, matches: Matches) -> Iterator[UUID]:
     """Yield the ids of the matched items that are still in use, and so cannot be erased yet."""
-    for row in _rows(conn, all_tasks.c.cause_id, mentions.receipts | mentions.effects):
+    for row in _rows(conn, all_tasks.c.cause_id, matches.receipts | matches.effects):
         if row.state not in ("done", "cancelled"):
             yield row.cause_id
-    for row in _rows(conn, quarantine.c.receipt_id, mentions.receipts):
+    for row in _rows(conn, quarantine.c.receipt_id, matches.receipts):
         if row.decision == "open":
             yield row.receipt_id
-    for row in _rows(conn, effects.c.effect_id, mentions.effects):
+    for row in _rows(conn, effects.c.effect_id, matches.effects):
         if row.state not in TERMINAL or row.is_contradicted:
             yield row.effect_id
-    for row in _rows(conn, all_tasks.c.task_id, mentions.messages):
+    for row in _rows(conn, all_tasks.c.task_id, matches.messages):
         if row.state not in ("done", "cancelled"):
             yield row.task_id
 
@@ -360,7 +315,9 @@ def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
         )
     )
     is_decided = quarantine.c.receipt_id.in_(ids), quarantine.c.decision != "open"
-    conn.execute(update(quarantine).where(*is_decided).values(order_key=None))
+    conn.execute(update(quarantine).where(*is_decided).values(order_key=None, decision_reason=""))
+    is_rejected = receipts.c.receipt_id.in_(ids), receipts.c.disposition == "rejected"
+    conn.execute(update(receipts).where(*is_rejected).values(disposition_reason=""))
 
 
 def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:

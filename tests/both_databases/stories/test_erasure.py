@@ -31,7 +31,9 @@ class Shop(SampleApp):
 
     def __init__(self, db: AppDb) -> None:
         super().__init__(db)
-        self.source = self.landed.webhooks(Stripe(SECRET), name="crm", order_by="{id}")
+        self.source = self.landed.webhooks(
+            Stripe(SECRET, subject="{id}"), name="crm", order_by="{id}"
+        )
         self.sequences: list[int] = []
         self.runs: list[str] = []
         self.responses = lambda _request: httpx.Response(500)
@@ -59,7 +61,7 @@ class Shop(SampleApp):
         def joined(event: ReceivedEvent, db: Session) -> None:
             welcome.later(db, event.object["id"])
 
-        self.subscribe = subscribe
+        self.subscribe, self.welcome = subscribe, welcome
 
     async def join(self, email: str, event_id: str) -> None:
         await self.source.receive(*self.source.provider.sign("joined", {"id": email}, event_id))
@@ -163,5 +165,13 @@ async def test_erase_also_clears_the_jobs_and_effects_descended_from_a_matching_
         assert await erase(ANN, "--names") == 0
         assert (shop.columns_with("Elm Street"), shop.columns_with("Oak Street")) == (set(), others)
 
-        assert await erase("481", "--caller", "481") == 1
-        assert "Payloads were not searched" in capsys.readouterr().out
+
+async def test_erase_finds_a_job_by_its_key_and_the_work_that_it_caused(app_db: AppDb):
+    async with Shop(app_db) as shop:
+        shop.responses = lambda _request: httpx.Response(200)
+        with shop.sessions.begin() as db:
+            shop.welcome.later(db, ANN)
+        await shop.work()
+        words = ["erase", ANN, "--names", "--yes", "--database", app_db.url]
+        assert await asyncio.to_thread(run, words) == 0
+        assert shop.columns_with(ANN) == set()

@@ -27,7 +27,6 @@ from landed.db.tables import tasks as task_rows
 from landed.effects.effect import Result
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.ops.erasure import find_mentions
 from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ResolutionRequest, decide
 from landed.worker import subscriptions
@@ -57,7 +56,7 @@ def _keys(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 def declared(db: AppDb) -> SampleApp:
     """An application that receives personal data in every possible place."""
-    sample_app = SampleApp(db)
+    sample_app = SampleApp(db, subject="customer/{customer}")
     sample_app.responses = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
 
     @sample_app.stripe.on("charge.refunded")
@@ -83,7 +82,7 @@ def declared(db: AppDb) -> SampleApp:
 
 
 def refund(id: str, **more: Any) -> dict[str, Any]:
-    return {"id": id, "email": PERSON, **more}
+    return {"id": id, "customer": "cus_1", "email": PERSON, **more}
 
 
 def stored(db: AppDb) -> dict[str, set[bytes]]:
@@ -370,7 +369,7 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         return {"placed_for": email}
 
     def erase(*options: str) -> str:
-        command = ["erase", PERSON, "--database", app_db.url, "--caller", "7", *options]
+        command = ["erase", "customer/cus_1", "--database", app_db.url, "--caller", "7", *options]
         assert run(command) == 0
         return capsys.readouterr().out
 
@@ -383,16 +382,16 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         assert await sample_app.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
         sample_app.responses = lambda _request: httpx.Response(200, json={"ok": True})
         await sample_app.work()
-        sample_app.landed.run_sync(order, key="o", email=PERSON)
+        sample_app.landed.run_sync(order, key="o", caller=7, email=PERSON)
         done = sample_app.notes()
 
         shown = erase()
         assert "Would erase the data in 2 events, 2 effects, 2 jobs, 1 response" in shown
         assert "backups" in shown
         assert any(b"ann.smith" in value for kept in stored(app_db).values() for value in kept)
-        assert "Erased the data in 2 events, 2 effects, 2 jobs" in erase(
-            "--yes", "--reason", "asked to"
-        )
+        report = erase("--yes", "--reason", "asked to")
+        assert "Erased the data in 2 events, 2 effects, 2 jobs, 1 response" in report
+        assert "about charge/ch_2" in report
         left = stored(app_db)
         assert [name for name, kept in left.items() if b"ann.smith" in b" ".join(kept)] == []
         assert not in_files(app_db), "nor in what SQLite keeps beside its tables"
@@ -400,7 +399,7 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
 
         assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         with pytest.raises(Rejected, match="response_expired"):
-            sample_app.landed.run_sync(order, key="o", email=PERSON)
+            sample_app.landed.run_sync(order, key="o", caller=7, email=PERSON)
         with sample_app.sessions.begin() as db:
             again = sample_app.landed._effects["thank"].later(db, "ch_1", to=PERSON)
             assert not again.created
@@ -411,7 +410,7 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         (operation,) = conn.execute(
             select(audit_log).where(audit_log.c.action == "data.erase")
         ).all()
-    assert (operation.reason, PERSON in operation.subject + operation.after) == ("asked to", False)
+    assert (operation.reason, "cus_1" in operation.subject + operation.after) == ("asked to", False)
 
 
 async def test_erase_with_the_names_option_removes_an_email_address_used_as_an_effect_key(
@@ -450,8 +449,8 @@ async def test_erase_with_the_names_option_removes_an_email_address_used_as_an_e
     assert greeted == [PERSON]
 
 
-async def test_erase_removes_an_attempts_error_text_that_mentions_the_person(app_db: AppDb) -> None:
-    """Guards against personal data in a provider's response about an unrelated object."""
+async def test_erase_removes_an_attempts_error_text(app_db: AppDb) -> None:
+    """Guards against personal data in a provider's error response."""
     sample_app = SampleApp(app_db)
     hold()
 
@@ -466,7 +465,7 @@ async def test_erase_removes_an_attempts_error_text_that_mentions_the_person(app
         ended = update(effects).values(state="cancelled")
         app_db.transact(lambda conn: conn.execute(ended))
         assert b"ann.smith" in b" ".join(stored(app_db)["landed_attempts.error"])
-        assert run(["erase", PERSON, "--database", app_db.url, "--yes"]) == 0
+        assert run(["erase", "order/7", "--database", app_db.url, "--yes"]) == 0
         assert not any(b"ann.smith" in one for kept in stored(app_db).values() for one in kept)
 
 
@@ -488,13 +487,13 @@ async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_s
     async with sample_app:
         assert await sample_app.deliver("payout.paid", {"id": "po_1"}) == 200
         await sample_app.work()
-        assert run(["erase", PERSON, "--database", app_db.url, "--yes"]) == 0
+        assert run(["erase", "customer/1", "--database", app_db.url, "--yes"]) == 0
     left = b" ".join(stored(app_db)["landed_effects.payload"])
     assert (b"ann.smith" in left, b"bob@" in left) == (False, True)
 
 
-def test_the_erasure_search_for_an_order_does_not_match_a_customer_with_the_same_id(
-    app_db: AppDb,
+def test_erasing_an_order_does_not_match_a_customer_with_the_same_id(
+    app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against events about "77", which may be about anything."""
     sent = [worker_lives.arrival(type=type) for type in ("order.paid", "customer.moved")]
@@ -504,27 +503,38 @@ def test_the_erasure_search_for_an_order_does_not_match_a_customer_with_the_same
         subscriptions.store_abouts(conn, {"refund": "order"})
         receipts.store_receipts(app_db.on(conn), sent)
 
+    start(app_db)
     app_db.transact(keep)
-    assert len(read(app_db.engine, lambda conn: find_mentions(conn, "order/77")).receipts) == 1
+    assert run(["erase", "order/77", "--database", app_db.url]) == 0
+    assert "Would erase the data in 1 event," in capsys.readouterr().out
 
 
-async def test_the_erase_command_fails_and_counts_the_payloads_whose_encryption_key_is_missing(
+async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_payloads(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Guards against reporting a complete erasure while a key is missing."""
-    sample_app = SampleApp(app_db)
+    """Guards against reporting an erasure that has erased nothing."""
+    hold()
+    async with declared(app_db) as sample_app:
+        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
+        await sample_app.work()
+    before = stored(app_db)
+    for words in ([PERSON], [PERSON, "--yes", "--names"], ["--caller", "7", "--yes"]):
+        assert run(["erase", *words, "--database", app_db.url]) == 1
+        assert "Nothing matches" in capsys.readouterr().out
+    after = stored(app_db)
+    assert all(after[name] == values for name, values in before.items() if "audit" not in name)
+    assert run(["erase", " ", "--database", app_db.url, "--yes"]) == 2
 
-    def order(email: str, db: Session) -> dict[str, str]:
-        return {"placed_for": email}
 
-    erase = ["erase", PERSON, "--database", app_db.url, "--yes"]
-    async with sample_app:
-        sample_app.landed.run_sync(order, key="o", email=PERSON)
-        hold(TWO)
-        assert run(erase) == 1
-        assert "their encryption key is missing: 1 payloads" in capsys.readouterr().out
-        hold(TWO, ONE)
-        assert run(erase) == 0
+async def test_erase_does_not_need_the_encryption_key(app_db: AppDb) -> None:
+    async with declared(app_db) as sample_app:
+        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
+        await sample_app.work()
+    hold(TWO)
+    assert run(["erase", "evt_1", "--database", app_db.url, "--yes", "--names"]) == 0
+    left = stored(app_db)
+    for column in ("receipts.body", "effects.payload", "finished_tasks.body"):
+        assert left[f"landed_{column}"] == {b"None"}
 
 
 async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishes(
@@ -532,11 +542,11 @@ async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishe
 ) -> None:
     """Guards against a charge that is sent without its amount, since its order was erased meanwhile."""
     sample_app = declared(app_db)
-    erase = ["erase", PERSON, "--database", app_db.url, "--yes"]
+    erase = ["erase", "customer/cus_1", "--database", app_db.url, "--yes"]
     async with sample_app:
         assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         assert run(erase) == 1
-        assert "Unfinished: 1 of these" in capsys.readouterr().out
+        assert "Unfinished: 1." in capsys.readouterr().out
         for queue_name in ("handle", "effect"):
             await sample_app.landed.worker(queues=[queue_name]).run_until_idle()
         assert run(erase) == 1  # the effect's done function has yet to read its arguments

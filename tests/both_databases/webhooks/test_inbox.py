@@ -19,7 +19,6 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed._internal.errors import StorageError
-from landed.cli.app import run
 from landed.db.tables import quarantine, queues, receipts, tasks
 from landed.inbox import Batch, Message
 from landed.inbox import reader as reader_module
@@ -672,28 +671,6 @@ async def test_a_schema_registry_outage_at_handling_time_is_retried_like_a_handl
         outages.clear()
         await shop.work()
         assert shop.notes() == ["1"]
-
-
-@on_sqlite
-async def test_erase_finds_text_in_binary_messages_and_reports_those_it_cannot_search(
-    app_db, capsys
-):
-    bodies = b"\0\x1eann@example.comB", b"\0\x22joann@example.comB"
-    broker = Memory(*(Message(body, id=str(n)) for n, body in enumerate(bodies)))
-    async with Warehouse(app_db, broker, type="placed", decode=lambda _: {}) as shop:
-        await shop.work()
-
-    async def erase(*words: str) -> int:
-        options = ["--yes", "--reason", "requested", "--database", str(app_db.url)]
-        return await asyncio.to_thread(run, ["erase", *words, *options])
-
-    assert await erase("ann@example.com") == 1
-    assert "Binary events: 1" in capsys.readouterr().out
-    with app_db.engine.connect() as conn:
-        ids = dict(conn.execute(select(receipts.c.body, receipts.c.receipt_id)).all())
-    assert set(ids) == {None, bodies[1]}
-    assert await erase("ann@example.com", "--tenant", "acme") == 0, "it has no binary events"
-    assert await erase(str(ids[None])) == 0, "an event's id names no other event"
 
 
 @on_sqlite

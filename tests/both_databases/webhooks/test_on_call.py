@@ -292,7 +292,8 @@ async def test_stored_tracebacks_are_encrypted_cleared_by_erase_and_deleted_by_r
         assert len(stored(app_db)["landed_attempts.traceback"] - {b"None"}) == 4
         assert PERSON not in str(stored(app_db))
 
-        assert run(["erase", PERSON, "--database", app_db.url, "--yes", "--reason", "GDPR"]) == 0
+        for item in (await shop.request("activity"))["items"]:
+            assert run(["erase", item["id"], "--database", app_db.url, "--yes"]) == 0
         assert stored(app_db)["landed_attempts.traceback"] == {b"None"}
         assert PERSON not in str(await timelines(shop))
 

@@ -241,7 +241,7 @@ def test_erasing_a_data_subject_leaves_no_readable_trace_in_the_database(app_db)
 
     app_db.transact(finish)
     settle(app_db)
-    found = app_db.transact(lambda conn: erasure.find_mentions(conn, secret))
+    found = app_db.transact(lambda conn: erasure.find_matches(app_context.on(conn), secret))
     action = actions.Action(action_id=uuid4(), actor="ann", reason="requested")
     app_db.transact(
         lambda conn: erasure.forget(app_context.on(conn), action, secret, found, with_names=True)

@@ -11,7 +11,6 @@ import pytest
 
 import landed
 from landed._internal.config import connection_fix
-from landed._internal.mentions import reference_pattern
 from landed.cli.app import PROGRAM, adapt_hints
 from landed.providers.brokers import create_reader
 from tests.support.regexes import ANCHORED, calls_in, find_slow_input
@@ -21,7 +20,6 @@ SOURCES = {one.relative_to(ROOT).as_posix(): one.read_text("utf-8") for one in R
 IMPORTS_RE = re.compile(r"\b(import|from) re(gex)?\b")
 BUILT_AT_RUN_TIME = {
     "_internal/config.py": lambda: connection_fix(""),
-    "_internal/mentions.py": lambda: reference_pattern("abc/d"),
     "cli/app.py": lambda: Context().run(lambda: (PROGRAM.set("manage.py"), adapt_hints(""))),
     "providers/nats.py": lambda: create_reader("orders", None, "nats://127.0.0.1/a.*.*.>"),
 }

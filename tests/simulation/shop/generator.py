@@ -466,12 +466,19 @@ class _Generator:
         yield Replay(kind, is_approved=self._is_drawn(0.8), **self._some(0.4, rate=(0.2,)))
         if self._is_drawn(0.5):
             yield Wait(self._pick(12, 22))
-            yield from self._pick([PauseReplay()], [Erase(self._pick(0, 1)), Crash()])
+            yield from self._pick([PauseReplay()], [self._erasure(), Crash()])
         yield from self._maybe(operate=0.4)
 
     def _erase(self) -> Iterator[Data]:
         yield from self._maybe(enqueue=0.7, wait=0.3)
-        yield Erase(self._pick(0, 1))
+        yield self._erasure()
+
+    def _erasure(self) -> Erase:
+        """Return the erasure of the latest event, or of the latest key."""
+        is_event = self._pick(False, True) or not self._enqueued
+        if is_event and self._delivered:
+            return Erase(self._delivered[-1].item)
+        return Erase(self._enqueued[-1].item if self._enqueued else 1, is_event=False)
 
     def _restore(self) -> Iterator[Data]:
         yield from self._maybe(fault=0.3, enqueue=0.5)

@@ -38,7 +38,7 @@ INVARIANTS: Final = {
     "offered_action_works": "Every action that the dashboard offers works",
     "action_applies_once": "An operator's repeated request changes nothing",
     "replay_is_complete": "An approved replay ends, and skips no event",
-    "erased_text_is_gone": "After a successful erasure, the text is in no table",
+    "erased_text_is_gone": "After an erasure, no table has its key, or its event's data",
     "safe_deploy_starts": "A deploy that repeats and strands nothing starts",
     "doctor_predicts_startup": "`landed doctor` rejects exactly the releases that do not start",
     "stored_records_are_consistent": "`landed.testing.invariants` finds nothing",
@@ -623,17 +623,14 @@ class Oracle:
         """Return the handlers that a rerun should have run again, and has not."""
         if replay.kind != "rerun" or any(f.action == "cancel" for f in self._find("resolved")):
             return []
-        erased = {fact.address for fact in self._find("erased")}
-        with_effects = {f.work.item for f in self._find("enqueued") if f.work.kind == "effect"}
+        erased = {fact.item for fact in self._find("erased")}
         return [
             fact.work
             for fact in self._find("ran")
             if fact.work.kind == "handler"
             and fact.number < replay.number
             and self._first("delivered", fact.work.of("event")).at_s > replay.since_s + 1
-            and fact.work.customer not in erased
-            # An erasure includes the event that caused a matching effect.
-            and not (fact.work.other_customer in erased and fact.work.item in with_effects)
+            and fact.work.item not in erased
             and self._deployment.has_always_had(fact.work.function, fact)
             and self._find("ran", fact.work)[-1].number < replay.number
             and not self._find("discarded", fact.work)

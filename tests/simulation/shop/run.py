@@ -15,7 +15,6 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
-from urllib.parse import quote
 
 from landed import ConfigurationError, LandedError
 from landed.testing import invariants as check_records
@@ -28,7 +27,7 @@ from tests.simulation.shop.history import Fact, History, Work
 from tests.simulation.shop.invariants import Oracle
 from tests.simulation.shop.machine import Killed, Machine
 from tests.simulation.shop.operating import FINAL_STATES, Operator
-from tests.simulation.shop.scenario import CUSTOMERS, TENANTS, App, Scenario
+from tests.simulation.shop.scenario import TENANTS, App, Scenario
 from tests.simulation.shop.senders import SOURCE
 
 _FLOWING_MAX_S: Final = 60
@@ -351,18 +350,19 @@ class Run:
             await self._command("replay", "pause", fact.id)
 
     async def _erase(self, step: steps.Erase) -> None:
-        address = CUSTOMERS[step.customer]
+        name = f"evt-i{step.item}" if step.is_event else f"i{step.item}"
         await self._deployment.drain()
         await self._operator.activity()  # while the names can be read
         await self._deployment.thaw()
-        self._history.record("erased", address=address)
+        self._history.record("erased", item=step.item)
         with self._deployment.paused():
-            code, output = await self._deployment.run_command("erase", address, "--names", "--yes")
+            code, output = await self._deployment.run_command("erase", name, "--names", "--yes")
             dump = self._database.dump()
         assert isinstance(output, dict), output
-        spellings = (address, address.encode().hex(), quote(address))
-        if code == 0 and (left := [t for t in dump if any(s in dump[t] for s in spellings)]):
-            self._history.fail("erased_text_is_gone", f"{address} is still in {', '.join(left)}")
+        # A key finds no unkeyed job and no message. The type of a message is not erased.
+        trace = rf"(?<!changed\.)\bi{step.item}\b" if step.is_event else f"'{name}'"
+        if code == 0 and (left := [table for table in dump if re.search(trace, dump[table])]):
+            self._history.fail("erased_text_is_gone", f"{name} is still in {', '.join(left)}")
 
     async def _back_up(self, _step: object) -> None:
         self._history.refresh()

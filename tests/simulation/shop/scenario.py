@@ -225,7 +225,10 @@ class PauseReplay(Data):
 
 @data
 class Erase(Data):
-    customer: int = 0
+    """Erase an item with its names, by the id of its event or by the key of its effects and jobs."""
+
+    item: int = 101
+    is_event: bool = True
 
 
 @data

@@ -64,5 +64,5 @@ def test_erasing_an_aggregate_permanently_removes_its_snapshots_and_responses(
         asyncio.run(in_new_process(0, "ann"))
     with pytest.raises(Rejected, match="permanently deleted"):
         asyncio.run(in_new_process(10, "ann"))
-    assert run(erase) == 0
-    assert "0 aggregates" in capsys.readouterr().out
+    assert run(erase) == 1
+    assert "Nothing matches" in capsys.readouterr().out
