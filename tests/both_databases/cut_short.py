@@ -8,25 +8,19 @@ import os
 import signal
 from collections.abc import Callable
 from functools import partial
-from pathlib import Path
 from typing import Any
-from uuid import UUID
 
 from sqlalchemy import Connection, Engine, event, update
 
 from landed.db import migrations
 from landed.db.connection import AppContext
-from landed.db.database import Database
 from landed.db.engines import open_engine
 from landed.inbox.classification import SourceConfig
-from landed.inbox.registry import add_source
 from landed.inbox.source import read_provider_events
 from landed.ops import audit as actions
 from landed.ops import retention
-from landed.ops.replays.execution import DeliveryFile, ReplayContext, run_replay
 from landed.providers import StandardWebhooks
 from landed.testing import crash_at
-from landed.worker.registry import Handler, Registry
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.crash_child import _import_path, _processes
 from tests.both_databases.declarations import bills, shop
@@ -112,22 +106,6 @@ def erase(engine: Engine, app_context: AppContext, policy: retention.RetentionPo
     while position is not None:
         batch = partial(retention.sweep, policy=policy, position=position)
         _, position = transact(engine, lambda conn, batch=batch: batch(app_context.on(conn)))
-
-
-def backfill(
-    engine: Engine, app_context: AppContext, replay_id: UUID, path: Path, passes: int
-) -> object:
-    """A run takes its items, until it is killed with a batch taken and not counted (crash-27)."""
-    registry = Registry()
-    add_source(registry, SHOP)
-    registry.add_handler(Handler(name="bill", function=release, source="shop", event_type=TYPE))
-    replay_context = ReplayContext(
-        database=Database(engine, app_context),
-        registry=registry,
-        on_event=crash_at("crash-27", passes=passes),
-        batch=4,
-    )
-    return asyncio.run(run_replay(replay_context, replay_id, DeliveryFile(path)))
 
 
 def grow_by_ten(engine: Engine, app_context: AppContext, point: str) -> object:

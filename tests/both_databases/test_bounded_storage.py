@@ -23,7 +23,6 @@ from landed._internal.task_errors import (
     OrderConflictError,
     PayloadMismatchError,
     ScheduleMismatchError,
-    TooOldError,
 )
 from landed.db import markers, migrations, tables
 from landed.db.routines import DUPLICATE_FUNCTIONS
@@ -34,7 +33,6 @@ from landed.idempotency import models
 from landed.inbox import receipts
 from landed.inbox.classification import TYPE_IGNORED
 from landed.ops import invariants, retention, timeline
-from landed.ops.replays import gaps, plans
 from landed.providers import Stripe
 from landed.testing import Harness, harness
 from landed.worker import tasks
@@ -355,35 +353,6 @@ def test_an_ignored_event_deleted_by_retention_is_accepted_on_redelivery_once_it
     ]
     with app_db.engine.connect() as conn:
         assert (count(conn, all_tasks), count(conn, tables.receipts)) == (1, 1)
-
-
-def test_retention_keeps_an_unfinished_replays_events_and_a_replay_of_deleted_events_is_rejected(
-    app_db,
-):
-    def create(since_us):
-        selection = {"since_us": since_us, "until_us": since_us + 1}
-        plan = plans.ReplayPlan(
-            kind=plans.RERUN, label="", source="shop", input="handled", selection=selection
-        )
-        return app_db.transact(
-            lambda conn: plans.create(app_db.on(conn), plan, by="ann", why="a fix")
-        )
-
-    source = worker_lives.arrival("e").event.event_source
-    handled_event(app_db)
-    app_db.app_context.not_below(app_db.app_context.now_us() + 1000)  # a later id
-    create(since_us=0)
-    expire(app_db, days=2)
-    assert event_ids(app_db) == ["e"]
-    app_db.transact(lambda conn: conn.execute(update(tables.replays).values(state="aborted")))
-    expire(app_db, days=0)
-    assert event_ids(app_db) == []
-    with pytest.raises(TooOldError, match=r"beyond the retention boundary of shop.*--since 20"):
-        create(since_us=0)
-    create(since_us=app_db.app_context.now_us() + DAY)
-    manifest = [(source, "e"), (source, "never received")]
-    gap = app_db.transact(lambda conn: gaps._compare(app_db.on(conn), "shop", manifest))
-    assert gap.missing == tuple(manifest[1:])
 
 
 def test_a_retention_sweep_continues_past_a_full_batch_of_retained_rows(app_db, monkeypatch):

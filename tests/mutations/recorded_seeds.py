@@ -50,7 +50,7 @@ SEEDS: Final[dict[str, int]] = {
     "incident-promises-rest": 252,
     "index-not-queried": 2,
     "key-not-stored": 2729,
-    "keys-not-erased": 29,
+    "keys-not-erased": 207,
     "last-event-forgotten": 6,
     "late-success-dropped": 13102,
     "life-begins-anew": 15,

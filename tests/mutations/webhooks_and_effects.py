@@ -27,7 +27,7 @@ from landed.idempotency.guard import Guard
 from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
 from landed.ops import erasure, incident_text, releases, resolution
-from landed.ops.replays import execution
+from landed.ops.replays import retained
 from landed.outbox.publisher import Publisher
 from landed.outbox.sinks import Delivered, NotDelivered
 from landed.outbox.topic import Topic
@@ -395,7 +395,7 @@ def action_repeated(swap: Swap) -> None:
 
 @_rule("A replay handles every selected event", "it skips the first", "replay_is_complete")
 def replay_skips_an_event(swap: Swap) -> None:
-    swap.edit(execution.HandledEvents.index_after, "return 0 if", "return 1 if")
+    swap.edit(retained.Replay.items, "return self._ids", "return self._ids[1:]")
 
 
 @_rule("An erasure clears the keys of tasks", "they stay", "erased_text_is_gone")

@@ -62,13 +62,6 @@ class TooOldError(HandlingError):
     """The event is older than the retention period, so it cannot be distinguished from a duplicate."""
 
 
-class ApprovalMissingError(HandlingError):
-    """An operation, such as a replay of stored events, lacks a valid approval by an operator.
-
-    Either it was never approved, or its plan or input changed after the approval.
-    """
-
-
 class ActionRejectedError(HandlingError):
     """An operator's action is not allowed in the item's current state.
 

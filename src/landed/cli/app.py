@@ -46,10 +46,8 @@ COMMANDS: Final = {
             "doctor",
             "Show the timeline of an event, effect or job.",
         ),
-        "replay": (
-            "replay",
-            "Backfill or replay events, after approval.",
-        ),
+        "backfill": ("replay", "Import saved webhook deliveries from a file."),
+        "replay": ("replay", "Pass retained events to their handlers again."),
         "catch-up": ("catch_up", "Fetch missed webhooks from Stripe's event list."),
         "projection": ("projection", "List, rebuild and remove projections."),
         "restore": ("restore", "Prepare a database that was restored from a backup."),

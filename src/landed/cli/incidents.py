@@ -48,7 +48,6 @@ class Resolution(StrEnum):
     DISCARD = "discard"
     ACCEPT_BOTH = "accept-both"
     KEEP_FIRST = "keep-first"
-    APPROVE = "approve"
     ACKNOWLEDGE = "acknowledge"
 
 

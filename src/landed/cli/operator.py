@@ -19,7 +19,7 @@ import typer
 
 from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError
-from landed.cli.app import TARGET, adapt_hints, echo
+from landed.cli.app import EXIT_INTERRUPTED, TARGET, adapt_hints, echo
 
 if TYPE_CHECKING:
     from sqlalchemy import Engine
@@ -70,6 +70,8 @@ class CommandResult(NamedTuple):
     """The output without ``--json``."""
     is_success: bool = True
     """If false, the command exits with 1."""
+    is_interrupted: bool = False
+    """If true, a signal has stopped the command, and it exits with 130."""
 
 
 def done(result: ActionResult, line: str, repeated: str = "", **subject: object) -> CommandResult:
@@ -136,6 +138,8 @@ def with_options(
             echo(json.dumps(result.document, default=plain, ensure_ascii=False))
         elif result.lines:
             echo(*map(adapt_hints, result.lines))
+        if result.is_interrupted:
+            raise typer.Exit(EXIT_INTERRUPTED)
         if not result.is_success:
             raise typer.Exit(1)
 
@@ -325,20 +329,6 @@ def key_of(text: str) -> AggregateKey:
     except ValueError as error:
         raise ConfigurationError(
             f"{text!r} is not a valid aggregate key. --key takes org/type/id, three UUIDs: {error}"
-        ) from None
-
-
-def digest_in(text: str, flag: str) -> bytes:
-    """Convert the hexadecimal value of the command-line option ``flag`` to bytes.
-
-    Raises:
-        ConfigurationError: The value is not hexadecimal.
-    """
-    try:
-        return bytes.fromhex(text)
-    except ValueError:
-        raise ConfigurationError(
-            f"{flag} must be the hexadecimal digest that Landed printed, not {text!r}."
         ) from None
 
 

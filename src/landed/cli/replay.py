@@ -1,513 +1,317 @@
-"""``landed replay``: plan, approve and run backfills and replays."""
+"""``landed backfill`` and ``landed replay``."""
 
 from __future__ import annotations
 
-import hashlib
-import json
+import math
+import signal
 import sys
-from collections.abc import Iterator
+import threading
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from datetime import UTC, datetime
-from enum import StrEnum
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
-from uuid import UUID
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
 from landed._internal.config import ENVIRON
+from landed._internal.errors import ConfigurationError, LandedError
 from landed._internal.process import run_coroutine
-from landed.cli.operator import (
-    ByOption,
-    CommandResult,
-    WhyOption,
-    actor_of,
-    command,
-    digest_in,
-    when,
-)
+from landed.cli.operator import ByOption, CommandResult, actor_of, parse_time, with_options
 
 if TYPE_CHECKING:
-    from sqlalchemy import RowMapping
-
     from landed.cli.database import OpenedDatabase
-    from landed.ops.audit import Action
-    from landed.ops.replays.execution import (
-        DeliveryFile,
-        ProgressCallback,
-        ReplayContext,
-        ReplayItems,
-        ReplayProgress,
-    )
-    from landed.ops.replays.plans import ReplayPlan
+    from landed.ops.replays.backfill import Backfill
+    from landed.ops.replays.retained import Replay
+    from landed.ops.replays.runs import Approval, Report
+
+_MISSING_SHOWN: Final = 20
+SourceArgument = Annotated[str, typer.Argument(metavar="SOURCE", help="The source's name.")]
+ApproverOption = Annotated[
+    str | None,
+    typer.Option(metavar="NAME", help="Who approved this run. Required, except for a dry run."),
+]
+RateOption = Annotated[
+    float | None,
+    typer.Option(
+        metavar="N", help="The most lines or events per second. Required, except for a dry run."
+    ),
+]
+ManifestOption = Annotated[
+    Path | None,
+    typer.Option(
+        metavar="FILE",
+        help="A JSON Lines file with [source, id] for each event that the provider sent. The "
+        "report lists those that were never received.",
+    ),
+]
+ReasonOption = Annotated[str, typer.Option(metavar="TEXT", help="A reason, stored with the run.")]
+DryRunOption = Annotated[
+    bool,
+    typer.Option("--dry-run", help="Run the handlers, show what they would do, and store nothing."),
+]
 
 
-# --- Gap reports before and after a replay
-
-
-def gaps_of(opened_database: OpenedDatabase, id: UUID) -> list[dict[str, Any]]:
-    """Return the gap reports of the webhook replay ``id``, oldest first.
-
-    A gap is an event that the provider sent but Landed never received. Each report's ``phase``
-    field says whether the report was made ``"before"`` or ``"after"`` the replay.
-    """
-    from landed.ops.replays.gaps import reports_of
-
-    reports = opened_database.read_sync(lambda tx: reports_of(tx.conn, id))
-    return [{"phase": phase, **report} for phase, report in reports.items()]
-
-
-def measure(opened_database: OpenedDatabase, row: RowMapping, phase: str) -> None:
-    """Store a report of the webhook events that the provider sent but Landed never received.
-
-    ``row`` is the replay's database row, and ``phase`` is ``"before"`` or ``"after"``. The sent
-    events are read from the file passed to ``landed replay create --manifest``. Without that file,
-    the report says "not measured". Does nothing if the phase already has a report.
-    """
-    from landed.ops.replays import gaps as ops_gaps
-
-    if any(gap["phase"] == phase for gap in gaps_of(opened_database, row["replay_id"])):
-        return
-    selection = json.loads(row["plan"])["selection"]
-    path = selection["manifest"]
-    manifest = None if path is None else _manifest(Path(path), selection["manifest_sha256"])
-    opened_database.transact_sync(
-        lambda tx: ops_gaps.measure(
-            tx,
-            source=row["source"],
-            manifest=manifest,
-            phase=phase,
-            replay_id=row["replay_id"],
-        )
-    )
-
-
-def _manifest(path: Path, sha256: str) -> list[tuple[str, str]]:
-    from landed._internal.errors import ConfigurationError
-
-    check_digest(path, sha256)
-    listed: list[tuple[str, str]] = []
-    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
-        if not line.strip():
-            continue
-        try:
-            source, id = json.loads(line)
-        except (ValueError, TypeError):
-            raise ConfigurationError(
-                f"{path}, line {number}: expected a JSON array [source, id]."
-            ) from None
-        listed.append((str(source), str(id)))
-    return listed
-
-
-def check_digest(path: Path, sha256: str) -> None:
-    """Check that a replay's input file still has the SHA-256 digest ``sha256``.
-
-    Raises:
-        ApprovalMissingError: The file has changed since the replay was created.
-    """
-    from landed._internal.task_errors import ApprovalMissingError
-
-    if digest_of(path) != sha256:
-        raise ApprovalMissingError(
-            f"{path} has changed since the replay was planned. Create a new replay."
-        )
-
-
-def digest_of(path: Path) -> str:
-    """Return a file's SHA-256 digest in hexadecimal.
-
-    Raises:
-        ConfigurationError: The file cannot be read.
-    """
-    from landed._internal.errors import ConfigurationError
-
-    try:
-        with path.open("rb") as file:
-            return hashlib.file_digest(file, "sha256").hexdigest()
-    except OSError as e:
-        raise ConfigurationError(f"{path} cannot be read: {e.strerror}") from None
-
-
-# --- Commands
-
-replay = typer.Typer()
-ReplayArgument = Annotated[UUID, typer.Argument(metavar="REPLAY", help="The replay's id.")]
-_COUNTERS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "rejected")
-
-
-class ReplayKind(StrEnum):
-    """The kind of replay, which determines which webhook events are processed.
-
-    ``backfill`` reads events from a file. ``reprocess`` takes quarantined events. ``rerun`` takes
-    events that were already handled.
-    """
-
-    BACKFILL = "backfill"
-    REPROCESS = "reprocess"
-    RERUN = "rerun"
-
-
-@command(replay)
-def create(
+def _backfill(
     db: OpenedDatabase,
-    source: Annotated[str, typer.Argument(metavar="SOURCE", help="The webhook source's name.")],
-    why: WhyOption,
-    by: ByOption = None,
-    label: Annotated[str, typer.Option(help="A name for the replay.")] = "replay",
-    kind: Annotated[
-        ReplayKind,
-        typer.Option(
-            help=(
-                "backfill: deliveries from a file. reprocess: quarantined events. rerun: handled "
-                "events."
-            )
-        ),
-    ] = ReplayKind.BACKFILL,
+    source: SourceArgument,
     file: Annotated[
-        Path | None,
-        typer.Option(
-            help=(
-                "backfill: a JSON Lines file of deliveries, each with headers and body or "
-                "body_base64."
-            )
+        Path,
+        typer.Argument(
+            metavar="FILE",
+            help='A JSON Lines file with {"headers": {...}, "body": "..."} for each delivery.',
         ),
-    ] = None,
-    manifest: Annotated[
-        Path | None,
-        typer.Option(
-            help="A JSON Lines file of [source, id] for each event that the provider sent."
-        ),
-    ] = None,
-    since: Annotated[
-        str | None,
-        typer.Option(metavar="TIME", help="rerun: the start time, such as 2026-12-13T08:00 (UTC)."),
-    ] = None,
-    until: Annotated[str | None, typer.Option(metavar="TIME", help="rerun: the end time.")] = None,
-    event_type: Annotated[str | None, typer.Option("--type", help="rerun: only this type.")] = None,
-    handler: Annotated[str | None, typer.Option(help="rerun: only this handler.")] = None,
-    rate: Annotated[
-        float | None, typer.Option(min=0.001, help="The maximum items per second.")
-    ] = None,
-    stale: Annotated[
+    ],
+    approved_by: ApproverOption = None,
+    rate: RateOption = None,
+    manifest: ManifestOption = None,
+    is_stale_approved: Annotated[
         bool,
         typer.Option("--stale-signatures", help="Accept valid signatures with old timestamps."),
     ] = False,
-    sensitive: Annotated[
-        bool, typer.Option("--sensitive", help="Require an approver other than you.")
-    ] = False,
-    dry: Annotated[
-        bool, typer.Option("--dry-run", help="Show what it would do, and roll back all changes.")
-    ] = False,
-) -> CommandResult:
-    """Create a replay as a draft. It runs only after approval.
-
-    Example: landed replay create shop --app shop:landed --file old.jsonl --reason "outage"
-    --dry-run
-    """
-    from landed._internal.errors import ConfigurationError
-    from landed.inbox.registry import sources_of
-    from landed.ops.replays import plans
-    from landed.ops.replays.execution import DeliveryFile
-
-    _check_options(kind, file, since, is_narrowed=bool(until or event_type or handler), stale=stale)
-    again = _selected(db, since, until) | {"type": event_type, "handler": handler} if since else {}
-    plan = plans.ReplayPlan(
-        kind=kind.value,
-        label=label,
-        source=source,
-        input=str(file or ("handled" if again else "quarantine")),
-        selection={
-            "file_sha256": None if file is None else digest_of(file),
-            "manifest": None if manifest is None else str(manifest),
-            "manifest_sha256": None if manifest is None else digest_of(manifest),
-            **again,
-        },
-        rate_per_s=rate,
-        is_stale_approved=stale,
-        is_sensitive=sensitive,
-    )
-    if source not in sources_of(db.registry):
-        raise ConfigurationError(
-            f"The application has no webhook source {source}. Pass the name of a registered source."
-        )
-    if dry:
-        if again:
-            db.read_sync(lambda tx: plans.check_retained(tx.conn, plan))
-            return _dry_run(db, plan)
-        if file is None:
-            raise ConfigurationError(
-                "--dry-run applies only to a backfill from --file, or to --kind rerun. "
-                "Remove it from `landed replay create`."
-            )
-        _load_secrets(db)
-        return _dry_run(db, plan, DeliveryFile(file))
-    replay_id = db.act(plans.create, plan, by=actor_of(by), why=why)
-    digest = plan.digest().hex()
-    return CommandResult(
-        {"replay_id": replay_id, "state": "draft", "plan_digest": digest},
-        [
-            f"replay {replay_id} is a draft",
-            f"plan {digest}",
-            f"approve it with: landed replay approve {replay_id} --plan {digest}",
-        ],
-    )
-
-
-def _check_options(
-    kind: ReplayKind, file: Path | None, since: str | None, *, is_narrowed: bool, stale: bool
-) -> None:
-    """Reject options that do not apply to this kind of replay."""
-    from landed._internal.errors import ConfigurationError
-
-    if (kind is ReplayKind.BACKFILL) != (file is not None):
-        raise ConfigurationError(
-            "--file FILE is required for a backfill, and applies to no other kind. Pass "
-            "it to `landed replay create` only with --kind backfill."
-        )
-    if (kind is ReplayKind.RERUN) != (since is not None):
-        raise ConfigurationError(
-            '--kind rerun and --since must be used together: --kind rerun --since "2026-12-13T08:00"'
-        )
-    if kind is not ReplayKind.RERUN and is_narrowed:
-        raise ConfigurationError(
-            "--until, --type and --handler apply only to --kind rerun. Remove them, or run "
-            "`landed replay create --kind rerun`."
-        )
-    if kind is not ReplayKind.BACKFILL and stale:
-        raise ConfigurationError(
-            "--stale-signatures applies only to a backfill from --file. Remove it from "
-            "`landed replay create`."
-        )
-
-
-@command(replay)
-def approve(
-    db: OpenedDatabase,
-    id: ReplayArgument,
-    plan: Annotated[
-        str, typer.Option(metavar="DIGEST", help="The digest of the plan that you reviewed.")
-    ],
+    is_dry_run: DryRunOption = False,
+    reason: ReasonOption = "",
     by: ByOption = None,
 ) -> CommandResult:
-    """Approve a plan by its digest.
+    """Import saved webhook deliveries, with the same verification and deduplication as live ones.
 
-    A changed plan has another digest, and needs a new approval.
+    Workers run the handlers. A bad line is reported with its number, and the others are stored. An
+    event that is already stored is a duplicate, so you can interrupt this command and run it again.
+    The exit code is 1 if a line was rejected or an event of the manifest is still missing.
 
-    Example: landed replay approve 0198… --plan 3f2a… --database sqlite:///app.db --actor ann
+    Example: landed backfill stripe old.jsonl --stale-signatures --dry-run --app shop:landed
+
+    Example: landed backfill stripe old.jsonl --stale-signatures --approved-by ann --rate 20
+    --manifest sent.jsonl --app shop:landed
     """
-    from landed.ops.replays import plans
+    from landed.ops.replays.backfill import Backfill
 
-    db.act(plans.approve, id, by=actor_of(by), plan_digest=digest_in(plan, "--plan"))
-    is_file = db.read_sync(lambda tx: plans.load(tx.conn, id))["kind"] == ReplayKind.BACKFILL.value
-    where = f"start it on the machine that has its file: landed replay start {id} --app MODULE:APP"
-    line = f"replay {id} is approved; {where if is_file else 'a worker will run it'}"
-    return CommandResult({"replay_id": id, "state": "approved"}, [line])
-
-
-@command(replay)
-def start(db: OpenedDatabase, id: ReplayArgument) -> CommandResult:
-    """Run an approved replay in this process.
-
-    Only a backfill needs this command, on the machine that has its file. Workers run the other
-    kinds.
-
-    You can kill and restart it at any time, or run it in several processes. Exits with 1 if the
-    replay paused.
-
-    Example: landed replay start 0198… --app shop:landed
-    """
-    return _go(db, id)
-
-
-@command(replay)
-def resume(db: OpenedDatabase, action: Action, id: ReplayArgument) -> CommandResult:
-    """Resume a paused replay in this process.
-
-    Example: landed replay resume 0198… --app shop:landed --reason "acme has recovered"
-    """
-    from landed.ops.replays import plans
-
-    _ = db.registry  # fail before the replay is resumed
-    db.act(plans.resume, action, id)
-    return _go(db, id)
-
-
-@command(replay)
-def pause(
-    db: OpenedDatabase,
-    id: ReplayArgument,
-    why: WhyOption = "paused by an operator",
-    by: ByOption = None,
-) -> CommandResult:
-    """Pause a replay until it is resumed.
-
-    Example: landed replay pause 0198… --database sqlite:///app.db
-    """
-    from landed.ops.replays import plans
-
-    paused = db.act(plans.pause, id, because=f"{actor_of(by)}: {why}")
-    state = db.read_sync(lambda tx: plans.load(tx.conn, id))["state"]
-    line = f"replay {id} is paused" if paused else f"replay {id} was not running: it is {state}"
-    return CommandResult({"replay_id": id, "state": state}, [line])
-
-
-@command(replay)
-def report(
-    db: OpenedDatabase,
-    id: Annotated[
-        UUID | None,
-        typer.Argument(metavar="[REPLAY]", help="The replay's id; without it, all are listed."),
-    ] = None,
-) -> CommandResult:
-    """Show replays: their state, counts and remaining gaps.
-
-    Example: landed replay report 0198… --database sqlite:///app.db
-    """
-    from landed.ops.replays import plans
-
-    if id is not None:
-        return _report(db, id)
-    rows = db.read_sync(lambda tx: plans.newest(tx.conn))
-    lines = [
-        f"{row['replay_id']}  {when(row['created_at'])}  {row['state']}  {row['kind']} "
-        f"{row['source']}  {row['label']}"
-        for row in rows
-    ]
-    return CommandResult([_replay_json(row) for row in rows], lines or ["there are no replays"])
-
-
-def _go(db: OpenedDatabase, id: UUID) -> CommandResult:
-    """Run a replay in this process until it completes or pauses."""
-    from landed._internal.task_errors import ActionRejectedError
-    from landed.inbox.registry import sources_of
-    from landed.ops.replays import plans
-    from landed.ops.replays.execution import run_replay
-
-    row = db.read_sync(lambda tx: plans.load(tx.conn, id))
-    if row["source"] not in sources_of(db.registry):
-        raise ActionRejectedError(
-            f"The application no longer has the webhook source {row['source']}. Register "
-            "it again to run this replay."
-        )
+    approval = None if is_dry_run else _approval(by, approved_by, reason, rate)
+    _check_source(db, source)
     assert db.app is not None, "it has a registry"
-    if row["state"] in ("approved", "paused", "running"):
-        measure(db, row, "before")
-    with _bar() as on_progress:
-        progress = run_coroutine(
-            run_replay(
-                _replay_context(db, on_event=db.app.runtime.on_event),
-                id,
-                _items(db, row),
-                on_progress=on_progress,
-            )
-        )
-    if progress.state == "completed":
-        measure(db, row, "after")
-    return _report(db, id)._replace(is_success=progress.state == "completed")
-
-
-def _replay_context(db: OpenedDatabase, **options: Any) -> ReplayContext:
-    from landed.ops.replays.execution import ReplayContext
-
-    return ReplayContext(database=db, registry=db.registry, **options)
-
-
-def _report(db: OpenedDatabase, id: UUID) -> CommandResult:
-    from landed.ops.replays import plans
-
-    row = db.read_sync(lambda tx: plans.load(tx.conn, id))
-    gaps = gaps_of(db, id)
-    because = f": {row['pause_reason']}" if row["pause_reason"] else ""
-    counts = "  ".join(f"{row[name]} {name}" for name in _COUNTERS)
-    lines = [
-        f"replay {id} is {row['state']}{because}",
-        f"{row['kind']} of {row['source']} from {row['input']}: {row['label']}",
-        f"requested by {row['requested_by']}: {row['reason']}",
-        f"{_approval(row)}",
-        f"{counts}  {row['new_effects']} new effects",
-        *[f"gap {gap['phase']}: {gap['verdict']}" for gap in gaps],
-    ]
-    return CommandResult({**_replay_json(row), "gaps": gaps}, lines)
-
-
-def _approval(row: RowMapping) -> str:
-    return f"approved by {row['approved_by']}" if row["approved_by"] else "not approved yet"
-
-
-def _replay_json(row: RowMapping) -> dict[str, Any]:
-    columns = {name: value for name, value in row.items() if name not in ("plan", "plan_digest")}
-    return {
-        **columns,
-        "plan": json.loads(row["plan"]),
-        "plan_digest": bytes(row["plan_digest"]).hex(),
-    }
-
-
-def _items(db: OpenedDatabase, row: RowMapping) -> ReplayItems:
-    from landed.ops.replays.execution import DeliveryFile, stored_events
-
-    if row["kind"] != ReplayKind.BACKFILL.value:
-        return stored_events(db, row)
-    _load_secrets(db)
-    path = Path(row["input"])
-    check_digest(path, json.loads(row["plan"])["selection"]["file_sha256"])
-    return DeliveryFile(path)
-
-
-def _load_secrets(db: OpenedDatabase) -> None:
-    """Load the webhook signing secrets from the environment, to verify deliveries read from a file."""
-    assert db.app is not None, "the source was found in its registry"
     db.app.runtime.load_secrets(ENVIRON, is_sending=False)
+    run = Backfill(db, db.registry, source, file, is_stale_approved=is_stale_approved)
+    return _execute(db, run, source, approval, manifest)
 
 
-def _selected(db: OpenedDatabase, since: str, until: str | None) -> dict[str, Any]:
-    """Parse the time range of the events to replay into microseconds since 1970."""
-    from landed._internal.errors import ConfigurationError
-
-    def read(text: str) -> int:
-        try:
-            moment = datetime.fromisoformat(text)
-        except ValueError:
-            raise ConfigurationError(
-                f"{text!r} is not a valid time. Use ISO 8601, such as 2026-12-13T08:00."
-            ) from None
-        zoned = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
-        return int(zoned.timestamp()) * 1_000_000
-
-    now_us = db.context.now_us()
-    return {"since_us": read(since), "until_us": now_us if until is None else read(until)}
-
-
-def _dry_run(
-    db: OpenedDatabase, plan: ReplayPlan, file: DeliveryFile | None = None
+def _replay(
+    db: OpenedDatabase,
+    source: SourceArgument,
+    since: Annotated[
+        str,
+        typer.Option(
+            metavar="TIME", help="The earliest time of receipt, such as 2026-05-03T04:00Z."
+        ),
+    ],
+    until: Annotated[
+        str | None, typer.Option(metavar="TIME", help="The end of the range. Default: now.")
+    ] = None,
+    event_type: Annotated[
+        str | None, typer.Option("--type", metavar="TYPE", help="Only events of this type.")
+    ] = None,
+    handler: Annotated[str | None, typer.Option(metavar="NAME", help="Only this handler.")] = None,
+    approved_by: ApproverOption = None,
+    rate: RateOption = None,
+    manifest: ManifestOption = None,
+    is_dry_run: DryRunOption = False,
+    reason: ReasonOption = "",
+    by: ByOption = None,
 ) -> CommandResult:
-    from landed.ops.replays.dry_run import preview
-    from landed.ops.replays.execution import HandledEvents
+    """Pass retained events to their handlers again, for example after a fix.
 
-    items = file or HandledEvents(db, plan.source, plan.selection, not_after=db.context.new_id())
-    result = run_coroutine(preview(_replay_context(db), plan, items))
-    lines = ["Would handle: " + ", ".join(f"{n} {name}" for name, n in result.counts.items())]
-    lines += [f"new effect {key}" for key in result.effects]
-    lines += result.tasks
-    lines += [f"handler failed: {failure}" for failure in result.failures]
-    return CommandResult(result.to_json(), lines)
+    Workers run the handlers, which write their own rows again. Effects, jobs and messages that
+    exist are not repeated, so you can interrupt this command and run it again. A range beyond
+    retention is rejected. The exit code is 1 if an event of the manifest is missing, or if
+    retention deleted an event during the run.
+
+    Example: landed replay stripe --since 2026-05-03T04:00Z --dry-run --app shop:landed
+
+    Example: landed replay stripe --since 2026-05-03T04:00Z --type invoice.paid --approved-by ann
+    --rate 20 --app shop:landed
+    """
+    from landed.ops.replays.retained import Replay, Selection
+    from landed.worker.subscriptions import function_name
+
+    approval = None if is_dry_run else _approval(by, approved_by, reason, rate)
+    _check_source(db, source)
+    own = [one.name for one in db.registry.handlers.values() if one.source == source]
+    if handler not in (None, *own, *map(function_name, own)):
+        names = ", ".join(sorted(set(map(function_name, own))))
+        raise ConfigurationError(f"{source} has no handler {handler}. Its handlers are: {names}.")
+    since_us = parse_time(since, "--since")
+    # Ids have milliseconds, and the current one is included.
+    until_us = db.context.now_us() + 1000 if until is None else parse_time(until, "--until")
+    if since_us >= until_us:
+        raise ConfigurationError(f"--since {since} must be earlier than {until or 'now'}.")
+    selection = Selection(since_us=since_us, until_us=until_us, type=event_type, handler=handler)
+    return _execute(db, Replay(db, db.registry, source, selection), source, approval, manifest)
+
+
+backfill = with_options(_backfill)
+replay = with_options(_replay)
+
+
+def _approval(by: str | None, approved_by: str | None, reason: str, rate: float | None) -> Approval:
+    from landed.ops.replays.runs import Approval
+
+    if not (approved_by or "").strip() or rate is None:
+        raise ConfigurationError(
+            "This run needs an approver and a rate limit. Pass --approved-by NAME and --rate N, or "
+            "pass --dry-run."
+        )
+    if not 0 < rate < math.inf:
+        raise ConfigurationError(f"--rate must be a positive number per second, not {rate:g}.")
+    return Approval(
+        actor=actor_of(by), approved_by=str(approved_by), reason=reason, rate_per_s=rate
+    )
+
+
+def _check_source(db: OpenedDatabase, source: str) -> None:
+    from landed.inbox.registry import sources_of
+
+    if source not in (sources := sources_of(db.registry)):
+        raise ConfigurationError(
+            f"The application has no source {source}. Its sources are: {', '.join(sources) or 'none'}."
+        )
+
+
+def _execute(
+    db: OpenedDatabase,
+    run: Backfill | Replay,
+    source: str,
+    approval: Approval | None,
+    manifest: Path | None,
+) -> CommandResult:
+    """Run a backfill or a replay and return its report. Without ``approval``, this is a dry run."""
+    from landed.ops.replays import gaps, runs
+    from landed.ops.replays.backfill import Backfill
+    from landed.ops.replays.dry_run import DryRun
+
+    kind, report = runs.BACKFILL if isinstance(run, Backfill) else runs.REPLAY, run.report
+    listed = [] if manifest is None else gaps.read_manifest(manifest)
+    missing_before = db.read_sync(lambda tx: gaps.find_missing(tx, source, listed))
+    dry_run, id, origin = DryRun(db, db.registry), None, None
+    process: Callable[[Any], Any]
+    if approval is not None:
+        id = db.act(runs.record_start, kind, source, run.describe(), approval)
+        origin = runs.origin_of(kind, id)
+        process = partial(run.process, origin=origin)
+    elif isinstance(run, Backfill):
+        process = partial(dry_run.try_line, run)
+    else:
+        process = partial(dry_run.try_event, run)
+
+    async def process_all(must_stop: Callable[[], bool], show: Callable[[], None]) -> None:
+        rate_per_s = None if approval is None else approval.rate_per_s
+        async for item in runs.pace(run.items(), rate_per_s, must_stop):
+            await process(item)
+            report.done += 1
+            show()
+
+    error = None
+    with _stop_signals() as must_stop:
+        try:
+            with _progress_bar(kind, report) as show:
+                run_coroutine(process_all(must_stop, show))
+        except LandedError as e:
+            error = str(e)
+        is_interrupted = must_stop() and report.done < report.total
+        is_complete = error is None and not is_interrupted
+        summary: dict[str, Any] = {
+            "is_complete": is_complete,
+            "total": report.total,
+            "done": report.done,
+        }
+        summary |= {**report.counts, "gaps": None}
+        missing = None
+        try:
+            if manifest is not None:
+                missing = db.read_sync(lambda tx: gaps.find_missing(tx, source, missing_before))
+                counts = {"missing_before": len(missing_before), "missing_after": len(missing)}
+                summary["gaps"] = {"expected": len(listed), **counts}
+            if id is not None:
+                db.act(runs.record_end, id, summary)
+        except LandedError as e:  # the report is still printed
+            error = error or str(e)
+    document = {"origin": origin, **summary, "error": error, "missing": missing}
+    document |= {"rejections": report.rejected, **(dry_run.to_json() if id is None else {})}
+    has_gaps = missing or report.rejected or report.counts["deleted"]
+    return CommandResult(
+        document,
+        [*_format_results(document, report), *_format_end(document, run)],
+        is_success=is_complete and not (error or has_gaps or dry_run.failures),
+        is_interrupted=is_interrupted,
+    )
+
+
+def _format_results(document: dict[str, Any], report: Report) -> Iterator[str]:
+    for one in report.rejected:
+        yield f"line {one['line']}: {one['reason']}: {one['detail']}"
+    if any(one["reason"] == "timestamp_out_of_range" for one in report.rejected):
+        yield "To accept valid signatures with old timestamps, pass --stale-signatures."
+    yield from (f"new effect {key}" for key in document.get("effects", ()))
+    yield from document.get("tasks", ())
+    yield from (f"handler failed: {failure}" for failure in document.get("failures", ()))
+    counts = ", ".join(f"{n:,} {name.replace('_', ' ')}" for name, n in report.counts.items())
+    yield f"Processed {report.done:,} of {report.total:,}: {counts}."
+    if (gaps := document["gaps"]) is None:
+        yield "Gaps: not measured. To find events that were never received, pass --manifest FILE."
+        return
+    yield (
+        f"Gaps: {gaps['missing_after']:,} of the manifest's {gaps['expected']:,} events are missing "
+        f"({gaps['missing_before']:,} before this run)."
+    )
+    yield from (f"  missing: {source} {id}" for source, id in document["missing"][:_MISSING_SHOWN])
+    if gaps["missing_after"] > _MISSING_SHOWN:
+        yield "  --json lists all of them"
+
+
+def _format_end(document: dict[str, Any], run: Backfill | Replay) -> Iterator[str]:
+    from landed.ops.replays.retained import Replay, received_at
+
+    origin = document["origin"]
+    yield f"Origin: {origin}" if origin else "This was a dry run. Nothing was stored."
+    if document["error"]:
+        yield f"Failed: {document['error']}"
+    if document["is_complete"]:
+        return
+    if origin and isinstance(run, Replay):
+        since = received_at(run.items()[run.report.done]).isoformat(timespec="milliseconds")
+        yield f"Not finished. To continue, run the command again with --since {since}"
+    else:
+        yield "Not finished. Run the command again."
 
 
 @contextmanager
-def _bar() -> Iterator[ProgressCallback]:
-    """Yield a callback that draws a progress bar, if standard error is a terminal."""
+def _stop_signals() -> Iterator[Callable[[], bool]]:
+    """Yield a function that returns whether SIGINT or SIGTERM has arrived. A second one kills."""
+    received: list[int] = []
+    is_main = threading.current_thread() is threading.main_thread()
+    numbers = (signal.SIGINT, signal.SIGTERM) if is_main else ()
+
+    def stop(number: int, _frame: object) -> None:
+        received.append(number)
+        for one in numbers:
+            signal.signal(one, signal.SIG_DFL)
+
+    previous = {number: signal.signal(number, stop) for number in numbers}
+    try:
+        yield lambda: bool(received)
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+
+@contextmanager
+def _progress_bar(label: str, report: Report) -> Iterator[Callable[[], None]]:
+    """Yield a function that draws the report's progress, if standard error is a terminal."""
     if not sys.stderr.isatty():
-        yield lambda _progress: None
+        yield lambda: None
         return
     from rich.console import Console
-    from rich.progress import Progress as Bar
+    from rich.progress import MofNCompleteColumn, Progress
 
-    with Bar(console=Console(stderr=True), transient=True) as bar:
-        task = bar.add_task("replaying", total=None)
-
-        def on_progress(progress: ReplayProgress) -> None:
-            what = "replaying" if progress.why is None else f"waiting for {progress.why}"
-            bar.update(task, completed=progress.done, total=progress.total, description=what)
-
-        yield on_progress
+    columns = (*Progress.get_default_columns(), MofNCompleteColumn())
+    with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
+        task = bar.add_task(label, total=report.total)
+        yield lambda: bar.update(task, completed=report.done)

@@ -62,7 +62,7 @@ def worker(
             envvar="LANDED_QUEUES",
             help=(
                 "A comma-separated list of queues: inbox, handle, publish, alert, effect, reconcile, "
-                "rescue, replay, housekeeping, projection. effect:NAME selects one API's effects. Default: "
+                "rescue, housekeeping, projection. effect:NAME selects one API's effects. Default: "
                 "all."
             ),
         ),

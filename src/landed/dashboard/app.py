@@ -35,7 +35,7 @@ from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
 from landed._internal.process import on_thread
 from landed._internal.replies import Reply
 from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
-from landed._internal.task_errors import ActionRejectedError, ApprovalMissingError
+from landed._internal.task_errors import ActionRejectedError
 from landed.dashboard import activity
 from landed.dashboard.activity import InvalidRequestError, check_text
 from landed.dashboard.events import Events
@@ -44,8 +44,8 @@ from landed.inbox.source import Intake
 from landed.ops import endpoints
 from landed.ops.audit import Action, audit_timelines
 from landed.ops.incidents import IncidentList
-from landed.ops.replays.dry_run import preview_event, replay_event
-from landed.ops.replays.execution import ReplayContext
+from landed.ops.replays.dry_run import DryRun
+from landed.ops.replays.retained import replay_event
 from landed.ops.resolution import (
     REASON_MISSING,
     WHY_CHARS_MIN,
@@ -398,7 +398,7 @@ class Dashboard:
             entry = await runtime.database.transact(work)
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
-        except (ActionRejectedError, ApprovalMissingError) as e:
+        except ActionRejectedError as e:
             return 409, {
                 "title": str(e),
                 "incident": await self._read(lambda t: t.one_or_resolved(id)),
@@ -415,12 +415,15 @@ class Dashboard:
             return 422, {"title": REASON_MISSING}
         await asyncio.to_thread(self._runtime.prepare)
         runtime = self._runtime
-        context = ReplayContext(database=runtime.database, registry=runtime.registry)
         action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=why)
         try:
             if not why:
-                return 200, (await preview_event(context, actor, id)).to_json()
-            await replay_event(context, action, id)
+                dry_run = DryRun(runtime.database, runtime.registry)
+                await dry_run.try_single(actor, id)
+                return 200, dry_run.to_json()
+            await runtime.database.transact(
+                lambda db: replay_event(db, runtime.registry, action, id)
+            )
         except ActionRejectedError as e:
             return 409, {"title": str(e)}
         runtime.notify()

@@ -174,7 +174,6 @@ quarantine: Final = Table(
     string("decided_by", nullable=True),
     time("decided_at", nullable=True),
     string("decision_reason", nullable=True),
-    uuid("replay_id", nullable=True),
     CheckConstraint(
         "decision IN ('open','released','rejected')", name=PREFIX + "quarantine_decision"
     ),
@@ -197,40 +196,18 @@ replays: Final = Table(
     metadata,
     uuid("replay_id", primary_key=True),
     string("kind"),
-    string("label"),
     string("source"),
-    # The file of a backfill, or "quarantine" or "handled".
+    # The file or the selection of events, and the rate limit, as JSON.
     string("input"),
     string("requested_by"),
+    string("approved_by"),
     string("reason"),
-    string("approved_by", nullable=True),
-    string("plan"),
-    blob("plan_digest"),
-    string("state"),
-    string("pause_reason", nullable=True),
-    number("rate_millitokens", nullable=True),
-    number("cursor", default=0),
-    # The position among stored events. An index would shift when an earlier event is erased.
-    uuid("last_receipt_id", nullable=True),
-    number("accepted", default=0),
-    number("duplicates", default=0),
-    number("ignored", default=0),
-    number("quarantined", default=0),
-    number("conflicts", default=0),
-    number("rejected", default=0),
-    number("new_effects", default=0),
-    number("bucket_millitokens", default=0),
-    time("bucket_at", nullable=True),
-    time("created_at"),
-    time("changed_at"),
-    # Which events of a manifest were missing before and after the replay, as JSON.
-    string("gap_before", nullable=True),
-    string("gap_after", nullable=True),
-    CheckConstraint(
-        "state IN ('draft','approved','running','paused','completed','aborted')",
-        name=PREFIX + "replays_state",
-    ),
+    time("started_at"),
+    # Both are NULL while it runs, and after it was killed. The report has only counts, as JSON.
+    time("ended_at", nullable=True),
+    string("report", nullable=True),
 )
+"""One row per backfill or replay. Its events, tasks and effects have the origin ``<kind>:<replay_id>``."""
 
 
 projection_cursors: Final = Table(

@@ -61,7 +61,7 @@ from landed.effects.contracts import Contract, contract_of, idempotency_key, key
 from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
 from landed.effects.registry import effects_of
 from landed.effects.transitions import AttemptHistory, OrderPolicy
-from landed.worker import queue, transactions
+from landed.worker import queue
 from landed.worker.registry import Registry
 from landed.worker.transactions import Cause
 
@@ -483,7 +483,6 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
             raise _version_conflict(intent.order, version)  # a concurrent transaction took it
         assert found is not None, "the conflicting row is visible in the same transaction"
         return _found(db, intent, found)
-    transactions.count_effect(db.conn, intent.cause.origin)
     return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
 
 

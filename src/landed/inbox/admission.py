@@ -1,6 +1,6 @@
 """Verification of deliveries, and the identity and fingerprint of their events.
 
-Live traffic and replays use the same code (rule H28). Verification does no I/O. It calls the
+Live traffic and backfills use the same code (rule H28). Verification does no I/O. It calls the
 application's validators, which may be slow, so it must not run on the event loop.
 """
 
@@ -145,7 +145,7 @@ class Delivery:
     """
     origin: str = LIVE
     is_stale_approved: bool = False
-    """Whether an approved replay accepts an old timestamp.
+    """Whether an approved backfill accepts an old timestamp.
 
     The signature must still be valid (rule H5).
     """

@@ -76,7 +76,7 @@ class Verified:
     signed_us: int | None = None
     """The signed timestamp of this delivery attempt, or a broker's timestamp, in microseconds since 1970."""
     result: str = "verified"
-    """``verified``, or ``verified-stale-approved`` if an approved replay accepted an old timestamp.
+    """``verified``, or ``verified-stale-approved`` if an approved backfill accepted an old timestamp.
     """
 
 

@@ -284,7 +284,7 @@ class Provider:
         """
         raise ConfigurationError(
             f"{self.name} has no event list to catch up from. Only Stripe has one. Have the "
-            "provider resend the events, or import them with `landed replay`."
+            "provider resend the events, or import them with `landed backfill`."
         )
 
     def may_be_challenge(self, body: bytes) -> bool:

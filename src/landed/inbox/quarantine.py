@@ -72,7 +72,6 @@ def release(
     why: str,
     source_config: SourceConfig,
     routes: Routes,
-    replay_id: UUID | None = None,
 ) -> Released:
     """Take an event out of quarantine and enqueue it, if it now passes the handlers' validation.
 
@@ -109,7 +108,7 @@ def release(
                 "The event stays in quarantine, because it is still not acceptable: "
                 f"{found.reason.value}: {found.detail}"
             )
-    if not close_quarantine(db, receipt_id, to="released", by=by, why=why, replay_id=replay_id):
+    if not close_quarantine(db, receipt_id, to="released", by=by, why=why):
         raise _not_open(db.conn, receipt_id, "release")
     if was_unparseable or arrivals[0].tenant != row["tenant"]:  # its identity is known only now
         if (held := held_position(db.conn, receipt_id, source_config.name)) is not None:

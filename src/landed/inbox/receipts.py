@@ -533,15 +533,7 @@ def enqueue(db: AppConnection, stored: _Stored, positions: Mapping[UUID, Positio
     )
 
 
-def close_quarantine(
-    db: AppConnection,
-    receipt_id: UUID,
-    *,
-    to: str,
-    by: str,
-    why: str,
-    replay_id: UUID | None = None,
-) -> bool:
+def close_quarantine(db: AppConnection, receipt_id: UUID, *, to: str, by: str, why: str) -> bool:
     """Mark a quarantined event as ``released`` or ``rejected``, and close its incident.
 
     This also removes the placeholder that made later events with the same ordering key wait. Returns
@@ -550,9 +542,7 @@ def close_quarantine(
     decided = db.conn.execute(
         update(quarantine)
         .where(quarantine.c.receipt_id == receipt_id, quarantine.c.decision == "open")
-        .values(
-            decision=to, decided_by=by, decided_at=db.now, decision_reason=why, replay_id=replay_id
-        )
+        .values(decision=to, decided_by=by, decided_at=db.now, decision_reason=why)
     )
     if decided.rowcount != 1:
         return False

@@ -68,9 +68,7 @@ _PLURALS: Final = {"has": "have", "is": "are", "was": "were", "it": "they", "its
 
 PAST_TENSE: Final[Mapping[str, str]] = {
     "retry": "retried it",
-    "approve": "approved it",
     "accept-both": "accepted both payloads",
-    "cancel": "cancelled it",
     "discard": "discarded it",
     "mark-succeeded": "marked it as succeeded",
     "keep-first": "kept the first payload",
@@ -92,9 +90,7 @@ def past_tense(action: str, count: int) -> str:
 
 RESOLUTIONS: Final[Mapping[str, str]] = {
     "retry": "retry",
-    "approve": "approve",
     "accept-both": "accept-both",
-    "cancel": "discard",
     "discard": "discard",
     "mark-succeeded": "mark-succeeded",
     "keep-first": "keep-first",
@@ -330,7 +326,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
             ),
         ),
     ),
-    # Queues, replays, workers and devices
+    # Queues, workers and devices
     "stopped": IncidentText(
         "is paused",
         "{detail}. Its work stays queued until you resume it.",
@@ -367,35 +363,6 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         "is not being updated",
         "No worker has advanced it for a minute. Start a worker that has it. If you removed it from "
         "your code, run `landed projection remove {detail}`.",
-    ),
-    "draft": IncidentText(
-        "is waiting for approval",
-        "{detail}. It has not started.",
-        (
-            ActionOption("approve", "Approve"),
-            ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),
-        ),
-    ),
-    "approved": IncidentText(
-        "is approved but has not started",
-        "{detail}.",
-        (ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),),
-    ),
-    "stalled": IncidentText(
-        "is stalled",
-        (
-            "It has made no progress for ten minutes. If you start it again, it continues from "
-            "its last position."
-        ),
-        (ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),),
-    ),
-    "paused": IncidentText(
-        "is paused",
-        "{detail}. If you resume it, it continues from its last position.",
-        (
-            ActionOption("resume", "Resume", is_main=True),
-            ActionOption("cancel", "Cancel", prompt=_WHY, is_quiet=True),
-        ),
     ),
     "no_worker": IncidentText(
         "is waiting, but no worker is running",

@@ -1,7 +1,7 @@
 """Queries for the open incidents and for the tasks that are being retried.
 
 Rows of the incidents table that share a cause form one incident. Other incidents are derived from
-the state of replays, queues and workers.
+the state of queues and workers.
 """
 
 from __future__ import annotations
@@ -36,7 +36,6 @@ from landed.db.tables import (
     effects,
     incidents,
     receipts,
-    replays,
     tasks,
 )
 from landed.effects.records import EFFECT, reconcile_queue
@@ -52,7 +51,6 @@ from landed.ops.incident_text import (
     moment,
     past_tense,
 )
-from landed.ops.replays.plans import BACKFILL
 from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
 from landed.worker import projections
 from landed.worker.incidents import IS_OPEN, ITEM, belongs_to, cause_digest
@@ -65,9 +63,6 @@ IDLE_US: Final = 60_000_000
 """How long work may be overdue without a worker's heartbeat, in microseconds."""
 _DAY_US: Final = 86_400_000_000
 _COUNTED_MAX: Final = 10_000
-_STALLED_US: Final = 600_000_000
-_RUNS: Final = {"draft": "draft", "approved": "approved", "paused": "paused", "running": "stalled"}
-"""The incident kind, by the state of a replay that is not making progress."""
 
 
 class DerivedIncident(NamedTuple):
@@ -96,27 +91,12 @@ class ExternalIncidents(Protocol):
 def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
     """Return the incidents that are computed from the current state instead of being stored.
 
-    They report replays that are not progressing, pauses and missing workers.
+    They report pauses and missing workers.
     """
     return [
-        *_runs(conn, now_us),
         *_queues(conn),
         *_idle(conn, now_us),
     ]
-
-
-def _runs(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
-    for row in conn.execute(select(replays).where(replays.c.state.in_(list(_RUNS)))):
-        # Workers start approved replays, except backfills, whose file they may not have.
-        is_going = row.state == "running" or (row.state == "approved" and row.kind != BACKFILL)
-        if is_going and row.changed_at > now_us - _STALLED_US:
-            continue
-        because = row.pause_reason or f"{row.kind} of {row.source}: {row.reason}"
-        words = {"detail": because}
-        if row.state in ("approved", "running"):
-            words["command"] = f"landed replay start {row.replay_id} --app MODULE:APP"
-        info = SubjectInfo(_RUNS[row.state], f"replay/{row.label}", words)
-        yield DerivedIncident(f"replay.{row.replay_id}", row.changed_at, 1, info)
 
 
 def _queues(conn: Connection) -> Iterator[DerivedIncident]:

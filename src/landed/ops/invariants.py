@@ -23,7 +23,6 @@ from landed.db.tables import (
     quarantine,
     receipts,
     reconciliations,
-    replays,
     tasks,
 )
 from landed.effects.contracts import idempotency_key, key_after
@@ -238,13 +237,6 @@ def _of_operators(conn: Connection) -> Iterator[_Query]:
         select(reconciliations.c.effect_id).where(
             reconciliations.c.method == "operator",
             ~exists().where(audit_log.c.subject == subject, audit_log.c.action == "effect.decide"),
-        ),
-    )
-    yield (
-        "H42",
-        "the replay ran without an approval",
-        select(replays.c.replay_id).where(
-            replays.c.state.in_(["running", "completed", "paused"]), replays.c.approved_by.is_(None)
         ),
     )
 

@@ -44,7 +44,6 @@ from landed.ops.audit import (
 from landed.ops.effect_actions import EffectToChange
 from landed.ops.incident_text import PAST_TENSE, moment, past_tense
 from landed.ops.incidents import VERB, ExternalIncidents, IncidentList, Json
-from landed.ops.replays import plans
 from landed.ops.timeline import subjects_named, tenants_of
 from landed.outbox.sinks import Delivered, OutgoingMessage, SendResult
 from landed.worker import tasks
@@ -389,8 +388,6 @@ class _Resolver:
         """Apply the action ``do``, such as ``retry``, to each given row of an incident."""
         if do == "acknowledge":
             self._close([row["subject_id"] for row in rows])
-        elif id.startswith("replay."):
-            self._replay(UUID(id.removeprefix("replay.")), do)
         elif not rows or rows[0]["subject_kind"] == "queue":
             pauses.resume(self._db, self._part(id), Registry(), *parse_scope(id))
         else:
@@ -492,16 +489,6 @@ class _Resolver:
                 "MODULE:APP."
             )
         return source_config, routes_of(self._registry, source)
-
-    def _replay(self, replay_id: UUID, do: str) -> None:
-        replay = plans.load(self._db.conn, replay_id)
-        who, why = self._action.actor, self._action.reason
-        if do == "approve":
-            plans.approve(self._db, replay_id, by=who, plan_digest=replay["plan_digest"])
-        elif do == "cancel":
-            plans.abort(self._db, replay_id, because=f"{who}: {why}")
-        else:
-            plans.start(self._db, replay_id)
 
     def _part(self, what: str) -> Action:
         """Build the audit log entry for one of the items that a resolution affects.

@@ -19,7 +19,6 @@ from sqlalchemy import (
     Row,
     delete,
     literal_column,
-    or_,
     select,
     text,
     update,
@@ -40,7 +39,6 @@ from landed.db.tables import (
     receipt_conflicts,
     receipts,
     reconciliations,
-    replays,
 )
 from landed.db.tables import tasks as task_rows
 from landed.effects import compacted
@@ -287,7 +285,6 @@ def _delete_events(batch: _Batch) -> int:
         # An effect that still has its payload is unfinished, under review, or not old enough.
         ~has_caused(db.conn, (effects.c.erased_level == 0) | effects.c.finished_at.is_(None)),
         ~_any(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
-        *_not_replayed(db),
     )
     compacted_events.write_markers(db, rows)
     ids = [row.receipt_id for row in rows]
@@ -295,15 +292,6 @@ def _delete_events(batch: _Batch) -> int:
     batch.delete(db.conn.scalars(handled).all(), attempts.c.task_id, finished_tasks.c.task_id)
     batch.delete(ids, *(t.c.receipt_id for t in (receipt_conflicts, quarantine)), id)
     return len(ids)
-
-
-def _not_replayed(db: AppConnection) -> Iterator[ColumnElement[bool]]:
-    """Yield conditions that exclude the events from which an unfinished replay selects."""
-    unfinished = select(replays.c.source, replays.c.replay_id).where(
-        replays.c.kind != "backfill", replays.c.state.not_in(["completed", "aborted"])
-    )
-    for source, replay_id in db.conn.execute(unfinished).all():
-        yield or_(receipts.c.source != source, receipts.c.receipt_id >= replay_id)
 
 
 def _delete_incidents(batch: _Batch) -> int:

@@ -27,7 +27,6 @@ from landed.effects.registry import effects_of
 from landed.inbox.reader import ReaderLoop
 from landed.inbox.tasks import load_events
 from landed.ops.housekeeping import Housekeeper
-from landed.ops.replays.execution import ReplayLoop
 from landed.ops.retention import policy_of
 from landed.ops.stats import HEARTBEAT_S, Heartbeat, count_attempts
 from landed.outbox.publisher import publishers
@@ -132,7 +131,6 @@ def create_loops(
         loops.append(Reconciler(worker_context, api, hosts, slots=slots))
     loops += [
         AttemptRecovery(worker_context),
-        ReplayLoop(worker_context),
         Housekeeper(worker_context),
     ]
     return loops if queues is None else select_loops(loops, tuple(queues))

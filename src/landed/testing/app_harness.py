@@ -42,7 +42,6 @@ from landed.effects.models import Success
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receiver import receive_in_transaction
 from landed.inbox.source import Source
-from landed.ops.replays.execution import ReplayLoop
 from landed.outbox.sinks import Delivered, OutgoingMessage
 from landed.outbox.topic import Topic
 from landed.testing.checks import is_database_port, watch_network
@@ -234,12 +233,10 @@ class Harness:
             for method in ("attempt", "run_lookup", "run_tombstone"):
                 guarded = partial(self._call_effect, effect, getattr(effect, method))
                 stack.enter_context(patch.object(effect, method, guarded))
-        # One attempt at a time, since effects may read from the one connection. Replays and alerts need
+        # One attempt at a time, since effects may read from the one connection. Alerts need
         # connections of their own.
         self._loops = [
-            loop
-            for loop in self._landed.worker(concurrency=1).loops
-            if loop.name != ALERT_QUEUE and not isinstance(loop, ReplayLoop)
+            loop for loop in self._landed.worker(concurrency=1).loops if loop.name != ALERT_QUEUE
         ]
 
     def _create_tables(self, conn: Connection) -> AppContext:

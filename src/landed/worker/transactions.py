@@ -19,7 +19,7 @@ from typing import Any, Final, TypeVar, cast
 from uuid import UUID
 
 from msgspec import Struct
-from sqlalchemy import Connection, Engine, update
+from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session, sessionmaker
@@ -31,7 +31,6 @@ from landed.db.lineage import read_restores
 from landed.db.listeners import DeferredListeners
 from landed.db.roles import transaction_scoped_settings
 from landed.db.sessions import HANDLER_TX, WRITES, write_bind, write_connection
-from landed.db.tables import replays
 from landed.db.types import hashed
 from landed.worker.derived_ids import DerivedIds
 from landed.worker.functions import FunctionSpec, Limits
@@ -43,27 +42,6 @@ _LOGGER: Final = logging.getLogger("landed")
 # --- The origin of a row: live traffic or a replay
 
 LIVE: Final = "live"
-
-
-def origin_of(kind: str, replay_id: UUID) -> str:
-    """Return the label, such as ``backfill:<id>``, for rows created by replaying past events."""
-    return f"{kind}:{replay_id}"
-
-
-def replay_id_of(origin: str) -> UUID | None:
-    """Return the replay id in an ``origin`` such as ``backfill:<id>``, or ``None`` for ``live``."""
-    _, colon, run = origin.partition(":")
-    return UUID(run) if colon else None
-
-
-def count_effect(conn: Connection, origin: str) -> None:
-    """Count a new effect in the report of the replay that caused it, if there is one."""
-    if (replay_id := replay_id_of(origin)) is not None:
-        conn.execute(
-            update(replays)
-            .where(replays.c.replay_id == replay_id)
-            .values(new_effects=replays.c.new_effects + 1)
-        )
 
 
 # --- The transaction in which tasks are enqueued

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator
-from pathlib import Path
 from uuid import uuid4
 
 import pytest
@@ -22,13 +21,11 @@ from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
 from landed.ops import invariants
-from landed.ops.replays import plans
 from landed.worker.tasks import all_tasks
 from tests.both_databases import cut_short, worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.cut_short import AFTER
 from tests.both_databases.stories.test_essential import SQLITE_FIRST
-from tests.both_databases.webhooks.test_receive_command import stored
 from tests.both_databases.webhooks.test_retention import POLICY, aged, handled_event, settle
 
 pytestmark = pytest.mark.real_loop
@@ -116,31 +113,6 @@ def test_retention_leaves_a_row_or_its_marker_when_killed_at_any_statement(app_d
         lambda conn: receipts.store_receipts(app_db.on(conn), [worker_lives.arrival("e0")])
     )
     assert type(again[0]) is receipts.DuplicateReceipt
-
-
-@SQLITE_FIRST
-def test_a_killed_backfill_resumes_without_skipping_or_double_counting_events(
-    app_db: AppDb, tmp_path: Path
-):
-    path = tmp_path / "stored.jsonl"
-    path.write_text("\n".join(stored(f"i{n}") for n in range(20)))
-    plan = plans.ReplayPlan(kind=plans.BACKFILL, label="old", source="shop", input=str(path))
-
-    def begin(conn):
-        replay_id = plans.create(app_db.on(conn), plan, by="bob", why="an outage")
-        plans.approve(app_db.on(conn), replay_id, by="ann", plan_digest=plan.digest())
-        return replay_id
-
-    replay_id = app_db.transact(begin)
-    for passes, taken in ((0, 0), (2, 8), (1, 12), (9, 20)):
-        was_killed = cut_short.cut_short(
-            cut_short.backfill, app_db.url, replay_id, path, passes, at=-1
-        )
-        run = app_db.transact(lambda conn: plans.load(conn, replay_id))
-        assert (was_killed, run["cursor"], run["accepted"]) == (taken < 20, taken, taken)
-        assert count(app_db, receipt_rows) == count(app_db, all_tasks) == taken
-        assert is_whole(app_db)
-    assert run["state"] == "completed"
 
 
 @pytest.fixture(params=["sqlite", pytest.param("postgres", marks=pytest.mark.long)])

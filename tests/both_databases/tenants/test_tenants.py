@@ -22,12 +22,11 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ConfigurationError, Contract, Fence, Landed, TenantError, Tenants
 from landed.cli.app import run
 from landed.db import tables
-from landed.db.database import Database
 from landed.inbox import Batch, Message
 from landed.ops.audit import Action
 from landed.ops.replays import gaps
-from landed.ops.replays.dry_run import preview_event, replay_event
-from landed.ops.replays.execution import ReplayContext
+from landed.ops.replays.dry_run import DryRun
+from landed.ops.replays.retained import replay_event
 from landed.outbox import Delivered
 from landed.providers import Stripe
 from landed.testing import harness, settle
@@ -250,15 +249,7 @@ def test_a_replays_missing_events_report_counts_an_event_stored_under_a_tenant_a
     with app_db.engine.begin() as conn:
         source = conn.scalar(select(tables.receipts.c.event_source))
         manifest = [(source, "evt_1"), (source, "evt_2")]
-        gap = gaps.measure(
-            app_db.on(conn),
-            source="stripe",
-            manifest=manifest,
-            phase="before",
-            replay_id=uuid4(),
-            window_us=(0, 2**62),
-        )
-    assert (gap.missing, gap.unexpected) == (((source, "evt_2"),), 0)
+        assert gaps.find_missing(app_db.on(conn), "stripe", manifest) == [(source, "evt_2")]
 
 
 @on_sqlite
@@ -301,12 +292,13 @@ async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
     fields[0] = "changed"  # a replay uses the stored tenant
     (timeline,) = await cli("explain", "globex:evt_1")
     receipt_id = UUID(timeline["id"])
-    context = ReplayContext(
-        database=Database(app.landed.runtime.engine, app.landed.runtime.app_context),
-        registry=app.landed.runtime.registry,
+    runtime, action = app.landed.runtime, Action(action_id=uuid4(), actor="ann", reason="again")
+    dry_run = DryRun(runtime.database, runtime.registry)
+    await dry_run.try_single("ann", receipt_id)
+    assert dry_run.failures == []
+    await runtime.database.transact(
+        lambda db: replay_event(db, runtime.registry, action, receipt_id)
     )
-    assert (await preview_event(context, "ann", receipt_id)).failures == ()
-    await replay_event(context, Action(action_id=uuid4(), actor="ann", reason="again"), receipt_id)
     await settle(app.landed)
     assert app.ran == [("globex", "evt_1")] * 2
 

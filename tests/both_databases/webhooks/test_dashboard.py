@@ -273,7 +273,7 @@ async def test_the_dashboard_previews_and_reruns_a_handled_event_without_repeati
         path = f"/api/handled/{found['event']}"
         release = "new"
         foreseen = (await page.post(path, json={})).json()
-        assert foreseen == {"events": 1, "effects": ["refund/2"], "tasks": [], "failures": []}
+        assert foreseen == {"effects": ["refund/2"], "tasks": [], "failures": []}
         (found,) = (await page.get("/api/find?q=evt_1")).json()["found"]
         assert "dry run" in str(found["timeline"]), "it is audited"
         assert (await page.post(path, json={"reason": "x"})).status_code == 422

@@ -19,7 +19,6 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Landed
 from landed.cli.app import run
 from landed.ops import incident_text, retention
-from landed.ops.replays import plans
 from landed.outbox import Delivered, Gone
 from landed.providers import Stripe
 from landed.testing import deliver, settle
@@ -185,20 +184,6 @@ async def test_resolving_an_incident_stores_no_error_text_unencrypted(app_db: Ap
         assert PERSON not in str(stored(app_db))
         assert (await shop.resolve(incident, "resume"))["incident"]["ended"]
         assert PERSON not in str(stored(app_db))
-
-
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_the_creator_of_a_replay_marked_as_sensitive_cannot_approve_it(app_db: AppDb) -> None:
-    shop = Shop(app_db.url)
-    plan = plans.ReplayPlan(
-        kind=plans.REPROCESS, label="old", source="stripe", input="quarantine", is_sensitive=True
-    )
-    async with shop.running():
-        create = partial(plans.create, plan=plan, by="ann", why="outage")
-        await shop.landed.runtime.database.transact(create)
-        (draft,) = await shop.incidents()
-        assert (await shop.resolve(draft, "approve", "ann"))["status"] == 409
-        assert (await shop.resolve(draft, "approve", "bob"))["status"] == 200
 
 
 def add_failing_functions(shop: Shop, failures: int) -> Callable[[], None]:

@@ -14,7 +14,7 @@ from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, ReceivedEvent
 from landed.cli.app import run
-from landed.ops.replays import execution
+from landed.ops.replays import backfill
 from landed.providers import Adyen, Braintree, Mollie, Paddle, PayPal, Webhook, paypal
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support import payments
@@ -281,24 +281,24 @@ async def test_a_backfill_skips_nothing_while_paypal_is_down(
     def sleep(seconds):
         downloads.now_ms += seconds * 1000
 
-    async def command(*words):
-        status = await asyncio.to_thread(run, ["replay", *words, "--app", "paying:app", "--json"])
+    async def command():
+        words = ["backfill", "paypal", str(file), "--approved-by", "ann", "--rate", "1000"]
+        status = await asyncio.to_thread(run, [*words, "--app", "paying:app", "--json"])
         return status, json.loads(capsys.readouterr().out or "{}")
 
     headers, body, _ = payments.paypal(CAPTURE)
     lines = [headers | {"paypal-cert-url": CERTIFICATE_URL + "0"}, headers]
     file = tmp_path / "events.jsonl"
     file.write_text("\n".join(json.dumps({"headers": h, "body": body.decode()}) for h in lines))
-    monkeypatch.setattr(execution, "time", SimpleNamespace(sleep=sleep))
+    monkeypatch.setattr(backfill, "time", SimpleNamespace(sleep=sleep))
     async with Shop(app_db, PayPal(SECRET), CAPTURE["event_type"]) as shop:
         monkeypatch.setitem(sys.modules, "paying", SimpleNamespace(app=shop.landed))
-        _, draft = await command("create", "paypal", "--file", str(file), "--reason", "outage")
-        await command("approve", draft["replay_id"], "--plan", draft["plan_digest"])
         downloads.respond = lambda: httpx.Response(503)
-        assert (await command("start", draft["replay_id"]))[0] != 0
+        status, report = await command()
+        assert (status, report["is_complete"], report["accepted"]) == (1, False, 0)
         downloads.respond = None
-        status, report = await command("start", draft["replay_id"])
-    assert (status, report["accepted"], report["rejected"]) == (0, 1, 1)
+        _, report = await command()
+    assert (report["is_complete"], report["accepted"], report["rejected"]) == (True, 1, 1)
 
 
 # --- Change notices

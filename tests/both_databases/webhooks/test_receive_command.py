@@ -13,7 +13,6 @@ import sys
 import time
 from pathlib import Path
 from typing import Any
-from uuid import UUID
 
 import httpx
 import pytest
@@ -26,7 +25,6 @@ from landed.db.tables import quarantine as quarantined
 from landed.db.tables import tasks as task_rows
 from landed.effects import records as contracts
 from landed.effects import records as effects
-from landed.ops.replays import plans
 from landed.worker import pauses
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
@@ -105,54 +103,10 @@ def stored(id: str, event_type: str = TYPE, cents: int = 1200) -> str:
     return json.dumps({"headers": headers, "body": body})
 
 
-def backfilled(cli: Cli, path: Path, *lines: str, **options: str) -> dict[str, Any]:
-    """A run from its draft to its end, as people do it."""
+def backfilled(cli: Cli, path: Path, *lines: str) -> dict[str, Any]:
     path.write_text("\n".join(lines))
-    more = [word for name, value in options.items() for word in (f"--{name}", value)]
-    made = cli.json(
-        *["replay", "create", "shop", "--app", cli.target, "--file", str(path)],
-        *["--reason", "an outage", "--actor", "bob", *more],
-    )
-    replay_id, digest = made["replay_id"], made["plan_digest"]
-    code, out, _ = cli(
-        *["replay", "approve", replay_id, "--plan", digest, "--database", cli.url, "--actor", "ann"]
-    )
-    assert (code, out.startswith(f"replay {replay_id} is approved; start it")) == (0, True)
-    return cli.json("replay", "start", replay_id, "--app", cli.target)
-
-
-def test_a_backfill_report_lists_which_expected_events_were_missing_before_and_after_the_run(
-    cli: Cli, tmp_path: Path
-):
-    manifest = tmp_path / "manifest.jsonl"
-    manifest.write_text("\n".join(json.dumps(["shop", f"i{n}"]) for n in range(4)))
-    report = backfilled(
-        cli, tmp_path / "a.jsonl", *(stored(f"i{n}") for n in range(3)), manifest=str(manifest)
-    )
-    assert (report["state"], report["accepted"]) == ("completed", 3)
-    assert [gap["verdict"] for gap in report["gaps"]] == ["4 of 4 missing", "1 of 4 missing"]
-    assert report["gaps"][1]["recovered"] == 3
-    assert report["gaps"][1]["missing"] == [["shop", "i3"]]
-    unmeasured = backfilled(cli, tmp_path / "b.jsonl", stored("i9"))
-    assert {gap["verdict"] for gap in unmeasured["gaps"]} == {"gap not measured"}
-    code, out, _ = cli("replay", "report", "--database", cli.url)
-    assert (code, len(out.splitlines())) == (0, 2)
-
-
-def test_a_replay_does_not_start_if_its_file_changed_after_approval(cli: Cli, tmp_path: Path):
-    path = tmp_path / "a.jsonl"
-    path.write_text(stored("i1"))
-    words = ["replay", "create", "shop", "--app", cli.target, "--file", str(path)]
-    made = cli.json(*words, "--reason", "x", "--actor", "bob", "--sensitive")
-    replay_id, plan = made["replay_id"], made["plan_digest"]
-    approve = ["replay", "approve", replay_id, "--database", cli.url]
-    assert cli(*approve, "--plan", plan, "--actor", "bob")[0] == 1
-    assert cli(*approve, "--plan", "00" * 32, "--actor", "ann")[0] == 1
-    assert cli(*approve, "--plan", "zz", "--actor", "ann")[0] == 2
-    assert cli(*approve, "--plan", plan, "--actor", "ann")[0] == 0
-    path.write_text(stored("i2"))
-    code, _, err = cli("replay", "start", replay_id, "--app", cli.target)
-    assert (code, "has changed since the replay was planned" in err) == (1, True)
+    approval = ("--approved-by", "ann", "--rate", "1000")
+    return cli.json("backfill", "shop", str(path), *approval, "--app", cli.target)
 
 
 def test_the_cli_can_show_retry_discard_and_explain_a_quarantined_event(
@@ -277,28 +231,6 @@ def test_the_doctor_command_reports_a_postgres_session_that_stays_idle_in_a_tran
     assert reported == []
 
 
-def test_resuming_a_paused_replay_requires_a_reason_and_is_audited(
-    cli: Cli, tmp_path: Path, app_db
-):
-    path = tmp_path / "held.jsonl"
-    path.write_text(stored("i1"))
-    create = ["replay", "create", "shop", "--app", cli.target, "--file", str(path)]
-    paused = cli.json(*create, "--reason", "an outage", "--actor", "bob")
-    id, database = paused["replay_id"], ("--database", cli.url)
-    cli.json("replay", "approve", id, "--plan", paused["plan_digest"], *database)
-    app_db.transact(lambda conn: plans.start(app_db.on(conn), UUID(id)))
-    again = cli.json("replay", "pause", id, *database)
-    assert again["state"] == "paused"
-    resume = ["replay", "resume", paused["replay_id"], "--app", cli.target, "--actor", "ann"]
-    assert cli(*resume)[0] == 2, "a reason is part of it"
-    assert cli.json(*resume, "--reason", "the conflict is looked into")["state"] == "completed"
-    code, _, err = cli(*resume, "--reason", "retry")
-    assert (code, "not paused" in err) == (1, True)
-    with app_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(audit_log).where(audit_log.c.action == "replay.resume")).all()
-    assert (kept.actor, kept.reason) == ("ann", "the conflict is looked into")
-
-
 def test_a_bulk_quarantine_release_is_rejected_if_the_events_changed_since_the_preview(
     cli: Cli, app_db: AppDb, tmp_path: Path
 ):
@@ -391,36 +323,9 @@ def test_a_cli_usage_error_prints_one_line_to_stderr_and_exits_nonzero(cli: Cli,
         (2, "incidents", "list", "--database", cli.url, "--app", cli.target),
         (2, "incidents", "list", "--database", cli.url, "--after", "x"),
         (2, "worker", cli.target, "--once", "--admin", "127.0.0.1:0"),
-        (
-            2,
-            "replay",
-            "create",
-            "shop",
-            "--app",
-            cli.target,
-            "--reason",
-            "x",
-            "--kind",
-            "reprocess",
-            "--type",
-            "a",
-        ),
         (2, "retention", "explain", "nothing:landed"),
         (2, "receive", cli.target, "--listen", "0.0.0.0:0"),
         (2, "receive", cli.target, "--listen", "here"),
-        (1, "replay", "report", "00000000-0000-4000-8000-000000000001", "--database", cli.url),
-        (
-            2,
-            "replay",
-            "create",
-            "nobody",
-            "--app",
-            cli.target,
-            "--reason",
-            "x",
-            "--kind",
-            "reprocess",
-        ),
     ):
         left, out, err = cli(*arguments)
         assert (left, out) == (code, ""), arguments

@@ -1,408 +1,385 @@
-"""Running replays: counters, rate limits, dry runs and crashes."""
+"""``landed backfill`` and ``landed replay``, through the command line."""
 
 from __future__ import annotations
 
 import asyncio
-import base64
 import json
-import random
-from dataclasses import dataclass, replace
+import sys
+import time
 from datetime import timedelta
-from functools import partial
 from pathlib import Path
-from typing import Any, ClassVar
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
-from pydantic import BaseModel, field_validator
-from sqlalchemy import select, update
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy import select
+from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import Session
 
-from landed import Api, ApiClient, Landed, ReceivedEvent
-from landed._internal.task_errors import ApprovalMissingError
-from landed.db.database import Database
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import quarantine, receipts, replays
-from landed.db.tables import tasks as task_rows
-from landed.inbox.source import Source
-from landed.ops.replays import plans
-from landed.ops.replays.dry_run import preview
-from landed.ops.replays.execution import DeliveryFile, ReceiptList, ReplayContext, run_replay, step
-from landed.ops.worker import LOADERS
-from landed.providers import StandardWebhooks
-from landed.worker.handlers import HandlerRunner
-from landed.worker.pauses import pause
-from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
-from tests.both_databases.delivering import KEY, TYPE, sign
-from tests.support.transactions import transact
+from landed import ReceivedEvent
+from landed.cli.app import run
+from landed.db.tables import attempts, effects, finished_tasks, receipts, replays
+from landed.ops.replays.retained import Replay, Selection
+from landed.providers import Stripe, Webhook
+from tests.both_databases.conftest import AppDb
+from tests.both_databases.sample_app import SECRET, SampleApp, note
+from tests.both_databases.webhooks.test_catch_up import Clock
+from tests.both_databases.webhooks.test_dashboard import page_of, press
 
-pytestmark = pytest.mark.real_loop
-DAY_US = 24 * 3_600_000_000
-
-
-class KilledError(BaseException):
-    """Ends everything, like a kill."""
-
-
-class Invoice(BaseModel):
-    id: str
-    cents: int
-    accepts_strings: ClassVar[bool] = False
-
-    @field_validator("cents", mode="before")
-    @classmethod
-    def check_cents(cls, cents: object) -> object:
-        if isinstance(cents, str) and not cls.accepts_strings:
-            raise ValueError("cents must be a number")
-        return cents
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+sync_and_async = pytest.mark.parametrize(
+    ("app_db", "driver"),
+    [
+        ("sqlite", None),
+        ("sqlite", "sqlite+aiosqlite"),
+        ("postgres", None),
+        ("postgres", "postgresql+asyncpg"),
+    ],
+    indirect=["app_db"],
+)
+APPROVED = ("--approved-by", "ann", "--rate", "1000")
+SINCE = ("--since", "2020-01-01T00:00Z")
 
 
-@dataclass
-class Shop:
-    """An application whose handler enqueues one effect per invoice, and its run context."""
+def line(
+    number: int, type: str = "paid", *, secret: str = SECRET, age_s: int = 0, **data: Any
+) -> str:
+    """Return the saved delivery of the event ``evt_<number>``, which is about that order."""
+    now_s = time.time_ns() // 10**9 - age_s
+    headers, body = Stripe(secret).sign(
+        type, {"order": number, **data}, f"evt_{number}", now_s=now_s
+    )
+    return json.dumps({"headers": headers, "body": body.decode()})
 
-    db: AppDb
-    landed: Landed
-    webhooks: Source
-    path: Path
 
-    def deliver(self, line: str) -> str:
-        """Deliver a line as live traffic, and return its disposition."""
-        stored = json.loads(line)
-        response = self.webhooks.receive_sync(stored["headers"], stored["body"].encode())
-        return response.headers["landed-disposition"]
+class Shop(SampleApp):
+    """An application whose handler writes a note, and charges the order under ``prefix``."""
 
-    def line(self, id: str, *, cents: Any = 1200, age_s: int = 0, key: bytes = KEY.secret) -> str:
-        body = json.dumps({"type": TYPE, "data": {"id": id, "cents": cents}})
-        at_s = self.landed.runtime.app_context.now_us() // 1_000_000 - age_s
-        headers = {
-            "Webhook-Id": id,
-            "Webhook-Timestamp": str(at_s),
-            "Webhook-Signature": sign(body.encode(), id=id, at_s=at_s, key=key),
-        }
-        return json.dumps({"headers": headers, "body": body})
+    def __init__(self, db: AppDb, driver: str | None, folder: Path, capsys: Any) -> None:
+        super().__init__(db, driver)
+        self.folder, self.capsys, self.prefix = folder, capsys, ""
 
-    def source(self, *lines: str) -> DeliveryFile:
-        self.path.write_text("\n".join(lines) + "\n\n")
-        return DeliveryFile(self.path)
+        @self.landed.effect(self.api)
+        async def charge(api: Any, order: str) -> None:
+            await api.post(f"/{order}")
 
-    def plan(self, **more: Any) -> plans.ReplayPlan:
-        made: dict[str, Any] = {
-            "kind": plans.BACKFILL,
-            "label": "test",
-            "source": "shop",
-            "input": str(self.path),
-            **more,
-        }
-        return plans.ReplayPlan(**made)
+        def paid(event: ReceivedEvent, db: Session) -> None:
+            db.execute(note(event.id))
+            charge.later(db, f"{self.prefix}{event.object['order']}")
+            if event.object["order"] < 0:
+                raise ValueError("negative")
 
-    def approved(self, **more: Any):
-        plan = self.plan(**more)
+        async def paid_async(event: ReceivedEvent, db: AsyncSession) -> None:
+            await db.run_sync(lambda session: paid(event, session))
 
-        def work(conn):
-            replay_id = plans.create(
-                self.landed.runtime.app_context.on(conn), plan, by="bob", why="an outage"
-            )
-            plans.approve(
-                self.landed.runtime.app_context.on(conn),
-                replay_id,
-                by="ann",
-                plan_digest=plan.digest(),
-            )
-            return replay_id
+        self.stripe.on("paid", name="paid", retries=0)(paid_async if driver else paid)
 
-        return self.db.transact(work)
+    def file(self, *lines: str | bytes, name: str = "saved.jsonl") -> str:
+        encoded = [one.encode() if isinstance(one, str) else one for one in lines]
+        (self.folder / name).write_bytes(b"\n".join(encoded))
+        return str(self.folder / name)
 
-    def replay_context(self, **more: Any) -> ReplayContext:
-        return ReplayContext(
-            database=Database(self.landed.runtime.engine, self.landed.runtime.app_context),
-            registry=self.landed.runtime.registry,
-            **more,
-        )
+    async def text(self, *words: str) -> tuple[int, str]:
+        code = await asyncio.to_thread(run, [*words, "--app", "replayed_shop:landed"])
+        return code, "".join(self.capsys.readouterr())
 
-    def run(self, replay_id, source, **more: Any):
-        return asyncio.run(run_replay(self.replay_context(**more), replay_id, source))
+    async def json(self, *words: str) -> tuple[int, Any]:
+        code, output = await self.text(*words, "--json")
+        return code, json.loads(output)
 
-    def counts(self, replay_id) -> dict[str, int]:
-        row = self.db.transact(lambda conn: plans.load(conn, replay_id))
-        names = ("accepted", "duplicates", "quarantined", "conflicts", "rejected")
-        return {name: row[name] for name in names if row[name]}
+    async def handle(self, *orders: int) -> None:
+        for order in orders:
+            assert await self.deliver("paid", {"order": order}, f"evt_{order}") == 200
+        await self.work()
 
-    def handle(self) -> list[str]:
-        """Let the handlers run; returns the keys of all effects."""
-        loop = HandlerRunner(
-            Database(self.landed.runtime.engine, self.landed.runtime.app_context),
-            self.landed.runtime.registry,
-            LOADERS,
-            owner="w1",
-            rng=random.Random(1),
-        )
+    def charged(self) -> list[str]:
+        return sorted(request.url.path[1:] for request in self.requested)
 
-        async def run() -> None:
-            while await loop.run_once():
-                pass
-
-        asyncio.run(run())
+    def rows(self, *columns: Any) -> list[Any]:
         with self.db.engine.connect() as conn:
-            return sorted(conn.execute(select(effect_rows.c.effect_key)).scalars())
+            return list(conn.execute(select(*columns)))
 
 
 @pytest.fixture
-def shop(app_db: AppDb, tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    landed = Landed(APP_NAME, sessionmaker(app_db.engine))
-    secret = "whsec_" + base64.b64encode(KEY.secret).decode()
-    webhooks = landed.webhooks(StandardWebhooks(secret), name="shop")
+def driver() -> None:
+    return None
 
-    @landed.effect(
-        Api("acme", "https://acme.example", idempotency_ttl=timedelta(days=1)),
-        key="invoice/{id}/collect",
+
+@pytest.fixture
+def shop(app_db, driver, tmp_path, capsys, monkeypatch) -> Shop:
+    shop = Shop(app_db, driver, tmp_path, capsys)
+    monkeypatch.setitem(
+        sys.modules,
+        "replayed_shop",
+        SimpleNamespace(landed=shop.landed, __spec__=None, __name__="replayed_shop"),
     )
-    async def collect(api: ApiClient, id: str, cents: int) -> None:
-        raise AssertionError(f"{api} must not be used in these tests")
-
-    @webhooks.on(TYPE)
-    def bill(event: ReceivedEvent[Invoice], db: Session) -> None:
-        if event.data.cents < 0:
-            raise ValueError("negative")
-        collect.later(db, event.data.id, event.data.cents)
-
-    asyncio.run(landed.start())
-    yield Shop(app_db, landed, webhooks, tmp_path / "stored.jsonl")
-    asyncio.run(landed.close())
+    return shop
 
 
-def test_a_backfill_counts_accepted_duplicate_quarantined_conflicting_and_rejected_items(
-    shop: Shop,
-):
-    held = [shop.line(f"i{n}") for n in range(20)]
-    first = shop.approved(label="first")
-    assert shop.run(first, shop.source(*held)).state == "completed"
-    assert shop.counts(first) == {"accepted": 20}
-    lines = [shop.line(f"i{n}", cents=7 if n in (3, 4) else 1200) for n in range(20)]
-    lines += [shop.line(f"new{n}") for n in range(30)]
-    lines += [shop.line("bad", cents="x"), "not json at all", shop.line("forged", key=b"y" * 20)]
-    second = shop.approved(label="second")
-    source = shop.source(*lines)
-    assert shop.run(second, source, batch=10).state == "completed"
-    assert shop.counts(second) == {
-        "accepted": 30,
-        "duplicates": 18,
-        "quarantined": 1,
-        "conflicts": 2,
-        "rejected": 2,
+def counts(report: dict[str, Any]) -> dict[str, int]:
+    return {name: n for name, n in report.items() if type(n) is int and n}
+
+
+# --- Backfills
+
+
+@sync_and_async
+async def test_a_backfill_deduplicates_like_live_traffic_and_its_dry_run_predicts_that(shop: Shop):
+    async with shop:
+        first = line(1)
+        saved = json.loads(first)
+        await shop.stripe.receive(saved["headers"], saved["body"].encode())
+        await shop.handle(2)
+        third = line(3)
+        file = shop.file(first, line(2, cents=5), third, third, line(4, "unheard"), line(-5), "x")
+        code, foreseen = await shop.json("backfill", "stripe", file, "--dry-run")
+        assert (code, foreseen["effects"]) == (1, ["charge/3"])
+        assert foreseen["failures"] == ["evt_-5: stripe.paid/paid: ValueError: negative"]
+        assert (len(shop.rows(receipts)), len(shop.notes()), shop.rows(replays)) == (2, 2, [])
+
+        _, report = await shop.json("backfill", "stripe", file, *APPROVED, "--actor", "bob")
+        await shop.work()
+    expected = {"accepted": 2, "duplicate": 2, "conflict": 1, "quarantined": 1, "rejected": 1}
+    assert counts(report) == counts(foreseen) == {"total": 7, "done": 7, **expected}
+    assert shop.charged() == ["1", "2", "3"]
+    (row,) = shop.rows(replays)
+    assert (row.requested_by, row.approved_by) == ("bob", "ann")
+    assert counts(json.loads(row.report)) == counts(report)
+    origin = f"backfill:{row.replay_id}"
+    assert (
+        report["origin"]
+        == dict(shop.rows(receipts.c.event_id, receipts.c.origin))["evt_3"]
+        == origin
+    )
+    assert dict(shop.rows(effects.c.effect_key, effects.c.origin)) == {
+        "1": "live",
+        "2": "live",
+        "3": origin,
     }
-    with shop.db.engine.connect() as conn:
-        origins = set(
-            conn.execute(
-                select(receipts.c.origin).where(receipts.c.event_id.like("new%"))
-            ).scalars()
-        )
-    assert origins == {f"backfill:{second}"}
-    assert len(shop.handle()) == 50, "one effect an invoice, whatever came twice"
 
 
-def test_unapproved_replay_processes_nothing(shop: Shop):
-    plan = shop.plan()
-    replay_id = shop.db.transact(
-        lambda conn: plans.create(
-            shop.landed.runtime.app_context.on(conn), plan, by="bob", why="an outage"
-        )
+async def test_a_backfill_reports_each_bad_line_and_loses_no_other(shop: Shop):
+    def with_header(number: int, value: Any) -> str:
+        saved = json.loads(line(number))
+        return json.dumps(saved | {"headers": saved["headers"] | {"user-agent": value}})
+
+    bad = {
+        line(90)[:40]: "bad_syntax",
+        b"\xff\xfe\0": "bad_syntax",
+        "[" * 100_000: "bad_syntax",
+        '{"headers": [], "body": ""}': "bad_syntax",
+        '{"headers": {}, "body": {}}': "bad_syntax",
+        '{"headers": {}, "body_base64": "?"}': "bad_syntax",
+        with_header(91, "\ud800"): "bad_syntax",
+        '{"headers": {}, "body": ""}': "unauthenticated",
+        line(92, secret="whsec_of_someone_else_0123"): "unauthenticated",
+        line(93, age_s=86_400): "timestamp_out_of_range",
+        line(94, padding="x" * 2**20): "too_large",
+    }
+    lines = [one for n, text in enumerate(bad) for one in (text, "", with_header(n, "a\0b"))]
+    async with shop:
+        code, output = await shop.text("backfill", "stripe", shop.file(*lines), *APPROVED)
+        await shop.work()
+    assert code == 1
+    reported = [one.split(": ")[:2] for one in output.splitlines() if one.startswith("line ")]
+    assert reported == [[f"line {3 * n + 1}", reason] for n, reason in enumerate(bad.values())]
+    assert "pass --stale-signatures" in output
+    assert shop.charged() == sorted(map(str, range(len(bad))))
+
+
+@on_sqlite
+async def test_a_backfill_continues_after_a_line_for_which_verify_raises(shop: Shop):
+    own = Webhook(
+        "own",
+        verify=lambda headers, _: headers["token"] == "t",
+        read=lambda _, body: (body.decode(), "paid"),
     )
-    with pytest.raises(ApprovalMissingError):
-        shop.run(replay_id, shop.source(shop.line("i1")))
-    assert shop.counts(replay_id) == {}
+    shop.landed.webhooks(own, ignore=["paid"])
+    file = shop.file('{"headers": {}, "body": "1"}', '{"headers": {"Token": "t"}, "body": "2"}')
+    async with shop:
+        code, output = await shop.text("backfill", "own", file, *APPROVED)
+    assert (code, "line 1: unauthenticated: Verifying it raised KeyError" in output) == (1, True)
+    assert shop.rows(receipts.c.event_id) == [("2",)]
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)  # PostgreSQL has its own clock
-def test_the_replay_rate_limit_holds_across_two_workers_and_a_restart(shop: Shop):
-    class Turned:
-        ms = 1_800_000_000_000
-
-        def wall_ms(self):
-            return self.ms
-
-        def monotonic_ms(self):
-            return float(self.ms)
-
-    clock = Turned()
-    app_context = replace(shop.landed.runtime.app_context, clock=clock)
-    replay_id = shop.approved(rate_per_s=20.0, is_stale_approved=True)
-    source = shop.source(*[shop.line(f"i{n}") for n in range(100)])
-    taken: list[int] = []
-
-    def start_worker() -> ReplayContext:
-        database = Database(shop.landed.runtime.engine, app_context)
-        return replace(shop.replay_context(), database=database)
-
-    workers = [start_worker(), start_worker()]
-    housekeepers = [worker.verifier() for worker in workers]
-    transact(shop.landed.runtime.engine, lambda conn: plans.start(app_context.on(conn), replay_id))
-    for tick in range(30):
-        if tick == 15:
-            workers = [start_worker(), start_worker()]
-        for worker, housekeeper in zip(workers, housekeepers, strict=True):
-            progress = step(worker, housekeeper, replay_id, source)
-        taken.append(progress.done)
-        clock.ms += 100
-    assert taken[-1] > 40, "it goes on"
-    for start in range(20):
-        assert taken[start + 10] - taken[start] <= 40, "one second's worth, and one burst"
+@on_sqlite
+async def test_a_backfill_accepts_stale_signatures_on_request_but_never_invalid_ones(shop: Shop):
+    file = shop.file(line(1, age_s=86_400), line(2, age_s=86_400, secret="whsec_forged_0123456789"))
+    async with shop:
+        _, report = await shop.json("backfill", "stripe", file, *APPROVED, "--stale-signatures")
+    assert [one["line"] for one in report["rejections"]] == [2]
+    assert shop.rows(receipts.c.auth_result) == [("verified-stale-approved",)]
 
 
-def test_a_killed_replay_resumes_without_skipping_or_recounting_items(shop: Shop):
-    replay_id = shop.approved()
-    source = shop.source(*[shop.line(f"i{n}") for n in range(40)])
-    rng = random.Random(3)
-    kills = 0
-    for _ in range(60):
-        left = rng.randint(0, 12)
+@on_sqlite
+async def test_a_run_without_an_approver_or_with_an_invalid_option_stores_nothing(shop: Shop):
+    file = shop.file(line(1))
+    backfill, replay = ("backfill", "stripe", file), ("replay", "stripe", *SINCE)
+    async with shop:
+        for fix, *words in (
+            ("--approved-by NAME", *backfill, "--rate", "1"),
+            ("--approved-by NAME", *replay, "--rate", "1", "--approved-by", " "),
+            ("--rate N", *backfill, "--approved-by", "ann"),
+            ("positive", *backfill, "--approved-by", "ann", "--rate", "0"),
+            ("positive", *backfill, "--approved-by", "ann", "--rate", "nan"),
+            ("sources are: stripe", "backfill", "strype", file, *APPROVED),
+            ("cannot be read", "backfill", "stripe", f"{file}.gz", *APPROVED),
+            ("regular file", "backfill", "stripe", str(shop.folder), *APPROVED),
+            ("line 1: expected", *backfill, *APPROVED, "--manifest", file),
+            ("handlers are: paid", *replay, *APPROVED, "--handler", "payed"),
+            ("earlier than", *replay, *APPROVED, "--until", "2019-01-01T00:00Z"),
+        ):
+            code, output = await shop.text(*words)
+            assert (code, fix in output) == (2, True), output
+    assert shop.rows(receipts) == shop.rows(replays) == []
 
-        def on_event(name: str, _fields: Any) -> None:
-            nonlocal left
-            if name == "crash_point":
-                left -= 1
-                if left < 0:
-                    raise KilledError
 
-        worker = shop.replay_context(on_event=on_event, batch=4)
-        housekeeper = worker.verifier()
-        transact(
-            shop.landed.runtime.engine,
-            lambda conn: plans.start(shop.landed.runtime.app_context.on(conn), replay_id),
+@on_sqlite
+async def test_a_backfill_and_a_replay_keep_to_their_rate(shop: Shop):
+    async with shop:
+        for words in (
+            ("backfill", "stripe", shop.file(*map(line, range(6)))),
+            ("replay", "stripe", *SINCE),
+        ):
+            began_s = time.monotonic()
+            _, report = await shop.json(*words, "--approved-by", "ann", "--rate", "4")
+            assert (report["done"], time.monotonic() - began_s >= 5 / 4) == (6, True)
+
+
+async def test_gaps_are_reported_against_a_manifest_and_otherwise_as_not_measured(shop: Shop):
+    async with shop:
+        await shop.handle(1)
+        listed = [json.dumps(["stripe", f"evt_{n}"]) for n in (1, 2, 3, 3)]
+        manifest = ("--manifest", shop.file(*listed, name="sent.jsonl"))
+        backfill = ("backfill", "stripe", shop.file(line(2)), *APPROVED)
+        code, report = await shop.json(*backfill, *manifest)
+        assert report["gaps"] == {"expected": 3, "missing_before": 2, "missing_after": 1}
+        assert (code, report["missing"]) == (1, [["stripe", "evt_3"]])
+        code, output = await shop.text("replay", "stripe", *SINCE, *APPROVED, *manifest)
+        assert (code, "missing: stripe evt_3" in output) == (1, True)
+        code, output = await shop.text(*backfill)
+        assert (code, "Gaps: not measured" in output) == (0, True)
+
+
+# --- Replays
+
+
+@sync_and_async
+async def test_a_replay_uses_the_fixed_handler_and_repeats_no_effect(shop: Shop):
+    replay = ("replay", "stripe", *SINCE, "--type", "paid", "--handler", "paid")
+    async with shop:
+        await shop.handle(1, 2)
+        assert (await shop.json(*replay, "--dry-run"))[1]["effects"] == []
+        assert (await shop.json(*replay, *APPROVED))[0] == 0
+        await shop.work()
+        assert (len(shop.notes()), shop.charged()) == (4, ["1", "2"])
+
+        shop.prefix = "fixed-"
+        _, foreseen = await shop.json(*replay, "--dry-run")
+        assert (foreseen["effects"], len(shop.notes())) == (["charge/fixed-1", "charge/fixed-2"], 4)
+        _, report = await shop.json(*replay, *APPROVED)
+        await shop.work()
+        assert (await shop.json("replay", "stripe", *SINCE, *APPROVED, "--type", "x"))[1][
+            "total"
+        ] == 0
+    assert shop.charged() == ["1", "2", "fixed-1", "fixed-2"]
+    assert dict(shop.rows(effects.c.effect_key, effects.c.origin))["fixed-1"] == report["origin"]
+
+
+async def test_a_replay_skips_and_counts_erased_events_and_discarded_handlers(shop: Shop):
+    async with shop:
+        await shop.handle(1, 2, -3)
+        page = page_of(shop)
+        (incident,) = (await page.get("/api/incidents")).json()["incidents"]
+        assert (await press(page, incident, "discard", "fraud")).status_code == 200
+        assert (await shop.text("erase", "evt_1", "--yes"))[0] == 0
+        _, report = await shop.json("replay", "stripe", *SINCE, *APPROVED)
+        await shop.work()
+        assert (await page.get("/api/incidents")).json()["incidents"] == []
+    assert counts(report) == {"total": 3, "done": 3, "replayed": 1, "erased": 1, "no_handler": 1}
+    assert sorted(shop.notes()) == ["evt_1", "evt_2", "evt_2"]
+
+
+async def wait_for_days(shop: Shop, clock: Clock, *steps: int) -> None:
+    for days in steps:
+        clock.ahead_s += days * 86_400
+        await shop.work()
+        await shop.work()  # a new worker begins with a sweep
+
+
+@on_sqlite
+async def test_a_replay_beyond_retention_is_rejected_and_deleted_events_are_no_gap(shop: Shop):
+    clock = shop.landed.runtime.clock = Clock()
+    async with shop:
+        await shop.handle(1)
+        runtime = shop.landed.runtime
+        begun = Replay(
+            runtime.database, runtime.registry, "stripe", Selection(since_us=0, until_us=2**52)
         )
-        try:
-            while step(worker, housekeeper, replay_id, source).state == "running":
-                pass
-            break
-        except KilledError:
-            kills += 1
-            done = shop.db.transact(lambda conn: plans.load(conn, replay_id))["cursor"]
-            assert shop.counts(replay_id).get("accepted", 0) == done
-            with shop.db.engine.connect() as conn:
-                assert len(conn.execute(select(receipts.c.receipt_id)).all()) == done
-    assert kills > 2
-    assert shop.counts(replay_id) == {"accepted": 40}
+        await wait_for_days(shop, clock, 0, 15, 15)
+        await begun.process(*begun.items(), "replay:1")
+        assert +begun.report.counts == {"deleted": 1}
 
-
-def test_dry_run_predicts_the_replay_and_leaves_no_row(shop: Shop):
-    shop.run(shop.approved(label="first"), shop.source(shop.line("held"), shop.line("other")))
-    before = shop.handle()
-    lines = [
-        shop.line("held"),
-        shop.line("other", cents=5),
-        *[shop.line(f"new{n}") for n in range(5)],
-        shop.line("new0"),
-        shop.line("bad", cents="x"),
-        shop.line("minus", cents=-1),
-        "nonsense",
-    ]
-    source = shop.source(*lines)
-    with shop.db.engine.connect() as conn:
-        rows_before = len(conn.execute(select(receipts.c.receipt_id)).all())
-    foreseen = asyncio.run(preview(shop.replay_context(), shop.plan(), source))
-    with shop.db.engine.connect() as conn:
-        assert len(conn.execute(select(receipts.c.receipt_id)).all()) == rows_before
-        assert sorted(conn.execute(select(effect_rows.c.effect_key)).scalars()) == before
-    replay_id = shop.approved(label="second")
-    while shop.run(replay_id, source).state != "completed":
-        pass
-    assert {name: n for name, n in foreseen.counts.items() if n} == shop.counts(replay_id)
-    new = sorted(set(shop.handle()) - set(before))
-    assert sorted(key.removeprefix("collect/") for key in foreseen.effects) == new
-    assert [failure.partition(":")[0] for failure in foreseen.failures] == ["minus"]
-
-
-def test_an_approved_replay_accepts_stale_signatures_but_never_invalid_ones(shop: Shop):
-    lines = [shop.line("old", age_s=86_400), shop.line("forged", age_s=86_400, key=b"z" * 20)]
-    source = shop.source(*lines)
-    plain = shop.approved(label="plain")
-    shop.run(plain, source)
-    assert shop.counts(plain) == {"rejected": 2}
-    stale = shop.approved(label="stale", is_stale_approved=True)
-    shop.run(stale, source)
-    assert shop.counts(stale) == {"accepted": 1, "rejected": 1}
-    with shop.db.engine.connect() as conn:
-        assert (
-            conn.execute(select(receipts.c.auth_result)).scalar_one() == "verified-stale-approved"
+        code, output = await shop.text("replay", "stripe", *SINCE, *APPROVED)
+        assert (code, "beyond the retention boundary of stripe" in output) == (1, True)
+        assert shop.rows(replays) == []
+        since = output.split("--since ")[1].split()[0]
+        manifest = shop.file(json.dumps(["stripe", "evt_1"]))
+        code, report = await shop.json(
+            "replay", "stripe", "--since", since, *APPROVED, "--manifest", manifest
         )
+        assert (code, report["missing"]) == (0, [])
 
 
-def test_a_replay_waits_while_newly_received_events_are_overdue(shop: Shop):
-    assert shop.deliver(shop.line("live")) == "accepted"
-    late = update(task_rows).values(ready_at=task_rows.c.ready_at - 120_000_000)
-    shop.db.transact(lambda conn: conn.execute(late))
-    replay_id = shop.approved()
-    source = shop.source(shop.line("old"))
-    replay_context = shop.replay_context()
-    housekeeper = replay_context.verifier()
-    shop.db.transact(lambda conn: plans.start(shop.landed.runtime.app_context.on(conn), replay_id))
-    assert step(replay_context, housekeeper, replay_id, source)[2:] == ("running", "live traffic")
-    shop.handle()
-    assert step(replay_context, housekeeper, replay_id, source).done == 1
+@on_sqlite
+async def test_a_replay_skips_a_discarded_handler_for_as_long_as_its_event_is_retained(shop: Shop):
+    clock, calls = Clock(), []
+    shop.landed.runtime.clock = clock
+
+    @shop.landed.effect(shop.api)
+    async def remind(api: Any, order: int) -> None:
+        await api.post("/mails")
+
+    @shop.stripe.on("sent")
+    def sent(event: ReceivedEvent, db: Session) -> None:
+        calls.append("sent")
+        remind.later(db, 1, after=timedelta(days=7))
+
+    @shop.stripe.on("sent", retries=0)
+    def credit(event: ReceivedEvent, db: Session) -> None:
+        calls.append("credit")
+        raise ValueError
+
+    async with shop:
+        await shop.deliver("sent", {})
+        await shop.work()
+        page = page_of(shop)
+        (incident,) = (await page.get("/api/incidents")).json()["incidents"]
+        assert (await press(page, incident, "discard", "fraud")).status_code == 200
+        await wait_for_days(shop, clock, 8, 8)
+        await shop.json("replay", "stripe", *SINCE, *APPROVED)
+        await wait_for_days(shop, clock, 0, 15)
+    assert sorted(calls) == ["credit", "sent", "sent"]
+    assert not any(map(shop.rows, (receipts, finished_tasks, attempts)))
 
 
-def test_a_replay_still_runs_an_occasional_batch_while_newly_received_events_stay_overdue(
-    shop: Shop,
-):
-    assert shop.deliver(shop.line("live")) == "accepted"
-    replay_id, source = shop.approved(), shop.source(shop.line("old"), shop.line("older"))
-    replay_context = replace(shop.replay_context(), batch=1)
-    shop.db.transact(lambda conn: plans.start(shop.landed.runtime.app_context.on(conn), replay_id))
-    for time in (task_rows.c.ready_at, replays.c.changed_at):
-        earlier = update(time.table).values({time: time - 120_000_000})
-        shop.db.transact(lambda conn, earlier=earlier: conn.execute(earlier))
-    steps = [step(replay_context, replay_context.verifier(), replay_id, source) for _ in range(2)]
-    assert [(one.done, one.why) for one in steps] == [(1, None), (1, "live traffic")]
+async def test_a_replay_stops_at_an_event_without_an_order_key_and_says_how_to_continue(shop: Shop):
+    keys = {"evt_1": "ann", "evt_2": "ann"}
+    source = shop.landed.webhooks(Stripe(SECRET), name="eu", order_by=lambda one: keys[one.id])
 
+    @source.on("paid")
+    def paid(event: ReceivedEvent, db: Session) -> None:
+        db.execute(note(event.id))
 
-def test_a_replay_does_not_wait_for_overdue_events_of_a_paused_handler(shop: Shop):
-    assert shop.deliver(shop.line("live")) == "accepted"
-    late = update(task_rows).values(ready_at=task_rows.c.ready_at - 120_000_000)
-    shop.db.transact(lambda conn: conn.execute(late))
-    replay_context, replay_id = shop.replay_context(), shop.approved()
-    database = replay_context.database
-    for handler in replay_context.registry.all_handlers():
-        database.transact_sync(partial(pause, scope=handler.scopes[0], by="ann", why="a bug"))
-    database.transact_sync(lambda db: plans.start(db, replay_id))
-    source = shop.source(shop.line("old"))
-    assert step(replay_context, replay_context.verifier(), replay_id, source).done == 1
-
-
-def test_a_replay_does_not_wait_for_a_live_event_blocked_by_its_order_key(shop: Shop):
-    for id in ("blocking", "blocked"):
-        assert shop.deliver(shop.line(id)) == "accepted"
-    with shop.db.engine.begin() as conn:
-        for seq, task_id in enumerate(conn.scalars(select(task_rows.c.task_id)).all()):
-            values = {
-                "order_domain": "d",
-                "order_key": "customer",
-                "order_seq": seq,
-                "ready_at": seq or None,
-            }
-            conn.execute(update(task_rows).where(task_rows.c.task_id == task_id).values(values))
-    replay_id = shop.approved()
-    shop.db.transact(lambda conn: plans.start(shop.landed.runtime.app_context.on(conn), replay_id))
-    context = shop.replay_context()
-    assert step(context, context.verifier(), replay_id, shop.source(shop.line("old"))).done == 1
-
-
-def test_reprocessing_releases_the_quarantined_events_that_current_handlers_accept(
-    shop: Shop, monkeypatch: pytest.MonkeyPatch
-):
-    replay_id = shop.approved()
-    shop.run(replay_id, shop.source(shop.line("good", cents="5"), shop.line("bad", cents="x")))
-    assert shop.counts(replay_id) == {"quarantined": 2}
-    assert shop.handle() == []
-    monkeypatch.setattr(Invoice, "accepts_strings", True)
-    again = shop.approved(kind=plans.REPROCESS, label="schema 2", input="quarantine")
-    source = ReceiptList(shop.landed.runtime.database, "shop", not_after=again)
-    assert shop.run(again, source).state == "completed"
-    assert shop.counts(again) == {"accepted": 1, "quarantined": 1}
-    assert shop.handle() == ["invoice/good/collect"]
-    with shop.db.engine.connect() as conn:
-        decided = conn.execute(
-            select(quarantine.c.replay_id).where(quarantine.c.decision == "released")
-        ).scalar_one()
-    assert decided == again
-    assert shop.deliver(shop.line("good", cents="5")) == "duplicate"
-    assert shop.handle() == ["invoice/good/collect"]
+    async with shop:
+        for id in keys:
+            await source.receive(*source.provider.sign("paid", {}, id))
+            await shop.work()
+        del keys["evt_2"]
+        code, output = await shop.text("replay", "eu", *SINCE, *APPROVED)
+        assert (code, "order key" in output, "Processed 1 of 2" in output) == (1, True, True)
+        keys["evt_2"] = "ann"
+        assert (await shop.text("replay", "eu", "--since", output.split()[-1], *APPROVED))[0] == 0
+        await shop.work()
+    assert shop.notes() == ["evt_1", "evt_2"] * 2

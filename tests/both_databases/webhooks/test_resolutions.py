@@ -15,7 +15,7 @@ from sqlalchemy.orm import Session
 
 from landed.cli import app as door_of_cli
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import finished_tasks, incidents, replays
+from landed.db.tables import finished_tasks, incidents
 from landed.db.tables import quarantine as quarantined
 from landed.db.tables import tasks as task_rows
 from landed.effects import completion as settle
@@ -35,7 +35,6 @@ from landed.ops import audit as actions
 from landed.ops import effect_actions
 from landed.ops.incident_text import KIND_OF, KINDS, RESOLUTIONS
 from landed.ops.incidents import IncidentList
-from landed.ops.replays import plans
 from landed.ops.resolution import ResolutionRequest, decide
 from landed.providers.standards import StandardWebhooks
 from landed.worker import incidents as reviews
@@ -158,25 +157,6 @@ def no_worker(conn: Connection, db: AppDb) -> None:
     conn.execute(update(task_rows).values(ready_at=1))
 
 
-def run_in(state: str) -> Make:
-    def make(conn: Connection, db: AppDb) -> None:
-        context = db.app_context
-        plan = plans.ReplayPlan(
-            kind=plans.REPROCESS, label="old", source="shop", input="quarantine"
-        )
-        id = plans.create(context.on(conn), plan, by="bob", why="outage")
-        if state != "draft":
-            plans.approve(context.on(conn), id, by="ann", plan_digest=plan.digest())
-        if state in ("paused", "running"):
-            plans.start(context.on(conn), id)
-        if state == "paused":
-            plans.pause(context.on(conn), id, because="too many conflicts")
-        if state in ("approved", "running"):  # and no worker is there
-            conn.execute(update(replays).values(changed_at=1))
-
-    return make
-
-
 SPENT = replace(NOTHING, failed_attempts_max=1)
 MADE: Final[dict[str, tuple[str, Make]]] = {
     "effect unknown": ("unknown_outcome", effect_after(Ambiguous("reset"))),
@@ -208,10 +188,6 @@ MADE: Final[dict[str, tuple[str, Make]]] = {
     "outbox queued, without a key": ("no_key", row_that("no_key", "handler", "queued")),
     "quarantine open": ("quarantined", set_aside),
     "review open": ("conflict", two_contents),
-    "run draft": ("draft", run_in("draft")),
-    "run approved": ("approved", run_in("approved")),
-    "run paused": ("paused", run_in("paused")),
-    "run running": ("stalled", run_in("running")),
     "queue stopped": ("stopped", stopped),
     "schedule due": ("no_worker", no_worker),
 }
@@ -223,7 +199,7 @@ ENDS_BY_ITSELF: Final = {
 """By a worker, or by the awaited response."""
 OVER: Final = {
     *("outbox done", "outbox cancelled", "quarantine released", "quarantine rejected"),
-    *("run completed", "run aborted", "review closed"),
+    "review closed",
 }
 
 
@@ -242,7 +218,6 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     tables = {
         "outbox": states_of(task_rows, "state") | states_of(finished_tasks, "state"),
         "quarantine": states_of(quarantined, "decision"),
-        "run": states_of(replays, "state"),
         "review": states_of(incidents, "state"),
         "effect": states_of(effect_rows, "state") - set(TERMINAL),
     }

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlencode
-from uuid import UUID
 
 import httpx
 import pytest
@@ -22,7 +21,7 @@ from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.cli.app import run
 from landed.db.tables import tasks as task_rows
 from landed.inbox.source import Source
-from landed.ops.replays.execution import HandledEvents
+from landed.ops.replays.retained import Replay, Selection
 from landed.providers.services import GitHub, Shopify, Slack, Stripe, Twilio
 from landed.providers.standards import CloudEvents, Svix
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
@@ -360,11 +359,9 @@ async def test_an_unparseable_webhook_is_quarantined_and_can_be_released_once_th
         await new.work()
         assert new.notes() == ["m0"]
         assert [incident["count"] for incident in await new.incidents()] == [2]
-        everything = {"since_us": 0, "until_us": 2**52}
-        rerun = HandledEvents(
-            new.landed.runtime.database, "in", everything, not_after=UUID(int=2**127)
-        )
-        assert rerun.total == 1, "a rerun selects the event, and not the delivery that contained it"
+        runtime, everything = new.landed.runtime, Selection(since_us=0, until_us=2**52)
+        replay = Replay(runtime.database, runtime.registry, "in", everything)
+        assert replay.report.total == 1, "it selects the event, not the delivery that contained it"
 
 
 @on_sqlite
@@ -551,31 +548,12 @@ async def test_replay_commands_read_the_webhook_secret_from_the_environment(
     assert status != 0
     assert "Set IN_WEBHOOK_SECRET" in output
 
-    options = ("--app", app, "--json")
-    _, output = await command(
-        "replay",
-        "create",
-        "in",
-        "--file",
-        str(file),
-        "--stale-signatures",
-        "--reason",
-        "outage",
-        *options,
-    )
-    draft = json.loads(output)
-    await command("replay", "approve", draft["replay_id"], "--plan", draft["plan_digest"], *options)
-    assert (
-        "Set IN_WEBHOOK_SECRET"
-        in (await command("replay", "start", draft["replay_id"], *options))[1]
-    )
-    assert (
-        json.loads((await command("replay", "report", draft["replay_id"], *options))[1])["state"]
-        == "approved"
-    )
+    backfill = ("backfill", "in", str(file), "--stale-signatures", "--app", app)
+    backfill += ("--approved-by", "ann", "--rate", "1")
+    assert "Set IN_WEBHOOK_SECRET" in (await command(*backfill))[1]
 
     monkeypatch.setenv("IN_WEBHOOK_SECRET", SECRET)
-    assert (await command("replay", "start", draft["replay_id"], *options))[0] == 0
+    assert (await command(*backfill))[0] == 0
     async with shop:
         await shop.work()
         assert shop.notes() == ["last-year"]

@@ -196,9 +196,15 @@ class Deployment:
         self.machine.skip(seconds)
         await self.flow(0.5)
 
-    async def run_command(self, *words: str, app: App | None = None) -> tuple[int, Any]:
-        """Run ``landed`` in a process of its own. Return the exit code, and the JSON or the error."""
+    async def run_command(
+        self, *words: str, app: App | None = None, dies_at: int | None = None
+    ) -> tuple[int, Any]:
+        """Run ``landed`` in a process of its own. Return the exit code, and the JSON or the error.
+
+        The process is killed after ``dies_at`` commits.
+        """
         shop, host = self.build(app or self.app), self.machine.add_host()
+        host.commits_left, host.dies_after_commit = dies_at, True
 
         def run() -> tuple[int, Any]:
             out, err, code = io.StringIO(), io.StringIO(), 0

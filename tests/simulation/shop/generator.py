@@ -26,7 +26,6 @@ from tests.simulation.shop.scenario import (
     Now,
     Operate,
     Pause,
-    PauseReplay,
     Replay,
     Reschedule,
     Restore,
@@ -131,7 +130,7 @@ def _choose_sender(scenario: Scenario) -> Scenario:
 def _adapt(step: Data, sender: str, rng: Random) -> Iterator[Data]:
     """Yield what a step becomes with a sender."""
     if isinstance(step, Replay) and step.kind == "backfill" and sender in ("notices", "broker"):
-        step = replace(step, kind="reprocess")  # they have no export that could be deduplicated
+        step = replace(step, kind="release")  # they have no export that could be deduplicated
     if isinstance(step, Restore) and sender == "stripe":
         step = Restore(catches_up=rng.random() < 0.5)
     if not isinstance(step, Deliver):
@@ -458,15 +457,16 @@ class _Generator:
         yield self._delivered[-1]
 
     def _replay(self) -> Iterator[Data]:
-        kind = self._pick("rerun", "rerun", "reprocess", "backfill", "event")
+        kind = self._pick("replay", "replay", "release", "backfill", "event")
         yield Deliver(self._rng.randint(101, 120), self._pick(1, 4))
         yield Wait(self._pick(2, 90))
-        if kind == "reprocess":
+        if kind == "release":
             yield Deploy("options", self._pick(*self._ids("handler") or ["h0"]), {})
-        yield Replay(kind, is_approved=self._is_drawn(0.8), **self._some(0.4, rate=(0.2,)))
+        dies_at = None if self._is_drawn(0.8) else 2
+        yield Replay(kind, dies_at=dies_at, **self._some(0.4, rate=(0.2,)))
         if self._is_drawn(0.5):
             yield Wait(self._pick(12, 22))
-            yield from self._pick([PauseReplay()], [self._erasure(), Crash()])
+            yield from self._pick([Replay(kind, dies_at=3)], [self._erasure(), Crash()])
         yield from self._maybe(operate=0.4)
 
     def _erase(self) -> Iterator[Data]:

@@ -37,7 +37,7 @@ INVARIANTS: Final = {
     "incident_is_true": "What an incident says is true",
     "offered_action_works": "Every action that the dashboard offers works",
     "action_applies_once": "An operator's repeated request changes nothing",
-    "replay_is_complete": "An approved replay ends, and skips no event",
+    "replay_is_complete": "A backfill or replay ends, also after a kill, and skips no event",
     "erased_text_is_gone": "After an erasure, no table has its key, or its event's data",
     "safe_deploy_starts": "A deploy that repeats and strands nothing starts",
     "doctor_predicts_startup": "`landed doctor` rejects exactly the releases that do not start",
@@ -135,7 +135,7 @@ class Oracle:
             for work in self._history.works(verb):
                 runs, allowed = self._find(verb, work), 1
                 if work.kind == "handler":
-                    allowed += sum(f.kind in ("rerun", "event") for f in self._find("replayed"))
+                    allowed += sum(f.kind in ("replay", "event") for f in self._find("replayed"))
                     allowed += len(self._find("duplicated", work.of("event")))
                     runs = self._runs_by_notice(work)[-1]
                 elif work.kind == "done":  # an operator can repeat a rejected effect
@@ -564,14 +564,10 @@ class Oracle:
             and not self._find("deployed")
         ]
 
-    def _is_replaying(self, incidents: Incidents) -> bool:
-        is_held = any(one["kind"] in ("draft", "paused") for one in incidents)
-        return not is_held and any(self._skipped(fact) for fact in self._find("replayed"))
-
     def is_waiting(self, incidents: Incidents) -> bool:
         """Return whether more time could still bring something that the model expects."""
         return bool(
-            self._stuck(incidents) or self._abandoned(incidents) or self._is_replaying(incidents)
+            self._stuck(incidents) or self._abandoned(incidents) or self._skipped(incidents)
         )
 
     def next_due_s(self) -> float | None:
@@ -596,9 +592,6 @@ class Oracle:
         )
         if self._find("garbled") and not (is_shown or self._find("erased")):
             fail("work_ends_or_has_an_incident", "a message that cannot be decoded has no incident")
-        for incident in incidents:
-            if incident["kind"] in ("stalled", "approved"):
-                fail("replay_is_complete", f"{incident['subject']} {incident['summary']}")
 
     def _check_repeats(self, work: Work) -> None:
         """Check that an event has a conflict if, and only if, its deliveries differ in a field that counts."""
@@ -619,13 +612,15 @@ class Oracle:
         if is_compared and count_payloads(acknowledged) > 1 and not is_shown:
             fail("work_ends_or_has_an_incident", f"{work} had two payloads, and no incident")
 
-    def _skipped(self, replay: Fact) -> list[Work]:
-        """Return the handlers that a rerun should have run again, and has not."""
-        if replay.kind != "rerun" or any(f.action == "cancel" for f in self._find("resolved")):
+    def _skipped(self, incidents: Incidents) -> list[Work]:
+        """Return the handlers that a complete replay should have run again, and that have not run."""
+        if incidents:  # one may hold up the handlers of a replay
             return []
+        replays = [f.replay for f in self._find("completed_replay") if f.replay.kind == "replay"]
         erased = {fact.item for fact in self._find("erased")}
         return [
             fact.work
+            for replay in replays
             for fact in self._find("ran")
             if fact.work.kind == "handler"
             and fact.number < replay.number
@@ -636,9 +631,9 @@ class Oracle:
             and not self._find("discarded", fact.work)
         ]
 
-    def check_replay(self, replay: Fact, report: dict[str, Any]) -> None:
-        if report["state"] == "completed" and (skipped := self._skipped(replay)):
-            self._history.fail("replay_is_complete", f"it is completed, but skipped {skipped[0]}")
+    def check_replays(self, incidents: Incidents) -> None:
+        if skipped := self._skipped(incidents):
+            self._history.fail("replay_is_complete", f"it is complete, but skipped {skipped[0]}")
 
 
 def _effect_of(done: Work) -> Work:

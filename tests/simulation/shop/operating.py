@@ -26,7 +26,6 @@ ACTIONS: Final = {
     "accept-both": "duplicated",
     "keep-first": "acknowledged",
     "acknowledge": "acknowledged",
-    "approve": "acknowledged",
     "resume": "acknowledged",
 }
 """The fact that each action records about the work that it applies to."""
@@ -38,13 +37,12 @@ _PREFERRED: Final = (
         "retry",
         "release",
         "keep-first",
-        "approve",
         "resume",
     ),
-    *("acknowledge", "discard", "reject", "cancel"),
+    *("acknowledge", "discard", "reject"),
 )
 FINAL_STATES: Final = ("succeeded", "cancelled", "rejected", "given_up", "ignored")
-_NO_TASK: Final = ("quarantined", "conflict", "draft", "paused", "lost_events", "stopped")
+_NO_TASK: Final = ("quarantined", "conflict", "lost_events", "stopped")
 _NEED_A_HANDLER: Final = ("release", "accept-both")
 _FUNCTION: Final = re.compile(r"\b([edjht]\d+)(?:_\d+)?\b")
 _ITEM: Final = re.compile(r"\bi(\d+)\b")

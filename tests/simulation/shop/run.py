@@ -306,23 +306,36 @@ class Run:
                     await self._operator.change_pause("resume", one)
 
     async def _replay(self, step: steps.Replay) -> None:
-        history = self._history
+        history, operator = self._history, self._operator
         if step.kind == "event":
             await self._replay_event()
             return
+        if step.kind == "release":
+            incidents = await operator.incidents()
+            await operator.resolve_all([one for one in incidents if one["kind"] == "quarantined"])
+            return
         since_s = max(history.first("starting").at_s - 60, history.now_s() - generator.DAY)
-        words = ["replay", "create", SOURCE, "--kind", step.kind, "--reason", "a fix"]
-        words += ["--rate", str(step.rate)] if step.rate and step.kind != "backfill" else []
-        words += ["--since", moment(since_s).isoformat()] if step.kind == "rerun" else []
-        with self._export() as file:
-            words += ["--file", file] if step.kind == "backfill" else []
-            draft = await self._command(*words)
-            id = draft["replay_id"]
-            history.record_stored("replayed", kind=step.kind, id=id, since_s=since_s)
-            if step.is_approved or step.kind == "backfill":
-                await self._command("replay", "approve", id, "--plan", draft["plan_digest"])
-            if step.kind == "backfill":
-                await self._deployment.run_command("replay", "start", id)
+        run_command = self._deployment.run_command
+        options = ("--approved-by", "colleague", "--rate", str(step.rate))
+
+        async def run_once(dies_at: int | None) -> tuple[int, Any]:
+            if step.kind == "replay":
+                since = ("--since", moment(since_s).isoformat())
+                return await run_command("replay", SOURCE, *since, *options, dies_at=dies_at)
+            with self._export() as file:
+                return await run_command("backfill", SOURCE, file, *options, dies_at=dies_at)
+
+        if step.dies_at:
+            history.record_stored("replayed", kind=step.kind)
+            with suppress(Killed):
+                await run_once(step.dies_at)
+        fact = history.record_stored("replayed", kind=step.kind, since_s=since_s)
+        code, report = await run_once(None)
+        # It stops at an event whose order key cannot be computed, as while decoding fails.
+        if not (isinstance(report, dict) and "order key" in (report["error"] or "")):
+            if code != 0:
+                history.fail("replay_is_complete", f"landed {step.kind}: {report}")
+            history.record_stored("completed_replay", replay=fact)
 
     @contextmanager
     def _export(self) -> Iterator[str]:
@@ -344,10 +357,6 @@ class Run:
                 await self._operator.request(f"handled/{id}", {"reason": ""}, "preview")
                 key = f"replay {self._history.record_stored('replayed', kind='event').number}"
                 await self._operator.request(f"handled/{id}", {"reason": "a fix"}, key)
-
-    async def _pause_replay(self, _step: object) -> None:
-        for fact in [fact for fact in self._history.find("replayed") if fact.id][-1:]:
-            await self._command("replay", "pause", fact.id)
 
     async def _erase(self, step: steps.Erase) -> None:
         name = f"evt-i{step.item}" if step.is_event else f"i{step.item}"
@@ -461,9 +470,7 @@ class Run:
             left = [f"{one['subject']} {one['summary']}" for one in incidents]
             self._history.fail("offered_action_works", f"resolving never ends {left}")
         oracle.check_recovery(incidents)
-        for fact in self._history.find("replayed"):
-            if fact.id:
-                oracle.check_replay(fact, await self._command("replay", "report", fact.id))
+        oracle.check_replays(incidents)
         landed = self._process().shop.landed
         try:
             await deployment.call(self._process(), asyncio.to_thread(check_records, landed))

@@ -212,15 +212,11 @@ class Resume(Data):
 
 @data
 class Replay(Data):
-    kind: str = "rerun"
-    """``"rerun"``, ``"reprocess"``, ``"backfill"``, or ``"event"`` for the dashboard's button."""
-    rate: float | None = None
-    is_approved: bool = True
-
-
-@data
-class PauseReplay(Data):
-    pass
+    kind: str = "replay"
+    """``"replay"``, ``"backfill"``, ``"release"`` from quarantine, or ``"event"`` for the dashboard's button."""
+    rate: float = 100
+    dies_at: int | None = None
+    """The command is killed after this many commits, and is then run again."""
 
 
 @data

@@ -69,39 +69,12 @@ def test_an_operator_can_run_a_replay_and_resolve_its_quarantined_events_from_th
         "\n".join([stored(1, "paid"), stored(2, "unheard"), stored(3, "unheard")])
     )
     declared = ("--app", "operated_app:landed")
-    create = ("replay", "create", "shop", *declared, "--file", "old.jsonl", "--reason", "outage")
-    code, foreseen = landed(*create, "--dry-run")
-    assert (code, foreseen["accepted"]) == (0, 1)
-    code, draft = landed(*create)
-    assert (code, draft["state"]) == (0, "draft")
-    approve = (
-        "replay",
-        "approve",
-        draft["replay_id"],
-        "--plan",
-        draft["plan_digest"],
-        "--actor",
-        "ann",
-    )
-    # With the variable set as well, a completed run is reported as completed.
+    approval = ("--approved-by", "ann", "--rate", "1000")
+    code, report = landed("backfill", "shop", "old.jsonl", *declared, *approval)
+    assert (code, report["accepted"], report["quarantined"]) == (0, 1, 2)
+    code, report = landed("replay", "shop", "--since", "2020-01-01T00:00Z", *declared, *approval)
+    assert (code, report["replayed"]) == (0, 1)
     monkeypatch.setenv("LANDED_DATABASE_URL", "sqlite:///app.db")
-    assert landed(*approve)[0] == 0
-    code, report = landed("replay", "start", draft["replay_id"], *declared)
-    assert (code, report["state"], report["accepted"], report["quarantined"]) == (
-        0,
-        "completed",
-        1,
-        2,
-    )
-    assert [row["replay_id"] for row in landed("replay", "report")[1]] == [draft["replay_id"]]
-
-    again = ("replay", "create", "shop", *declared, "--kind", "rerun", "--since", "2020-01-01")
-    again = (*again, "--reason", "the function is corrected")
-    foreseen = {"events": 1, "effects": [], "tasks": [], "failures": []}
-    assert landed(*again, "--dry-run") == (0, foreseen)
-    _, draft = landed(*again)
-    assert landed("replay", "approve", draft["replay_id"], "--plan", draft["plan_digest"])[0] == 0
-    assert landed("replay", "start", draft["replay_id"], *declared)[1]["accepted"] == 1
 
     (incident,) = landed("incidents", "list")[1]["incidents"]
     assert (incident["kind"], incident["count"]) == ("quarantined", 2)

@@ -92,7 +92,6 @@ CREATE TABLE landed.landed_quarantine (
     decided_by TEXT,
     decided_at BIGINT,
     decision_reason TEXT,
-    replay_id UUID,
     PRIMARY KEY (receipt_id),
     CONSTRAINT landed_quarantine_decision CHECK (decision IN ('open','released','rejected'))
 );
@@ -106,34 +105,15 @@ CREATE TRIGGER landed_quarantine_immutable BEFORE UPDATE OF receipt_id, reason, 
 CREATE TABLE landed.landed_replays (
     replay_id UUID NOT NULL,
     kind TEXT NOT NULL,
-    label TEXT NOT NULL,
     source TEXT NOT NULL,
     input TEXT NOT NULL,
     requested_by TEXT NOT NULL,
+    approved_by TEXT NOT NULL,
     reason TEXT NOT NULL,
-    approved_by TEXT,
-    plan TEXT NOT NULL,
-    plan_digest BYTEA NOT NULL,
-    state TEXT NOT NULL,
-    pause_reason TEXT,
-    rate_millitokens BIGINT,
-    cursor BIGINT DEFAULT 0 NOT NULL,
-    last_receipt_id UUID,
-    accepted BIGINT DEFAULT 0 NOT NULL,
-    duplicates BIGINT DEFAULT 0 NOT NULL,
-    ignored BIGINT DEFAULT 0 NOT NULL,
-    quarantined BIGINT DEFAULT 0 NOT NULL,
-    conflicts BIGINT DEFAULT 0 NOT NULL,
-    rejected BIGINT DEFAULT 0 NOT NULL,
-    new_effects BIGINT DEFAULT 0 NOT NULL,
-    bucket_millitokens BIGINT DEFAULT 0 NOT NULL,
-    bucket_at BIGINT,
-    created_at BIGINT NOT NULL,
-    changed_at BIGINT NOT NULL,
-    gap_before TEXT,
-    gap_after TEXT,
-    PRIMARY KEY (replay_id),
-    CONSTRAINT landed_replays_state CHECK (state IN ('draft','approved','running','paused','completed','aborted'))
+    started_at BIGINT NOT NULL,
+    ended_at BIGINT,
+    report TEXT,
+    PRIMARY KEY (replay_id)
 );
 
 CREATE TABLE landed.landed_projection_cursors (

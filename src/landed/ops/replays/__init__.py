@@ -1,1 +1,1 @@
-"""Backfills and replays: their plans, their execution, dry runs and gap reports."""
+"""Backfills from a file and replays of retained events. Each runs in the process that starts it."""

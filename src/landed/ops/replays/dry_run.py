@@ -1,4 +1,4 @@
-"""Dry runs of backfills and replays, and the replay of a single event from the dashboard.
+"""Dry runs of backfills and replays.
 
 A dry run handles each event in a transaction that is rolled back (rule H33).
 """
@@ -6,126 +6,119 @@ A dry run handles each event in a transaction that is rolled back (rule H33).
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 from uuid import UUID, uuid4
 
 from sqlalchemy import Connection, exists, select
 
-from landed._internal.task_errors import ActionRejectedError
 from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection
+from landed.db.database import Database
 from landed.db.sessions import CommitGuard
-from landed.db.tables import effect_causes, receipts
+from landed.db.tables import effect_causes
 from landed.db.tables import effects as effect_rows
-from landed.inbox.admission import AdmittedDelivery
 from landed.inbox.events import RejectedDelivery
-from landed.inbox.receipts import StoredReceipt, identity_of
+from landed.inbox.receipts import NewReceipt, StoredReceipt, identity_of
 from landed.inbox.tasks import StoredEvent, event_of, stored_rows
-from landed.ops.audit import Action, Details, perform
-from landed.ops.replays import plans
-from landed.ops.replays.execution import (
-    DeliveryFile,
-    HandledEvents,
-    ReplayContext,
-    chosen_handlers,
-    run_replay,
-    store_admitted,
-)
+from landed.ops.audit import Action, perform
+from landed.ops.replays.backfill import Backfill, Line, store
+from landed.ops.replays.retained import Replay, choose_handlers, load_single, result_of
 from landed.worker.derived_ids import DerivedIds
 from landed.worker.handlers import run_discarded
+from landed.worker.registry import Registry
 from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx
 
-# --- Dry runs
-
 _CallHandler = Callable[[Any, Tx, Any], None]
-_BACKFILL_COUNTS = ("accepted", "duplicates", "ignored", "quarantined", "conflicts", "rejected")
-
-
-class Preview(NamedTuple):
-    """What a replay or backfill would do, as found by running it and rolling it back.
-
-    Attributes:
-        counts: ``events`` for a replay. For a backfill, how many events would be accepted,
-            duplicates, rejected and so on.
-        effects: The effects that would be enqueued, such as ``refund/77``.
-        tasks: What would happen to jobs and outbox messages, such as ``new job expire``.
-        failures: The exceptions that handlers raised, each with its event id and handler name.
-    """
-
-    counts: Mapping[str, int]
-    effects: tuple[str, ...]
-    tasks: tuple[str, ...]
-    failures: tuple[str, ...]
-
-    def to_json(self) -> dict[str, Any]:
-        """Return a dry run's counts, new work and failures as a JSON object."""
-        return {
-            **self.counts,
-            "effects": self.effects,
-            "tasks": self.tasks,
-            "failures": self.failures,
-        }
-
-
-async def preview(
-    replay_context: ReplayContext, plan: plans.ReplayPlan, items: DeliveryFile | HandledEvents
-) -> Preview:
-    """Run a planned replay with all changes rolled back, and return what a real run would do."""
-    run = _DryRun(replay_context, plan)
-    if isinstance(items, HandledEvents):
-        await run.replay(items)
-    else:
-        await run.backfill(items)
-    return Preview(run.counts, tuple(run.effects), tuple(run.tasks), tuple(run.failures))
 
 
 class _RollbackError(Exception):
     """An exception raised on purpose, to roll back the changes that a dry run made."""
 
 
-class _DryRun:
-    def __init__(self, replay_context: ReplayContext, plan: plans.ReplayPlan) -> None:
-        self._context = replay_context
-        self._plan = plan
+class DryRun:
+    """What a backfill or a replay would do, as found by running its handlers and rolling them back.
+
+    Attributes:
+        effects: The effects that would be enqueued, such as ``refund/77``.
+        tasks: What would happen to jobs and outbox messages, such as ``new job expire``.
+        failures: The exceptions that handlers raised, each with its event id and handler name.
+    """
+
+    def __init__(self, database: Database, registry: Registry) -> None:
+        self._database, self._registry = database, registry
         self._fingerprints: dict[bytes, bytes] = {}
-        self.counts: dict[str, int] = {}
         self.effects: dict[str, None] = {}
         self.tasks: list[str] = []
         self.failures: list[str] = []
 
-    async def replay(self, items: HandledEvents) -> None:
-        self.counts = {"events": items.total}
-        for receipt_id in items.read(0, items.total):
-            await self._run_and_roll_back(partial(self._replay_event, receipt_id))
+    def to_json(self) -> dict[str, list[str]]:
+        """Return the new work and the failures as a JSON object."""
+        return {"effects": list(self.effects), "tasks": self.tasks, "failures": self.failures}
 
-    async def backfill(self, items: DeliveryFile) -> None:
-        self.counts = dict.fromkeys(_BACKFILL_COUNTS, 0)
-        verifier = await asyncio.to_thread(self._context.verifier)
-        for start in range(0, items.total, self._context.batch):
-            for item in items.read(start, self._context.batch):
-                delivery = item.admit(
-                    verifier,
-                    source=self._plan.source,
-                    origin=LIVE,
-                    is_stale_approved=self._plan.is_stale_approved,
-                )
-                if isinstance(delivery, RejectedDelivery):
-                    self.counts["rejected"] += 1
-                else:
-                    await self._run_and_roll_back(partial(self._receive, delivery))
+    async def try_line(self, backfill: Backfill, line: Line) -> None:
+        """Try one line of a backfill, and count it in the backfill's report."""
+        admitted = await asyncio.to_thread(backfill.admit, line, LIVE)
+        if isinstance(admitted, RejectedDelivery):
+            backfill.count(line, [admitted])
+            return
+
+        def work(db: AppConnection, call: _CallHandler) -> None:
+            for arrival, result in zip(admitted.arrivals, store(db, admitted), strict=True):
+                if isinstance(arrival, NewReceipt) and isinstance(result, StoredReceipt):
+                    identity, digest = identity_of(db, arrival), arrival.fingerprint.digest
+                    if (first := self._fingerprints.get(identity)) is not None:
+                        # A real run would have stored the earlier delivery of this event in the file.
+                        backfill.report.counts["duplicate" if first == digest else "conflict"] += 1
+                        continue
+                    self._fingerprints[identity] = digest
+                    if result.disposition == "accepted":
+                        row = stored_rows(db.conn, [result.receipt_id])[result.receipt_id]
+                        self._handle(db, call, row, arrival.handlers)
+                backfill.count(line, [result])
+
+        with backfill.rejecting_unstorable(line):
+            await self._run_and_roll_back(work)
+
+    async def try_event(self, replay: Replay, receipt_id: UUID) -> None:
+        """Try one event of a replay, and count it in the replay's report."""
+
+        def work(db: AppConnection, call: _CallHandler) -> None:
+            event = stored_rows(db.conn, [receipt_id]).get(receipt_id)
+            handlers = choose_handlers(db.conn, self._registry, event, replay.selection.handler)
+            if event is not None:
+                self._handle(db, call, event, [handler.name for handler in handlers])
+            replay.report.counts[result_of(event, handlers)] += 1
+
+        await self._run_and_roll_back(work)
+
+    async def try_single(self, actor: str, receipt_id: UUID) -> None:
+        """Try the replay of one event from the dashboard.
+
+        The run is audited, because it calls the application's code and its errors may quote the payload.
+
+        Raises:
+            ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
+        """
+        action = Action(action_id=uuid4(), actor=actor, reason="dry run")
+
+        def audit(db: AppConnection) -> tuple[StoredEvent, list[str]]:
+            event, handlers = load_single(db.conn, self._registry, receipt_id)
+            perform(db, action, "event.preview", f"receipt/{receipt_id}", lambda: ({}, {}))
+            return event, [handler.name for handler in handlers]
+
+        event, names = await self._database.transact(audit)
+        await self._run_and_roll_back(lambda db, call: self._handle(db, call, event, names))
 
     async def _run_and_roll_back(self, work: Callable[[AppConnection, _CallHandler], None]) -> None:
         """Run ``work`` in a transaction that is always rolled back.
 
         The transaction uses an async session if the application has an async handler.
         """
-        context = self._context
-        for handler in context.registry.handlers.values():
+        for handler in self._registry.handlers.values():
             if isinstance(handler.function, AsyncHandler):
-                sessions, bind = handler.function.sessions, context.database.context.on
+                sessions, bind = handler.function.sessions, self._database.context.on
                 await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
                 return
 
@@ -135,36 +128,12 @@ class _DryRun:
 
         with suppress(_RollbackError):
             # It calls the application's handlers, which may take any time.
-            await context.database.with_patience().transact(run)
-
-    def _replay_event(self, receipt_id: UUID, db: AppConnection, call: _CallHandler) -> None:
-        row = stored_rows(db.conn, [receipt_id])[receipt_id]
-        handlers = chosen_handlers(db.conn, self._context.registry, row, self._plan.selection)
-        self._handle(db, call, row, [handler.name for handler in handlers])
-
-    def _receive(self, delivery: AdmittedDelivery, db: AppConnection, call: _CallHandler) -> None:
-        results, rejected = store_admitted(self._context, db, delivery)
-        self.counts["rejected"] += len(rejected)
-        arrivals = [one for one in delivery.arrivals if not isinstance(one, RejectedDelivery)]
-        if len(arrivals) != len(results):
-            return
-        for arrival, result in zip(arrivals, results, strict=True):
-            identity = identity_of(db, arrival)
-            first = self._fingerprints.get(identity)
-            self._fingerprints.setdefault(identity, arrival.fingerprint.digest)
-            (disposition,) = [name for name, count in plans.tally_of([result]).items() if count]
-            if isinstance(result, StoredReceipt) and first is not None:
-                # A real run would have stored the earlier delivery of this event in the file.
-                disposition = "duplicates" if first == arrival.fingerprint.digest else "conflicts"
-            elif isinstance(result, StoredReceipt) and result.disposition == "accepted":
-                row = stored_rows(db.conn, [result.receipt_id])[result.receipt_id]
-                self._handle(db, call, row, arrival.handlers)
-            self.counts[disposition] += 1
+            await self._database.with_patience().transact(run)
 
     def _handle(
         self, db: AppConnection, call: _CallHandler, row: StoredEvent, handlers: Iterable[str]
     ) -> None:
-        registry, receipt_id = self._context.registry, str(row.receipt_id)
+        registry, receipt_id = self._registry, str(row.receipt_id)
         existing = _effects_caused_only_by(db.conn, receipt_id)
         for name in handlers:
             handler = registry.handlers[name]
@@ -204,77 +173,3 @@ def _effects_caused_only_by(conn: Connection, receipt_id: str) -> set[str]:
         )
     )
     return {format_subject(f"{name}/{key}", tenant) for name, key, tenant in rows}
-
-
-# --- Replay of a single event, which is planned, approved and started in one step
-
-
-async def preview_event(replay_context: ReplayContext, actor: str, receipt_id: UUID) -> Preview:
-    """Run a stored event's handlers with all changes rolled back, and return what they would do.
-
-    The run is audited, because it calls the application's code and its errors may quote the payload.
-
-    Raises:
-        ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
-    """
-    plan, items = await asyncio.to_thread(_planned, replay_context, receipt_id)
-    action = Action(action_id=uuid4(), actor=actor, reason="dry run")
-    await replay_context.database.transact(
-        lambda db: perform(db, action, "event.preview", f"receipt/{receipt_id}", lambda: ({}, {})),
-    )
-    return await preview(replay_context, plan, items)
-
-
-async def replay_event(replay_context: ReplayContext, action: Action, receipt_id: UUID) -> None:
-    """Enqueue a stored event so that its handlers run again, and record this in the audit log.
-
-    Calling this again with the same ``action.action_id`` does not enqueue the event twice.
-
-    Raises:
-        ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
-    """
-    plan, items = await asyncio.to_thread(_planned, replay_context, receipt_id)
-
-    def work(db: AppConnection) -> UUID:
-        def create() -> tuple[Details, Details]:
-            by, why = action.actor, action.reason
-            replay_id = plans.create(db, plan, by=by, why=why)
-            plans.approve(db, replay_id, by=by, plan_digest=plan.digest())
-            return {}, {"replay": str(replay_id)}
-
-        done = perform(db, action, "event.reprocess", f"receipt/{receipt_id}", create)
-        return UUID(str(done.after["replay"]))
-
-    replay_id = await replay_context.database.transact(work)
-    await run_replay(replay_context, replay_id, items)
-
-
-def _planned(
-    replay_context: ReplayContext, receipt_id: UUID
-) -> tuple[plans.ReplayPlan, HandledEvents]:
-    query = select(receipts.c.source)
-    mine = query.where(receipts.c.receipt_id == receipt_id)
-    row = replay_context.database.read_sync(lambda db: db.conn.execute(mine).first())
-    if row is None:
-        raise ActionRejectedError(
-            f"There is no event with the receipt id {receipt_id}. It may be beyond the retention period."
-        )
-    since_us = (receipt_id.int >> 80) * 1000  # a UUIDv7 starts with its time in milliseconds
-    plan = plans.ReplayPlan(
-        kind=plans.RERUN,
-        label=str(receipt_id),
-        source=row.source,
-        input="handled",
-        selection={
-            "since_us": since_us,
-            "until_us": since_us + 1000,
-            "event": str(receipt_id),
-        },
-    )
-    newest = replay_context.database.context.new_id()
-    items = HandledEvents(replay_context.database, plan.source, plan.selection, not_after=newest)
-    if not items.total:
-        raise ActionRejectedError(
-            f"Cannot replay event {receipt_id}: it was not handled, or its payload was erased."
-        )
-    return plan, items

@@ -1,0 +1,237 @@
+"""Replays, which pass retained events to their handlers again, for example after a fix.
+
+Effects, jobs and messages are deduplicated. Writes to the application's tables are repeated.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass, replace
+from datetime import UTC, datetime
+from typing import Any, Final
+from uuid import UUID
+
+from sqlalchemy import Connection, Select, select
+
+from landed._internal.task_errors import ActionRejectedError, TooOldError
+from landed.db.connection import AppConnection
+from landed.db.database import Database
+from landed.db.tables import receipts
+from landed.inbox.classification import TYPE_IGNORED
+from landed.inbox.compacted import deleted_until
+from landed.inbox.quarantine import PARSED, reclassify, stored_event
+from landed.inbox.receipts import accept_ignored, handling, take_positions
+from landed.inbox.registry import routes_of, sources_of
+from landed.inbox.tasks import StoredEvent, stored_rows
+from landed.ops.audit import Action, Details, perform
+from landed.ops.replays.runs import REPLAY, Approval, Report, origin_of, record_end, record_start
+from landed.worker import tasks
+from landed.worker.registry import Handler, Registry
+from landed.worker.subscriptions import function_name
+from landed.worker.tasks import all_tasks
+
+COUNTS: Final = ("replayed", "no_handler", "erased", "deleted")
+"""An event is ``deleted`` if retention has deleted it since the replay began."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Selection:
+    """The events of one source that a replay covers, and the handlers that it calls."""
+
+    since_us: int
+    until_us: int
+    """The range of the times of receipt, in microseconds since 1970. The end is excluded."""
+    type: str | None = None
+    handler: str | None = None
+
+
+class Replay:
+    """The replay of a source's events that were handled, or ignored because of their type.
+
+    Raises:
+        TooOldError: Retention has deleted events in the selection's range (rule H38).
+    """
+
+    def __init__(
+        self, database: Database, registry: Registry, source: str, selection: Selection
+    ) -> None:
+        self._database, self._registry, self.selection = database, registry, selection
+        # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
+        first, last = (
+            UUID(int=max(at_us, 0) // 1000 << 80)
+            for at_us in (selection.since_us, selection.until_us)
+        )
+        id = receipts.c.receipt_id
+        query = _replayable().where(receipts.c.source == source, id >= first, id < last)
+        if selection.type is not None:
+            query = query.where(receipts.c.type == selection.type)
+        self._ids = database.read_sync(lambda db: db.conn.scalars(query.order_by(id)).all())
+        # After the selection, so that no deletion can fall between the two.
+        database.read_sync(lambda db: _check_retained(db.conn, source, selection.since_us))
+        self.report = Report(total=len(self._ids))
+        self.report.counts.update(dict.fromkeys(COUNTS, 0))
+
+    def describe(self) -> dict[str, Any]:
+        """Return the selection as JSON."""
+        return asdict(self.selection)
+
+    def items(self) -> Sequence[UUID]:
+        """Return the receipt ids of the selected events, oldest first."""
+        return self._ids
+
+    async def process(self, receipt_id: UUID, origin: str) -> None:
+        """Enqueue one event for its handlers again, and count it in the report.
+
+        Raises:
+            ActionRejectedError: The event's order key cannot be computed.
+            StorageError: The database failed.
+        """
+
+        def work(db: AppConnection) -> str:
+            event = lock_event(db.conn, receipt_id)
+            handlers = choose_handlers(db.conn, self._registry, event, self.selection.handler)
+            if handlers:
+                _enqueue(db, self._registry, receipt_id, handlers, origin)
+            return result_of(event, handlers)
+
+        self.report.counts[await self._database.transact(work)] += 1
+
+
+def received_at(receipt_id: UUID) -> datetime:
+    """Return the time in a receipt id, which as ``since_us`` selects that event and later ones."""
+    seconds, ms = divmod(receipt_id.int >> 80, 1000)
+    return datetime.fromtimestamp(seconds, UTC).replace(microsecond=ms * 1000)
+
+
+def lock_event(conn: Connection, receipt_id: UUID) -> StoredEvent | None:
+    """Return a stored event, which retention then cannot delete. ``None`` means that it has."""
+    query = select(receipts.c.receipt_id).where(receipts.c.receipt_id == receipt_id)
+    conn.execute(query.with_for_update(key_share=True))
+    return stored_rows(conn, [receipt_id]).get(receipt_id)
+
+
+def choose_handlers(
+    conn: Connection, registry: Registry, event: StoredEvent | None, only: str | None
+) -> Sequence[Handler]:
+    """Return an event's handlers, except those that an operator has discarded for it.
+
+    With ``only``, return just the handlers of that name.
+    """
+    if event is None or event.body is None:
+        return []
+    query = select(*all_tasks.c["function", "state"]).order_by(all_tasks.c.task_id)
+    is_its = all_tasks.c.cause_id == event.receipt_id, all_tasks.c.kind != "message"
+    states: dict[str, str] = dict(conn.execute(query.where(*is_its)).all())
+    return [
+        handler
+        for handler in registry.handlers_for(event.source, event.type, event.schema_version)
+        if only in (None, handler.name, function_name(handler.name))
+        and next(filter(None, map(states.get, handler.names)), None) != "cancelled"
+    ]
+
+
+def result_of(event: StoredEvent | None, handlers: Sequence[Handler]) -> str:
+    """Return the name in ``COUNTS`` of what a replay does with an event."""
+    if event is None:
+        return "deleted"
+    if event.body is None:
+        return "erased"
+    return "replayed" if handlers else "no_handler"
+
+
+def load_single(
+    conn: Connection, registry: Registry, receipt_id: UUID
+) -> tuple[StoredEvent, Sequence[Handler]]:
+    """Return an event that an operator has named, with all its handlers, also discarded ones.
+
+    Raises:
+        ActionRejectedError: The event does not exist, was not handled, or its payload was erased.
+    """
+    if (event := lock_event(conn, receipt_id)) is None:
+        raise ActionRejectedError(
+            f"There is no event with the receipt id {receipt_id}. It may be beyond the retention period."
+        )
+    is_handled = conn.scalar(_replayable().where(receipts.c.receipt_id == receipt_id))
+    if not is_handled or event.body is None:
+        raise ActionRejectedError(
+            f"Cannot replay event {receipt_id}: it was not handled, or its payload was erased."
+        )
+    return event, registry.handlers_for(event.source, event.type, event.schema_version)
+
+
+def replay_event(db: AppConnection, registry: Registry, action: Action, receipt_id: UUID) -> None:
+    """Enqueue one stored event for its handlers again, with an audit record.
+
+    Calling this again with the same ``action.action_id`` does not enqueue the event twice.
+
+    Raises:
+        ActionRejectedError: The event cannot be replayed. See ``load_single``.
+    """
+
+    def work() -> tuple[Details, Details]:
+        event, handlers = load_single(db.conn, registry, receipt_id)
+        by = action.actor
+        approval = Approval(actor=by, approved_by=by, reason="", rate_per_s=None)
+        replay_id = record_start(db, REPLAY, event.source, {"event": str(receipt_id)}, approval)
+        if handlers:
+            _enqueue(db, registry, receipt_id, handlers, origin_of(REPLAY, replay_id))
+        record_end(db, replay_id, {"is_complete": True, result_of(event, handlers): 1})
+        return {}, {"replay": str(replay_id)}
+
+    perform(db, action, "event.reprocess", f"receipt/{receipt_id}", work)
+
+
+def _replayable() -> Select[Any]:
+    return select(receipts.c.receipt_id).where(
+        receipts.c.disposition.in_(("accepted", "released", "ignored")),
+        (receipts.c.disposition != "ignored")
+        | (receipts.c.disposition_reason == TYPE_IGNORED.reason),
+        receipts.c.disposition_reason.is_distinct_from(PARSED),
+    )
+
+
+def _check_retained(conn: Connection, source: str, since_us: int) -> None:
+    until_us = deleted_until(conn, source)
+    if until_us is not None and since_us <= until_us:
+        first = datetime.fromtimestamp(until_us // 1_000_000 + 1, UTC)
+        raise TooOldError(
+            f"The replay starts beyond the retention boundary of {source}, so some of its "
+            f"events have been deleted. Use --since {first:%Y-%m-%dT%H:%M:%SZ} or later."
+        )
+
+
+def _enqueue(
+    db: AppConnection,
+    registry: Registry,
+    receipt_id: UUID,
+    handlers: Sequence[Handler],
+    origin: str,
+) -> None:
+    query = select(receipts).where(receipts.c.receipt_id == receipt_id)
+    row = db.conn.execute(query).mappings().one()
+    source = row["source"]
+    accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
+    source_config, position = sources_of(registry)[source], None
+    if source_config.order_by is not None and isinstance(row["body"], bytes):
+        arrival = reclassify(
+            row, stored_event(row, row["body"]), source_config, routes_of(registry, source)
+        )
+        if arrival.routing_error is not None:
+            # Without the error's text, which may quote the payload.
+            raise ActionRejectedError(
+                f"The order key of event {receipt_id} cannot be computed. Check the order_by=, key=, "
+                f"tenant= and decode= options of {source}, and any service that they call."
+            )
+        position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
+    new = [
+        handling(
+            receipt_id,
+            handler.name,
+            event_type=row["type"],
+            origin=origin,
+            position=position,
+            tenant=row["tenant"],
+        )
+        for handler in handlers
+    ]
+    tasks.add(db, [replace(task, key=f"{task.key}:{origin}") for task in new])
