@@ -449,7 +449,7 @@ def once(bench: Bench) -> Iterator[Row]:
 
 @scenario
 def log(bench: Bench) -> Iterator[Row]:
-    """Appends per second to the event log on PostgreSQL, with 1 and with 64 writers."""
+    """Appends per second to the event log on PostgreSQL and SQLite, with 1 and with 64 writers."""
 
     def append(app: App, writers: int, count: int) -> Sample:
         with app.deployment.meter(count) as meter:
@@ -458,6 +458,9 @@ def log(bench: Bench) -> Iterator[Row]:
 
     apps = {
         "Landed": bench.deploy("Landed").start_app("event_log:LandedWriters"),
+        "SQLite": bench.deploy("Landed").start_app(
+            "event_log:LandedWriters", BENCH_LOG_URL=f"sqlite:///{bench.folder}/log.db"
+        ),
         "hand-written": bench.deploy("hand-written").start_app("event_log:TableWriters"),
     }
     for app in apps.values():
@@ -466,6 +469,8 @@ def log(bench: Bench) -> Iterator[Row]:
         measure = partial(append, writers=writers, count=bench.size(count, count // 4))
         samples = bench.interleave(apps, measure)
         yield Row(f"Event log appends, {title}", "per s", samples, "hand-written")
+        samples = {**samples, "Landed": samples["SQLite"]}
+        yield Row(f"Event log appends on SQLite, {title}", "per s", samples, "hand-written")
 
 
 # --- Storage --------------------------------------------------------------------------------------

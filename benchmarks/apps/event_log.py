@@ -1,6 +1,7 @@
 """Durable appends with an expected version, on Landed's event log and on a plain table."""
 
 import asyncio
+import os
 from abc import ABC, abstractmethod
 from uuid import UUID, uuid4
 
@@ -28,7 +29,8 @@ class Writers(ABC):
 
 class LandedWriters(Writers):
     async def open(self) -> None:
-        self.log, self.id = await landed.connect(DATABASE_URL), uuid4()
+        url = os.environ.get("BENCH_LOG_URL", DATABASE_URL)
+        self.log, self.id = await landed.connect(url), uuid4()
 
     async def append(self, aggregate: UUID, version: int) -> None:
         key = AggregateKey(self.id, self.id, aggregate)
