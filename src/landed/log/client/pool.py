@@ -657,6 +657,8 @@ async def _send_read(
     request is retried once, and a second disconnect is returned as ``NotUnderstood``. There is no
     retry if the server is known to support Landed's extensions.
     """
+    if isinstance(request, Probe) and cluster.node(address).has_extensions:
+        kind = Sharing.READ  # this server will not disconnect, and SafeLoop asks after many reads
     ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
     if operation_of(request) not in EXTENSIONS:
         return ended

@@ -465,6 +465,16 @@ async def test_a_broken_connection_is_not_mistaken_for_missing_feed_support():
             await pool.feed(FeedRead(0))
 
 
+async def test_an_info_request_shares_a_connection_once_the_node_is_known_to_support_it():
+    node = HostileNode()
+    async with scene(node, max_connections=1) as pool:
+        await pool.info()
+        node.default = after(1.0, reply())
+        requests = asyncio.gather(pool.read(read(5)), pool.info())
+        await until(lambda: len(node.frames) == 3, within_s=0.5)
+        await requests
+
+
 async def test_a_feed_long_poll_outlasts_the_request_timeout_and_blocks_no_other_request():
     node = HostileNode(script=[[after(20.0, reply())]])
     async with scene(node, request_timeout_s=5.0) as pool:
