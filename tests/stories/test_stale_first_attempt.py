@@ -10,7 +10,7 @@ from landed.log.commands import Accept
 from landed.log.limits import Limits
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import Withdrawal
-from tests.stories.fleet import X, done, fleet, key
+from tests.stories.fleet import X, Y, done, fleet, key
 
 
 @pytest.mark.parametrize("on_old_state", ["raises", "has no events", "is too large", "rejects"])
@@ -36,3 +36,21 @@ async def test_a_retry_on_a_replica_with_stale_cached_state_gets_the_original_re
         first = done(await ahead.withdraw(X, 400, key("K")))
         again = done(await behind.loop.execute(replace(command, decide=decide)))
     assert (again.results, again.versions) == (first.results, first.versions)
+
+
+async def test_a_command_on_a_cached_and_a_new_aggregate_costs_one_write_and_no_read() -> None:
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        done(await a.deposit(X, 1, key("warm")))
+        reads = len(a.log.reads)
+        assert done(await a.transfer(X, Y, 30, key("K"))).versions == (3, 1)
+        assert (len(a.log.reads), len(a.log.writes)) == (reads, 2)
+
+
+async def test_a_first_attempt_does_not_commit_on_an_uncached_aggregate_that_exists() -> None:
+    async with fleet(1) as it:
+        (a,) = it.replicas
+        await it.give(Y, 7)
+        done(await a.deposit(X, 1, key("warm")))
+        outcome = done(await a.transfer(X, Y, 30, key("K")))
+        assert ([one.balance_cents for one in outcome.results], outcome.attempts) == ([71, 37], 1)

@@ -332,7 +332,7 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
             # Skip the read. If a newer event exists, including this request's own, the expected
             # version makes the log reject the write, and the next attempt reads it.
             call.may_skip_read = False
-            if call.policy.scan_horizon_s is None and all(view.version for view in call.views):
+            if call.policy.scan_horizon_s is None and any(view.version for view in call.views):
                 return _check_other_writer(call)
         call.is_fresh = True
         for index, view in enumerate(call.views):
