@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
+from random import Random
 from typing import Any, Final
 
 from landed.log.limits import Limits
@@ -12,7 +13,7 @@ from tests.mutations.mutation import Ground, ReportLine
 from tests.simulation.fleet.bank.domain import Deposit, Transfer
 from tests.simulation.fleet.explore import Finding, simulate
 from tests.simulation.fleet.history import TimelineEntry
-from tests.simulation.fleet.plan import RunPlan, draw
+from tests.simulation.fleet.plan import RunPlan, draw, guaranteed
 from tests.simulation.fleet.report.timeline import format_timeline, record_log
 from tests.support.simulated.faults import CALM, FaultSettings
 
@@ -98,7 +99,7 @@ def _beside_a_foreign_writer(seed: int) -> RunPlan:
     account = plan.accounts[0]
     requests = [
         replace(request, order=Deposit(account, request.order.amount_cents))
-        if isinstance(request.order, Transfer)
+        if isinstance(request.order, Transfer) or request.guarantor
         else replace(request, order=replace(request.order, account=account))
         for callers in plan.callers
         for request in callers
@@ -122,6 +123,12 @@ def _on_one_slow_aggregate(seed: int) -> RunPlan:
     return replace(
         plan, writer_keys=plan.writer_keys[:1], operations_max=30, pause_s=0.05, faults=faults
     )
+
+
+def _with_guarantors(seed: int) -> RunPlan:
+    """Callers that hardly pause, and whose withdrawals depend on each other's accounts."""
+    plan = guaranteed(_two_replicas(seed), Random(seed))
+    return replace(plan, pause_s=0.01, writer_keys=())
 
 
 def _ground(name: str, draw: Draw) -> Ground:
@@ -263,4 +270,5 @@ FLEET: Final = _ground("fleet", _two_replicas)
 FILE: Final = _ground("fleet on a file", _on_a_file)
 POWER_CUTS: Final = _ground("fleet with power cuts", _with_power_cuts)
 BESIDE: Final = _ground("beside a foreign writer", _beside_a_foreign_writer)
+GUARANTEED: Final = _ground("with guarantors", _with_guarantors)
 CROWDED: Final = _ground("two writers at one aggregate", _on_one_slow_aggregate)

@@ -139,7 +139,7 @@ def acknowledged_before_durable(swap: Swap) -> None:
 @_rule(
     rule="A rolled-back change leaves no trace in the uncommitted state",
     patch="a failed flush leaves its heads accepted",
-    caught_by="the_run_ended_with_an_error",
+    caught_by="every_request_completes_without_faults",
 )
 def nothing_rolled_back(swap: Swap) -> None:
     def nothing(self: UncommittedState) -> None:

@@ -17,7 +17,7 @@ from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import End, Step, StepResult, choose_final_state
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Read
-from tests.mutations.hunt_in_fleets import BESIDE, FLEET
+from tests.mutations.hunt_in_fleets import BESIDE, FLEET, GUARANTEED
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 from tests.support.simulated.event_loop import sim_loop
 
@@ -186,7 +186,10 @@ def writes_without_guard(swap: Swap) -> None:
     async def unguarded(call: Any) -> StepResult:
         saw = await decide(call)
         if saw is StepResult.ACCEPTED:
-            parts = tuple(part._replace(expected_version=None) for part in call.write.parts)
+            parts = tuple(
+                part._replace(expected_version=None) if part.events else part
+                for part in call.write.parts
+            )
             call.write = call.write._replace(parts=parts)
         return saw
 
@@ -255,6 +258,22 @@ def event_id_of_a_call(swap: Swap) -> None:
     swap(Execution, "__init__", minting)
 
 
+@_rule(
+    rule="A write expects the version of a target that it skips",
+    patch="parts without events are left out of the write",
+    caught_by="a_guarantor_covers_the_withdrawal",
+    ground=GUARANTEED,
+)
+def skipped_target_not_guarded(swap: Swap) -> None:
+    write = Pool.write
+
+    async def unguarded(self: Pool, sent: Any, *, timeout_s: float | None = None) -> Any:
+        parts = tuple(part for part in sent.parts if part.events)
+        return await write(self, sent._replace(parts=parts), timeout_s=timeout_s)
+
+    swap(Pool, "write", unguarded)
+
+
 LOOPS: Final[tuple[Mutation, ...]] = (
     pool_sends_again,
     unknown_is_not_sent,
@@ -270,4 +289,5 @@ LOOPS: Final[tuple[Mutation, ...]] = (
     unknown_not_reported,
     client_id_of_a_replica,
     event_id_of_a_call,
+    skipped_target_not_guarded,
 )

@@ -16,7 +16,7 @@ from tests.simulation.fleet.plan import draw
 from tests.simulation.fleet.report.timeline import format_timeline, record_log
 
 SEEDS = 30
-RARE = (58, 311, 583)
+RARE = (47, 58, 199, 311, 583)
 """Runs that went through what few others do."""
 MANY = 2000
 

@@ -22,9 +22,9 @@ from landed.log.commands import (
 )
 from landed.log.commands import loop as write_loop
 from landed.log.commands import steps as write_steps
-from landed.log.commands.catch_up import CatchUpReader
+from landed.log.commands.catch_up import CatchUpReader, KnownLog
 from landed.log.commands.locks import AggregateLocks
-from landed.log.commands.steps import Execution, KnownLog
+from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import TRANSITIONS, End, NextSequence, Step, StepResult
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
@@ -49,7 +49,7 @@ _ADVANCE: Final = MemoryProjection.advance
 BEGAN_MS: Final = 1_000
 """Server time of what would be version 0."""
 _NO_MATTER: Final = frozenset(
-    {"command", "reader", "identity", "policy", "known_log", "locks", "on_event", "event_id"}
+    {"command", "reader", "identity", "policy", "locks", "on_event", "event_id"}
     | {"detail", "retry_after_s", "attempts", "taken", "rejection"}
 )
 """Attributes of a call that are made anew for each step, or change nothing here: words for people,
@@ -326,16 +326,20 @@ def _call(
 ) -> Execution[int, int]:
     log: Any = _PresentLog(batches, response)
     reader = CatchUpReader(
-        log, projection, _Sums(), _OURS, lambda: 0.0, 1e9, _POLICY.attempt_timeout_s
+        log,
+        projection,
+        _Sums(),
+        _OURS,
+        lambda: 0.0,
+        1e9,
+        _POLICY.attempt_timeout_s,
+        KnownLog(is_known=True),
     )
-    known_log = KnownLog()
-    known_log.is_known = True
     return Execution(
         command(request),
         reader,
         identity=_IDENTITY,
         policy=_POLICY,
-        known_log=known_log,
         locks=AggregateLocks(),
         on_event=ignore_event,
     )

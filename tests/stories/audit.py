@@ -27,6 +27,7 @@ class CompletedCall:
 
 
 def accounts_of(order: BankOrder) -> tuple[UUID, ...]:
+    """The accounts that an order changes."""
     return (order.source, order.target) if isinstance(order, Transfer) else (order.account,)
 
 

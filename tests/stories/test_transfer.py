@@ -120,7 +120,7 @@ async def test_a_transfer_is_retried_if_another_request_took_its_client_sequence
         pause.go_on()
         assert _balances(await request) == (71, 30)
         assert a.owner_queries() == ["held by another request"]
-        assert [part.events[0].client_seq for part in a.log.writes[-1].parts] == [3, 1]
+        assert [part.events[0].client_seq for part in a.log.writes[-1].parts[:2]] == [3, 1]
 
 
 async def test_a_transfer_returns_unknown_if_its_client_sequence_is_used_but_no_event_with_it_is_found() -> (

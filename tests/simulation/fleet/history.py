@@ -12,7 +12,7 @@ from landed.log.commands import Command, CommandOutcome, Done
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
 from tests.simulation.fleet.bank.decide import AccountResponse, command_of
-from tests.simulation.fleet.bank.domain import Transfer, account_key
+from tests.simulation.fleet.bank.domain import Transfer, Withdrawal, account_key
 from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import Filed
 from tests.simulation.fleet.subject import Intent, Subject
@@ -52,12 +52,19 @@ class CallerRequest:
 
     @property
     def targets(self) -> tuple[AggregateKey, ...]:
-        """The accounts it changes, in the order of its command's targets."""
+        """The accounts it changes, in the order of its command's targets. A guarantor is not one."""
         if isinstance(self.order, Intent):
             return self.order.targets
         if isinstance(self.order, Transfer):
             return (account_key(self.order.source), account_key(self.order.target))
         return (account_key(self.order.account),)
+
+    @property
+    def guarantor(self) -> AggregateKey | None:
+        """The account that it only reads, which is the last target of its command."""
+        if isinstance(self.order, Withdrawal) and self.order.guarantor is not None:
+            return account_key(self.order.guarantor)
+        return None
 
 
 @dataclass(slots=True)

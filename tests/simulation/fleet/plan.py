@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import count
 from random import Random
 from typing import Any, Final, Literal
 from uuid import UUID
@@ -40,6 +41,8 @@ _WRITERS_SERVICE: Final = UUID("bed00000-0000-4000-8000-000000000001")
 _ACCOUNTS_MAX: Final = 3
 _CROWDS: Final = 0.03
 """The share of runs in which many want the same two accounts at once."""
+_GUARANTEED: Final = 0.15
+"""Of the runs without random writers, the share in which most withdrawals have a guarantor."""
 _CROWD_MIN: Final = 4
 """Callers of such a run at least."""
 _CALLERS_MAX: Final = 3
@@ -100,6 +103,9 @@ class RunPlan:
     """Longest time for which a host stands still."""
     has_foreign_writer: bool
     """Another service writes to the same accounts, under its own client id."""
+    has_log_identity: bool
+    """The replicas can read the log's identity. Otherwise their writes have no epoch guard, as on a
+    Celeriant server, and a write of one event takes the engine's fast path."""
     writer_keys: tuple[AggregateKey, ...]
     """Aggregates that random writers write, trim and delete; none in most runs."""
     operations_max: int
@@ -171,11 +177,16 @@ def draw(
         resend=draw_probability(harder, 0.8),
         copy=draw_probability(harder, 0.3),
         has_foreign_writer=rng.random() < 0.25 and subject is None,
+        has_log_identity=Random(f"{seed}/identity").random() < 0.7,
         **_draw_writers(seed, is_wanted=subject is None),
         **_draw_views(seed, policy),
     )
     crowd = Random(f"{seed}/crowd")  # likewise apart
-    return crowded(plan, crowd) if crowd.random() < _CROWDS else plan
+    if crowd.random() < _CROWDS:
+        return crowded(plan, crowd)
+    backing = Random(f"{seed}/backing")  # likewise
+    is_plain = subject is None and not plan.writer_keys
+    return guaranteed(plan, backing) if is_plain and backing.random() < _GUARANTEED else plan
 
 
 def _draw_policy(rng: Random) -> RetryPolicy:
@@ -293,6 +304,30 @@ def crowded(plan: RunPlan, rng: Random) -> RunPlan:
     # One batch a page in half of them, so that folding anew takes several steps.
     limits = Limits(max_response_size=rng.choice((_ONE_BATCH, Limits().max_response_size)))
     return replace(crowd, callers=callers, faults=CALM, disturb_every_s=0.0, limits=limits)
+
+
+def guaranteed(plan: RunPlan, rng: Random) -> RunPlan:
+    """Two accounts that guarantee each other's withdrawals, while their balances rise and fall.
+
+    Each caller first deposits, because a withdrawal that is rejected at once sends no write.
+    """
+    accounts = (UUID(int=1), UUID(int=2))
+    numbers = count(1)
+
+    def request(order: BankOrder) -> CallerRequest:
+        return CallerRequest(next(numbers), EventId(UUID(int=rng.getrandbits(127) | 1)), order)
+
+    def draw_order() -> BankOrder:
+        account, other = rng.sample(accounts, 2)
+        cents = rng.randint(1, 100)
+        backed = Withdrawal(account, cents, other)
+        return rng.choice((backed, backed, Withdrawal(account, cents), Deposit(account, cents)))
+
+    callers = tuple(
+        tuple(map(request, (Deposit(accounts[at % 2], 100), *(draw_order() for _ in range(3)))))
+        for at in range(rng.randint(2, _CALLERS_MAX))
+    )
+    return replace(plan, accounts=accounts, callers=callers)
 
 
 def _draw_deposit(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:

@@ -6,15 +6,17 @@ S8). The expected version of a write is the version that its attempt read up to.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, Generic, NamedTuple, TypeVar
+from uuid import UUID
 
 from landed._internal.errors import StorageError
 from landed.log.client.base import Log, LogInfo
 from landed.log.commands.models import FaultKind
 from landed.log.errors import (
     AggregateMissingError,
+    NoFeedError,
     ReadFailedError,
     ReadTimeoutError,
     TrimmedError,
@@ -23,7 +25,7 @@ from landed.log.errors import (
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import Batch, Details, Page, Read, ReadFilters
 from landed.log.projections import Folded, OwnWrites, VersionGap, fold_page, from_snapshot
-from landed.log.projections.base import Domain, Projection, View, fingerprint_in
+from landed.log.projections.base import Advance, Domain, Projection, View, fingerprint_in
 
 # --- Catch-up: folding an aggregate's new events while searching them for the current request.
 
@@ -45,11 +47,28 @@ class CannotFold(NamedTuple):
     code: int = 0
 
 
+Epoch = tuple[UUID, int]
+"""A log's id and its restore epoch."""
+
+
+@dataclass(slots=True)
+class KnownLog:
+    """The identity of the log from which the cached states come (rule S32).
+
+    A restored log can have other events under the same version, so every write names this identity.
+    """
+
+    is_known: bool = False
+    """Whether the projection is bound to ``epoch``. Any failure resets it, to force a new check."""
+    epoch: Epoch | None = None
+    """None if the server does not report it. The object is replaced only when the value changes."""
+
+
 @dataclass(slots=True)
 class CatchUpReader(Generic[S]):
     """A reader that fetches an aggregate's new events within one command's deadline.
 
-    Do not modify its attributes.
+    It remembers which log the loaded states come from. Do not modify its attributes.
     """
 
     log: Log
@@ -60,6 +79,70 @@ class CatchUpReader(Generic[S]):
     """Returns the event loop's time in seconds."""
     deadline_at: float
     attempt_timeout_s: float
+    known_log: KnownLog
+    epoch: Epoch | None = None
+    """The identity of the log when the states were last loaded."""
+
+    was_known: bool = False
+    """Whether the projection was bound to that log at the time."""
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether a restore or a replacement of the log was noticed after the states were loaded."""
+        # Compared by identity, so that a change and its reversal also count.
+        return self.epoch is not self.known_log.epoch
+
+    @property
+    def must_verify(self) -> bool:
+        """Whether to call ``verify_log`` and load the states again before using them."""
+        return not self.was_known or self.is_outdated
+
+    async def verify_log(self) -> None:
+        """Read the log's identity, and drop the cached states if it has changed.
+
+        Raises:
+            LandedError: The request or the projection failed.
+        """
+        known = self.known_log
+        try:
+            info = await self.info()
+        except NoFeedError as error:
+            # Two lost connections look the same to a pool, and must not turn the guard off.
+            if known.epoch is not None:
+                raise ReadFailedError(
+                    "The server no longer reports the log's identity. If it was replaced by "
+                    "another kind of server, restart this process."
+                ) from error
+            known.is_known = True
+            return
+        epoch = info.log_id, info.restore_epoch
+        if epoch != known.epoch:
+            # Set before the projection changes, so that running calls store nothing in the new one.
+            known.epoch, known.is_known = epoch, False
+        if not known.is_known:
+            await self.projection.bind_log(log_id=info.log_id, restore_epoch=info.restore_epoch)
+            if epoch != known.epoch:
+                raise ReadFailedError("The log was restored while its identity was being checked.")
+            known.is_known = True
+
+    async def was_restored(self) -> bool:
+        """Ask the log whether it was restored or replaced after the states were loaded."""
+        if self.epoch is not None:
+            await self.verify_log()
+        return self.is_outdated
+
+    def load(
+        self, keys: Sequence[AggregateKey], event_id: EventId | None
+    ) -> Awaitable[tuple[View[S], ...]]:
+        """Load cached states, and remember the log that they come from."""
+        self.epoch, self.was_known = self.known_log.epoch, self.known_log.is_known
+        return self.projection.load(keys, event_id, self.domain)
+
+    def advance(self, step: Advance[S]) -> Awaitable[bool]:
+        """Update the projection, or raise ``ReadFailedError`` if it now belongs to another log."""
+        if self.is_outdated:
+            raise ReadFailedError(f"The log was restored while {step.key} was being read.")
+        return self.projection.advance(step)
 
     def timeout_s(self) -> float:
         """Return the timeout in seconds for a command's next read from the log.
@@ -183,7 +266,7 @@ async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bo
     """
     step = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
-        is_taken = await reader.projection.advance(step)
+        is_taken = await reader.advance(step)
     except StorageError:
         if folded.view.own_result is None:
             raise

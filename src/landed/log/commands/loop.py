@@ -13,7 +13,7 @@ from typing import Final, Generic, TypeVar
 from landed._internal.errors import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.client.base import Log, for_decisions
-from landed.log.commands.catch_up import CannotFold, CatchUpReader, catch_up
+from landed.log.commands.catch_up import CannotFold, CatchUpReader, KnownLog, catch_up
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.models import (
     Applied,
@@ -31,7 +31,7 @@ from landed.log.commands.models import (
     Unavailable,
     Unresolved,
 )
-from landed.log.commands.steps import STEPS, Execution, KnownLog
+from landed.log.commands.steps import STEPS, Execution
 from landed.log.commands.transitions import (
     TRANSITIONS,
     End,
@@ -114,7 +114,6 @@ class SafeLoop(Generic[S]):
             self._reader(),
             identity=self.identity,
             policy=self.policy,
-            known_log=self._known_log,
             locks=self._locks,
             on_event=self._on_event,
         )
@@ -149,22 +148,26 @@ class SafeLoop(Generic[S]):
         Args:
             key: The aggregate's key.
             at_least: The lowest acceptable version. A cached state at this version or later is
-                returned without reading the log. If the log has not reached this version, its
-                latest state is returned.
+                returned without a request to the log, and so without noticing a restore. If the log
+                has not reached this version, its latest state is returned.
 
         Returns:
             The state and its version (0 if it was never written), or the reason for the failure.
         """
         reader = self._reader()
         try:
-            (view,) = await self._projection.load((key,), None, self._domain)
+            (view,) = await reader.load((key,), None)
             if at_least is not None and view.version >= at_least:
                 return StateAt(view.state, view.version)
-            if not self._known_log.is_known:
-                await self._known_log.verify(reader, self._projection)
-                (view,) = await self._projection.load((key,), None, self._domain)
+            if reader.must_verify:
+                await reader.verify_log()
+                (view,) = await reader.load((key,), None)
             # Verify "not found", so that a deleted aggregate is not returned as an empty one.
             caught_up = await catch_up(reader, view, None, verify_missing=True)
+            # A read cannot show that the log has other events under the cached versions (rule S32).
+            while view.version and await reader.was_restored():
+                (view,) = await reader.load((key,), None)
+                caught_up = await catch_up(reader, view, None, verify_missing=True)
         except LandedError as error:
             self._known_log.is_known = False
             if after_read(error) is StepResult.READ_FAILED:
@@ -184,6 +187,7 @@ class SafeLoop(Generic[S]):
             now,
             now() + self.policy.deadline_s,
             self.policy.attempt_timeout_s,
+            self._known_log,
         )
 
     async def _back_off(self, call: Execution[S, R], back_to: Step) -> bool:

@@ -88,16 +88,22 @@ class Command(Generic[S, R]):
     derive the same fingerprint from the events.
     """
     targets: tuple[AggregateKey, ...]
-    """The aggregates to change atomically. A command with duplicate targets is rejected."""
+    """The aggregates to change atomically, at most 4,095. Duplicate targets are rejected."""
     decide: Callable[[tuple[S, ...]], Decision]
     """Takes the targets' states in order.
 
-    Returns a ``Reject``, or at least one event per target.
+    Returns a ``Reject``, or at least one event per target unless ``may_skip_targets`` is set.
     """
     respond: Callable[[AggregateKey, S, int], R]
     """Builds the result for one target from its key, and its state and version after the write."""
     malformed: Reject | None = None
     """A validation error that does not depend on state. If set, it is returned without a read."""
+    may_skip_targets: bool = False
+    """Whether ``decide`` may return no events for a target other than the first.
+
+    The write then commits only if that target is unchanged. No result is stored for it, so a retry
+    gets its current state, and the source ``REBUILT``. A Celeriant server rejects such a write.
+    """
 
     def __post_init__(self) -> None:
         if not self.targets:

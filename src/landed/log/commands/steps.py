@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
 from collections.abc import Sequence as Seq
+from contextlib import suppress
 from types import MappingProxyType
 from typing import Any, Final, Generic, TypeVar
 
@@ -16,6 +17,7 @@ from landed.log.commands.catch_up import (
     CannotFold,
     CatchUpReader,
     ForeignEvent,
+    KnownLog,
     OwnEvent,
     catch_up,
     find_owner,
@@ -56,6 +58,7 @@ from landed.log.errors import (
 )
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Event, Part, Write
+from landed.log.model.validation import WRONG_EPOCH, build_epoch_guard
 from landed.log.projections.base import (
     Advance,
     Projection,
@@ -69,37 +72,6 @@ from landed.log.projections.base import (
 
 S = TypeVar("S")
 R = TypeVar("R")
-
-
-class KnownLog:
-    """A guard against using cached aggregate states after the log was replaced or restored.
-
-    The log's identity is checked on first use. Replacing or restoring a log breaks the connection,
-    so the check is repeated after any failure.
-    """
-
-    __slots__ = ("is_known",)
-
-    def __init__(self) -> None:
-        self.is_known = False
-
-    async def verify(self, reader: CatchUpReader[S], projection: Projection[S]) -> None:
-        """Check that the cached aggregate states come from the connected log. Drop them if not.
-
-        A log that was restored from a backup counts as a different log. A server that does not
-        report its id is accepted.
-
-        Raises:
-            LandedError: The request failed. Retry the call.
-        """
-        try:
-            info = await reader.info()
-        except LandedError as error:
-            if after_read(error) is StepResult.READ_FAILED:
-                raise
-        else:
-            await projection.bind_log(log_id=info.log_id, restore_epoch=info.restore_epoch)
-        self.is_known = True
 
 
 class Execution(Generic[S, R]):
@@ -139,7 +111,7 @@ class Execution(Generic[S, R]):
     """Attempts that lost to a write that may not be durable. If its flush fails, a delayed duplicate
     of such an attempt can still land."""
     versions: tuple[int, ...] = ()
-    """The committed versions in the order of the targets, or empty if the server omits them."""
+    """The committed versions of the targets with events, in order, or empty if the server omits them."""
 
     last_sent: StepResult | None = None
     last_failure: StepResult = StepResult.NOT_SENT
@@ -158,7 +130,6 @@ class Execution(Generic[S, R]):
         *,
         identity: ServiceIdentity,
         policy: RetryPolicy,
-        known_log: KnownLog,
         locks: AggregateLocks,
         on_event: EventCallback,
     ) -> None:
@@ -167,7 +138,6 @@ class Execution(Generic[S, R]):
         self.reader = reader
         self.identity = identity
         self.policy = policy
-        self.known_log = known_log
         self.locks = locks
         self.on_event = on_event
         self.views: tuple[View[S], ...] = ()
@@ -179,8 +149,16 @@ class Execution(Generic[S, R]):
         return self.reader.projection
 
     @property
+    def known_log(self) -> KnownLog:
+        """The identity of the log from which the cached states come."""
+        return self.reader.known_log
+
+    @property
     def may_commit(self) -> bool:
         """Whether an earlier write attempt, or a delayed duplicate of it, may still be committed."""
+        if self.command.may_skip_targets:
+            # A newer version of a skipped target proves nothing until ``evaluate`` (rule S34).
+            return bool(self.unknown or self.rejected)
         return bool(self.unknown) or any(can_commit(one, self.views) for one in self.rejected)
 
     @property
@@ -239,6 +217,8 @@ def write_failed(call: Execution[S, R], error: LandedError) -> StepResult:
             call.known_log.is_known = False
         case StepResult.TAKEN:
             call.taken = error if isinstance(error, SequenceTakenError) else None
+        case StepResult.CONFLICT if _is_wrong_epoch(error):
+            call.known_log.is_known = False
         case StepResult.CONFLICT:
             if isinstance(error, VersionConflictError) and suggests_deletion(error, call.views):
                 call.verify_missing = True
@@ -256,6 +236,10 @@ def write_failed(call: Execution[S, R], error: LandedError) -> StepResult:
         case _:
             pass
     return result
+
+
+def _is_wrong_epoch(error: LandedError) -> bool:
+    return isinstance(error, VersionConflictError) and error.actual == WRONG_EPOCH
 
 
 def _retry_after_s(error: LandedError) -> float:
@@ -317,14 +301,14 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
     reader, targets = call.reader, call.command.targets
     call.broken = None
     try:
-        call.views = await reader.projection.load(targets, call.event_id, reader.domain)
+        call.views = await reader.load(targets, call.event_id)
         result = _recognize(call)
         if result is not _NO_HIT:
             return result
-        if not call.known_log.is_known:
-            await call.known_log.verify(reader, reader.projection)
+        if reader.must_verify:
+            await reader.verify_log()
             # Another call may have folded the request meanwhile, so check before reading past it.
-            call.views = await reader.projection.load(targets, call.event_id, reader.domain)
+            call.views = await reader.load(targets, call.event_id)
             result = _recognize(call)
             if result is not _NO_HIT:
                 return result
@@ -335,7 +319,12 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
             if call.policy.scan_horizon_s is None and any(view.version for view in call.views):
                 return _check_other_writer(call)
         call.is_fresh = True
-        for index, view in enumerate(call.views):
+        views = list(enumerate(call.views))
+        if call.command.may_skip_targets:
+            # An attempt leaves no trace in a target that it skipped. If that target has changed,
+            # only a later read of the first target proves that it did not commit (rule S34).
+            views.reverse()
+        for index, view in views:
             caught_up = await catch_up(
                 reader, view, call.event_id, verify_missing=call.verify_missing
             )
@@ -350,7 +339,7 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
             if caught_up.own_result is not None:
                 return _recognize(call)
         if call.broken is not None:
-            return StepResult.BROKEN
+            return await _check_log(call) or StepResult.BROKEN
         if call.policy.scan_horizon_s is not None and not call.has_scanned:
             result = await _scan(call, call.policy.scan_horizon_s)
             if result is not _NO_HIT:
@@ -388,11 +377,30 @@ async def evaluate(call: Execution[S, R]) -> StepResult:
 async def decide(call: Execution[S, R]) -> StepResult:
     """Run the command's business rules and build the write."""
     try:
-        return _decide(call)
+        result = _decide(call)
     except Exception:
-        if call.is_fresh:
-            raise
-        return StepResult.STALE  # a stale state may lack something that the request refers to
+        if not call.is_fresh:
+            return StepResult.STALE  # a stale state may lack something that the request refers to
+        if (failure := await _check_log(call)) is not None:
+            return failure
+        raise
+    if result is _ACCEPTED or result is StepResult.STALE:
+        return result
+    return await _check_log(call) or result
+
+
+async def _check_log(call: Execution[S, R]) -> StepResult | None:
+    """Return None if the command's states come from the log that is running now, or else a failure.
+
+    An outcome without a write needs this check, because no epoch guard protects it (rule S32).
+    """
+    try:
+        if not await call.reader.was_restored():
+            return None
+    except LandedError as error:
+        return read_failed(call, error)
+    call.detail = "The log was restored or replaced while the command was running."
+    return StepResult.READ_FAILED
 
 
 def _decide(call: Execution[S, R]) -> StepResult:
@@ -403,14 +411,14 @@ def _decide(call: Execution[S, R]) -> StepResult:
             return StepResult.STALE
         call.rejection = decision
         return StepResult.REJECTED_WHILE_UNKNOWN if call.may_commit else StepResult.REJECTED
-    _check_shape(decision, len(views))
+    _check_shape(decision, command)
     if call.is_deriving:
         client_seqs = tuple([next_seq(view) for view in views])
         call.is_deriving = False
     else:
         client_seqs = call.attempt.client_seqs
     fold, event_id = call.reader.domain.fold, call.event_id
-    guards, parts, states = [], [], []
+    guards, parts, states, skipped = [], [], [], []
     for view, first_seq, proposed in zip(views, client_seqs, decision.events, strict=True):
         key, state, version = view[:3]
         events = []
@@ -424,8 +432,14 @@ def _decide(call: Execution[S, R]) -> StepResult:
         states.append(state)
         # The expected version comes from this attempt's view. Only version 0 may create.
         guards.append(version)
-        parts.append(_tuple_new(Part, (key, tuple(events), version, version == 0, True)))
-    call.attempt = _tuple_new(Attempt, (client_seqs, tuple(guards)))
+        is_written = bool(events)
+        if not is_written:
+            skipped.append(len(states) - 1)
+        part = (key, tuple(events), version, is_written and version == 0, is_written)
+        parts.append(_tuple_new(Part, part))
+    if (epoch := call.reader.epoch) is not None:
+        parts.append(build_epoch_guard(views[0].key.org, *epoch))
+    call.attempt = _tuple_new(Attempt, (client_seqs, tuple(guards), tuple(skipped)))
     call.next_states = tuple(states)
     call.write = _tuple_new(Write, (call.identity.client_id, tuple(parts), None))
     return _ACCEPTED
@@ -448,7 +462,7 @@ async def send(call: Execution[S, R]) -> StepResult:
         elif result is StepResult.REGRESSED:
             result = await _classify_lower_version(call)
         is_reversible = result is StepResult.CONFLICT or call.last_sent in _REVERSIBLE
-        if is_reversible and call.attempt not in call.rejected:
+        if is_reversible and not _is_wrong_epoch(error) and call.attempt not in call.rejected:
             call.rejected = (*call.rejected, call.attempt)
         return result
     call.versions = written.versions
@@ -463,18 +477,23 @@ async def record(call: Execution[S, R]) -> StepResult:
     applied the next time the aggregate is read. See rule S14 in docs/development/rules.
     """
     assert call.write is not None
+    parts = call.write.parts[: len(call.views)]  # without the epoch guard
     expected = next_versions(call.attempt)
     versions = call.versions or expected
+    committed = iter(versions)
     fingerprint = bytes(call.command.fingerprint)
     # Counted from the send, so that a pause of this process does not extend the window.
     life_ms = max(0.0, call.policy.life_ms - (call.reader.now() - call.sent_at) * 1000)
     steps: list[Advance[S]] = []
-    for index, part in enumerate(call.write.parts):
-        state, version = call.next_states[index], versions[index]
+    for index, part in enumerate(parts):
+        state = call.next_states[index]
+        version = next(committed) if part.events else call.attempt.guards[index]
         recorded: RecordedResult[S] = _tuple_new(
             RecordedResult, (state, version, fingerprint, True, None)
         )
         call.recorded_results[index] = recorded
+        if not part.events:
+            continue
         entry = _tuple_new(ResultEntry, (call.event_id, recorded, life_ms))
         base, newest_ms = call.attempt.guards[index], call.views[index].newest_ms
         client_seq = part.events[-1].client_seq
@@ -483,7 +502,8 @@ async def record(call: Execution[S, R]) -> StepResult:
     if len(steps) > 1:
         steps.sort(key=lambda step: step.key)
     try:
-        await call.projection.record(steps)
+        if not call.reader.is_outdated:
+            await call.projection.record(steps)
     except StorageError as error:
         call.on_event("loop.record_failed", {"event_id": call.event_id, "detail": str(error)})
     if versions != expected:
@@ -503,7 +523,7 @@ async def verify(call: Execution[S, R]) -> StepResult:
 
     See rule S20 in docs/development/rules.
     """
-    result = await _find_owners(call, call.attempt, tuple(range(len(call.attempt.client_seqs))))
+    result = await _find_owners(call, call.attempt, call.attempt.written)
     if result is StepResult.UNWRITTEN:
         await _raise_floors(call)
     return result
@@ -515,6 +535,17 @@ async def resolve(call: Execution[S, R]) -> StepResult:
     If the result is not cached, the aggregate's events are read to find or rebuild it.
     """
     call.is_committed = True
+    result = await _collect_results(call)
+    if result in (StepResult.BEHIND, StepResult.BROKEN):
+        # A cached result may be that of a write that a restore has lost.
+        with suppress(LandedError):
+            if await call.reader.was_restored():
+                call.is_committed, call.committed_at = False, {}
+                return StepResult.STALE
+    return result
+
+
+async def _collect_results(call: Execution[S, R]) -> StepResult:
     reader = call.reader
     try:
         for index, key in enumerate(call.command.targets):
@@ -530,7 +561,8 @@ async def resolve(call: Execution[S, R]) -> StepResult:
                 view = caught_up
             recorded = view.own_result
             if recorded is None:
-                version = call.committed_at.get(index, 1)
+                may_be_empty = index > 0 and call.command.may_skip_targets
+                version = call.committed_at.get(index, 0 if may_be_empty else 1)
                 if is_behind(view, version):
                     call.detail = (
                         f"Version {version} of aggregate {key} is committed but not readable yet."
@@ -626,7 +658,7 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
             return StepResult.OTHER_FINGERPRINT if is_other else StepResult.PARTIAL_HIT
         recorded = RecordedResult(view.state, view.version, found.fingerprint, is_exact=False)
         entry = ResultEntry(call.event_id, recorded, call.policy.life_ms)
-        await reader.projection.advance(
+        await reader.advance(
             Advance(
                 view.key,
                 view.version,
@@ -726,10 +758,13 @@ async def _raise_floors(call: Execution[S, R]) -> None:
                 )
 
 
-def _check_shape(decision: Accept, targets: int) -> None:
-    if len(decision.events) != targets or not all(decision.events):
+def _check_shape(decision: Accept, command: Command[S, R]) -> None:
+    targets = len(command.targets)
+    required = decision.events[:1] if command.may_skip_targets else decision.events
+    if len(decision.events) != targets or not all(required):
         raise ValueError(
-            "The command's decide function must return at least one event for each of the "
+            "The command's decide function must return at least one event for "
+            f"{'the first' if command.may_skip_targets else 'each'} of the "
             f"{targets} targets, but the event counts are "
             f"{[len(events) for events in decision.events]}."
         )

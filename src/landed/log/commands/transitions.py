@@ -82,7 +82,7 @@ class StepResult(StrEnum):
     WRONG_VERSION = "not at the next version"
     RESOLVED = "every result found or rebuilt"
     BEHIND = "not readable yet, or the projection failed"
-    STALE = "rejected on possibly stale states"
+    STALE = "failed on possibly stale states"
 
 
 class NextSequence(StrEnum):
@@ -164,6 +164,8 @@ TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
     (Step.DECIDE, StepResult.REJECTED): Transition(_KEEP, End.REJECTED),
     (Step.DECIDE, StepResult.REJECTED_WHILE_UNKNOWN): Transition(_KEEP, End.UNRESOLVED),
     (Step.DECIDE, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
+    (Step.DECIDE, StepResult.READ_FAILED): _back_off(_KEEP),
+    (Step.DECIDE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
     (Step.SEND, StepResult.COMMITTED): Transition(_KEEP, Step.RECORD),
     (Step.SEND, StepResult.CONFLICT): _back_off(_DERIVE),
     (Step.SEND, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
@@ -190,6 +192,7 @@ TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
     (Step.RESOLVE, StepResult.RESOLVED): Transition(_KEEP, End.DONE),
     (Step.RESOLVE, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
     (Step.RESOLVE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (Step.RESOLVE, StepResult.STALE): _back_off(_DERIVE, otherwise=End.UNRESOLVED),
     (Step.RESOLVE, StepResult.BEHIND): _back_off(
         _KEEP, back_to=Step.RESOLVE, otherwise=End.UNRESOLVED_APPLIED
     ),
@@ -216,14 +219,21 @@ def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) ->
 class Attempt(NamedTuple):
     """The expected aggregate versions and the sequence numbers sent in one write attempt.
 
-    Each tuple has one entry per aggregate. The log uses sequence numbers to detect duplicate
-    writes.
+    ``client_seqs`` and ``guards`` have one entry per aggregate. The log uses sequence numbers to
+    detect duplicate writes.
     """
 
     client_seqs: tuple[int, ...]
     """The lowest sequence of each part."""
     guards: tuple[int, ...]
     """The expected version of each part, from that attempt's own catch-up (rule S9)."""
+    skipped: tuple[int, ...] = ()
+    """The indexes of the parts without events."""
+
+    @property
+    def written(self) -> tuple[int, ...]:
+        """The indexes of the parts with events. Only their sequences were sent (rule S35)."""
+        return tuple([index for index in range(len(self.guards)) if index not in self.skipped])
 
 
 class AttemptStatus(StrEnum):
@@ -254,7 +264,7 @@ def classify_attempt(
         to find out who used the number.
     """
     contested = tuple(
-        index for index, view in enumerate(views) if view.client_seq >= attempt.client_seqs[index]
+        index for index in attempt.written if views[index].client_seq >= attempt.client_seqs[index]
     )
     if contested:
         return AttemptStatus.CONTESTED, contested
@@ -279,8 +289,8 @@ def next_seq(view: View[Any]) -> int:
 
 
 def next_versions(attempt: Attempt) -> tuple[int, ...]:
-    """Return the version that each aggregate will have if this write attempt commits."""
-    return tuple([guard + 1 for guard in attempt.guards])
+    """Return the version that each aggregate with new events will have if this attempt commits."""
+    return tuple([attempt.guards[index] + 1 for index in attempt.written])
 
 
 def is_behind(view: View[Any], version: int) -> bool:

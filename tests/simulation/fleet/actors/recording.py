@@ -13,6 +13,7 @@ from functools import partial
 from typing import Final
 
 from landed.log.client.base import Log, LogInfo, LogRequest, T, for_decisions
+from landed.log.errors import NoFeedError
 from landed.log.ids import AggregateKey
 from landed.log.model import (
     Appended,
@@ -43,17 +44,26 @@ class WatchedLog(Log):
     """Record every request of one replica and its response."""
 
     def __init__(
-        self, log: Log, history: History, host: str, *, behind: DuplicatedWrites | None = None
+        self,
+        log: Log,
+        history: History,
+        host: str,
+        *,
+        behind: DuplicatedWrites | None = None,
+        has_identity: bool = True,
     ) -> None:
         self._log = log
         self._history = history
         self._host = host
         self._behind = behind
+        self._has_identity = has_identity
 
     def for_decisions(self) -> WatchedLog:
         """The same, as a decision must see it."""
         log = for_decisions(self._log)
-        return WatchedLog(log, self._history, self._host, behind=self._behind)
+        return WatchedLog(
+            log, self._history, self._host, behind=self._behind, has_identity=self._has_identity
+        )
 
     async def write(self, write: Write, *, timeout_s: float | None = None) -> Appended:
         call = CALL.get()
@@ -117,6 +127,8 @@ class WatchedLog(Log):
         return await self._log.ask(request, expected, timeout_s)
 
     async def info(self, *, timeout_s: float | None = None) -> LogInfo:
+        if not self._has_identity:
+            raise NoFeedError
         return await self._log.info(timeout_s=timeout_s)
 
     async def close(self) -> None:
@@ -229,7 +241,14 @@ class WatchedEngine:
 
 
 def parts_of(write: Write) -> tuple[tuple[AggregateKey, int | None, int], ...]:
-    """What a write insists on: for each part its key, its expected version and its lowest sequence."""
+    """What a write insists on: for each account its key, its expected version and its lowest sequence.
+
+    The sequence is 0 for a part without events. The epoch guard is left out.
+    """
     return tuple(
-        [(part.key, part.expected_version, part.events[0].client_seq) for part in write.parts]
+        [
+            (part.key, part.expected_version, part.events[0].client_seq if part.events else 0)
+            for part in write.parts
+            if part.events or part.key.type == write.parts[0].key.type
+        ]
     )

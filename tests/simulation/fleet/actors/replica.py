@@ -68,7 +68,13 @@ class SimulatedReplica:
             rng, resend=plan.resend, copy=plan.copy, timeout_s=plan.policy.attempt_timeout_s
         )
         self._loop = SafeLoop(
-            WatchedLog(self._pool, self._history, self.name, behind=self._behind),
+            WatchedLog(
+                self._pool,
+                self._history,
+                self.name,
+                behind=self._behind,
+                has_identity=plan.has_log_identity,
+            ),
             identity=ServiceIdentity.from_config(self._history.service),
             projection=self._projection(rng),
             domain=Accounts() if plan.subject is None else plan.subject.domain,

@@ -45,6 +45,7 @@ def command_of(order: BankOrder, event_id: EventId) -> Command[int, AccountRespo
         decide=decide,
         respond=response_of,
         malformed=_malformed(order),
+        may_skip_targets=isinstance(order, Withdrawal) and order.guarantor is not None,
     )
 
 
@@ -67,7 +68,8 @@ def _plan(order: BankOrder) -> tuple[tuple[AggregateKey, ...], Decide]:
         case Deposit():
             return (account_key(order.account),), lambda states: _deposit(order, states)
         case Withdrawal():
-            return (account_key(order.account),), lambda states: _withdraw(order, states)
+            accounts = [one for one in (order.account, order.guarantor) if one is not None]
+            return tuple(map(account_key, accounts)), lambda states: _withdraw(order, states)
         case Transfer():
             targets = (account_key(order.source), account_key(order.target))
             return targets, lambda states: _transfer(order, states)
@@ -80,9 +82,9 @@ def _deposit(order: Deposit, states: tuple[int, ...]) -> Decision:
 
 
 def _withdraw(order: Withdrawal, states: tuple[int, ...]) -> Decision:
-    (balance,) = states
-    event = _event(Movement(BankEventType.WITHDRAWN, order.amount_cents))
-    return _too_poor(balance, order.amount_cents) or Accept(((event,),))
+    event = _event(Movement(BankEventType.WITHDRAWN, order.amount_cents, order.guarantor))
+    events = ((event,),) if order.guarantor is None else ((event,), ())
+    return _too_poor(min(states), order.amount_cents) or Accept(events)
 
 
 def _transfer(order: Transfer, states: tuple[int, ...]) -> Decision:

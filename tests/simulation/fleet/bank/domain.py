@@ -46,6 +46,7 @@ _KINDS: Final = {kind.value: kind for kind in BankEventType}
 """By number: every fold of an event needs it, and calling an enumeration costs more than the rest."""
 _ADDS: Final = frozenset({BankEventType.DEPOSITED, BankEventType.TRANSFERRED_IN})
 _OTHER_MEMBER: Final = {
+    BankEventType.WITHDRAWN: "GuarantorId",
     BankEventType.TRANSFERRED_OUT: "ToAccountId",
     BankEventType.TRANSFERRED_IN: "FromAccountId",
 }
@@ -58,7 +59,7 @@ class Movement(NamedTuple):
     amount_cents: int
     """1 to AMOUNT_CENTS_MAX; the kind gives the sign."""
     other: UUID | None = None
-    """The account on the other side of a transfer."""
+    """The account on the other side of a transfer, or the guarantor of a withdrawal."""
 
     @property
     def name(self) -> str:
@@ -128,6 +129,8 @@ class Withdrawal:
 
     account: UUID
     amount_cents: int
+    guarantor: UUID | None = None
+    """Another account that must also hold the amount. It is read, and not changed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,8 +150,9 @@ def fingerprint_of(order: BankOrder) -> bytes:
     match order:
         case Deposit(account, cents):
             return fingerprint("deposit", ("account", account), ("cents", cents))
-        case Withdrawal(account, cents):
-            return fingerprint("withdraw", ("account", account), ("cents", cents))
+        case Withdrawal(account, cents, guarantor):
+            others = () if guarantor is None else (("guarantor", guarantor),)
+            return fingerprint("withdraw", ("account", account), ("cents", cents), *others)
         case Transfer(source, target, cents):
             return fingerprint("transfer", ("from", source), ("to", target), ("cents", cents))
 
@@ -160,7 +164,7 @@ def order_of(account: UUID, movement: Movement) -> BankOrder:
         case BankEventType.DEPOSITED:
             return Deposit(account, cents)
         case BankEventType.WITHDRAWN:
-            return Withdrawal(account, cents)
+            return Withdrawal(account, cents, movement.other)
         case BankEventType.TRANSFERRED_OUT:
             assert movement.other is not None
             return Transfer(account, movement.other, cents)
@@ -189,13 +193,14 @@ class _Payload(msgspec.Struct):
     AmountCents: int
     ToAccountId: UUID | None = None
     FromAccountId: UUID | None = None
+    GuarantorId: UUID | None = None
 
     def other(self, kind: BankEventType) -> UUID | None:
-        """The member that a transfer must have; the other kinds have none."""
+        """The member that a transfer must have, and that a withdrawal may have."""
         if (member := _OTHER_MEMBER.get(kind)) is None:
             return None
         other: UUID | None = getattr(self, member)
-        if other is None:
+        if other is None and kind is not BankEventType.WITHDRAWN:
             raise ValueError(f"{kind.name} without {member}")
         return other
 

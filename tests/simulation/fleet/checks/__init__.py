@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 
 from tests.simulation.fleet.checks.log_contents import (
+    a_guarantor_covers_the_withdrawal,
     a_request_commits_at_most_once,
     a_transfer_is_atomic,
     a_write_is_sent_at_most_once,
@@ -36,6 +37,7 @@ INVARIANTS: tuple[Invariant, ...] = (
     versions_have_no_gap,
     a_request_commits_at_most_once,
     a_transfer_is_atomic,
+    a_guarantor_covers_the_withdrawal,
     every_success_is_in_the_log,
     a_retry_gets_the_original_response,
     a_request_reported_not_applied_has_no_event,

@@ -117,6 +117,8 @@ def _of_calls(history: History) -> Iterator[str]:
             other.began_at < (call.ended_at or 0.0) and call.began_at < (other.ended_at or 0.0)
             for other in others
         )
+    if any(call.done is not None and call.request.guarantor for call in history.calls):
+        yield "a write that only checks one of its accounts"
     if is_original_elsewhere:
         yield "original response on the other replica"
     if is_twice:
@@ -196,6 +198,7 @@ ALL_MARKS: Final[tuple[str, ...]] = (
     "recreated, and begins at 1",
     "several events in one batch",
     "a write of three parts",
+    "a write that only checks one of its accounts",
     "outcome: done, fresh",
     "outcome: done, original",
     "outcome: done, rebuilt",

@@ -10,7 +10,7 @@ from landed.log.commands import ResponseSource
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Batch, Delete, Event, FeedKind, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT
-from tests.simulation.fleet.bank.domain import Transfer, decode
+from tests.simulation.fleet.bank.domain import BankEventType, Transfer, account_key, decode
 from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import as_filed
 from tests.simulation.fleet.history import History
@@ -83,6 +83,26 @@ def a_transfer_is_atomic(history: History) -> Iterator[str]:
             yield f"request {request.number} landed {parts[0]} times out and {parts[1]} times in"
 
 
+# --- Did an account that a command only read still allow the command when it committed?
+
+
+def a_guarantor_covers_the_withdrawal(history: History) -> Iterator[str]:
+    """In the order of the feed, a guarantor holds the amount at the moment of the withdrawal."""
+    balances: Counter[AggregateKey] = Counter()
+    for entry in history.truth.feed:
+        if entry.batch is None or entry.key not in history.truth.batches:
+            continue
+        for movement in map(decode, entry.batch.events):
+            balances[entry.key] += movement.signed_cents
+            if movement.kind is BankEventType.WITHDRAWN and movement.other is not None:
+                guarantor = account_key(movement.other)
+                if balances[guarantor] < movement.amount_cents:
+                    yield (
+                        f"{movement.amount_cents} cents left {history.names[entry.key]} while its "
+                        f"guarantor {history.names[guarantor]} held {balances[guarantor]}"
+                    )
+
+
 # --- Does the feed return every change once, in an order that agrees with each account's?
 
 
@@ -123,7 +143,7 @@ def the_file_holds_acknowledged_writes(history: History) -> Iterator[str]:
         done = call.done
         if done is None or done.source is ResponseSource.REBUILT:
             continue
-        for key, version in zip(call.request.targets, done.versions, strict=True):
+        for key, version in zip(call.request.targets, done.versions, strict=False):
             if all(row.version != version for row in filed.get(key.packed, [])):
                 yield (
                     f"call {call.number} returned version {version} of {history.names[key]}, "

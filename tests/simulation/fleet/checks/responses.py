@@ -22,7 +22,13 @@ def every_success_is_in_the_log(history: History) -> Iterator[str]:
         done = call.done
         if done is None:
             continue
-        for key, response in zip(call.request.targets, done.results, strict=True):
+        if (guarantor := call.request.guarantor) is not None:
+            seen = done.results[-1]
+            if (seen.aggregate_version, seen.balance_cents) not in enumerate(
+                balances[guarantor], 1
+            ):
+                yield f"call {call.number} returned {seen} for its guarantor, which never held that"
+        for key, response in zip(call.request.targets, done.results, strict=False):
             reported = f"call {call.number} returned version {response.aggregate_version} of {history.names[key]}"
             landed = history.landed(key, call.request.event_id)
             if not any(_is_of(call, key, batch.events) for batch in landed):
@@ -111,7 +117,8 @@ def _of_one(history: History, request: CallerRequest) -> Iterator[str]:
                 continue
             original = original or call
             assert original.done is not None
-            if call.done.results != original.done.results:
+            changed = len(request.targets)  # a retry gets the guarantor's current state
+            if call.done.results[:changed] != original.done.results[:changed]:
                 yield (
                     f"request {request.number}: call {original.number} returned "
                     f"{original.done.results}, call {call.number} {call.done.results}"
@@ -176,12 +183,19 @@ def a_call_reported_not_applied_did_not_commit(history: History) -> Iterator[str
         if entry.what in {"log.write", "log.again"}:
             sender = entry.fields["call"] if entry.what == "log.write" else None
             senders[entry.fields["event_id"], entry.fields["parts"]].add(sender)
-    for (_event_id, parts), calls in senders.items():
+    for (event_id, parts), calls in senders.items():
         call = denied.get(next(iter(calls)))
         if len(calls) > 1 or call is None:
             continue
+        # The log does not show which version of a guarantor a write expected.
+        written = [part for part in parts if part[2]]
+        if len(written) < len(parts) and any(
+            other_id == event_id and other_parts[0] == parts[0] and others != calls
+            for (other_id, other_parts), others in senders.items()
+        ):
+            continue
         # Every part: another attempt may have shared one of them and differ in the next.
-        if all(_is_there(history, call, *part) for part in parts):
+        if all(_is_there(history, call, *part) for part in written):
             at = ", ".join(
                 f"of {history.names[key]} behind version {expected}" for key, expected, _ in parts
             )
@@ -237,7 +251,7 @@ def expected_version_is_checked_before_sequence(history: History) -> Iterator[st
         assert isinstance(parts, tuple)
         if any(expected is None or key not in history.truth.batches for key, expected, _ in parts):
             continue
-        if not any(seq <= _highest(history, key, expected) for key, expected, seq in parts):
+        if not any(0 < seq <= _highest(history, key, expected) for key, expected, seq in parts):
             yield f"call {entry.fields['call']} returned 'taken' for {parts}, whose expected version was stale"
 
 
@@ -264,7 +278,7 @@ def a_read_sees_acknowledged_writes(history: History) -> Iterator[str]:
             done = call.done
             if done is None or call.ended_at is None or call.ended_at > look.began_at:
                 continue
-            for key, version in zip(call.request.targets, done.versions, strict=True):
+            for key, version in zip(call.request.targets, done.versions, strict=False):
                 if key == look.key and version > look.version:
                     yield (
                         f"call {call.number} returned version {version} of "

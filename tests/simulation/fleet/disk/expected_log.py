@@ -255,7 +255,8 @@ class Durable:
         return [state for _, state in states[at:]]
 
     def _of_landed(self, write: Write, landed: Appended, seen: VisibleState) -> Iterator[str]:
-        for part, version in zip(write.parts, landed.versions, strict=True):
+        written = [part for part in write.parts if part.events]
+        for part, version in zip(written, landed.versions, strict=True):
             if not self._has(part, write.client_id, version):
                 yield f"version {version} of {part.key} was acknowledged and is not flushed"
             highest = seen.taken.get((part.key, write.client_id), 0)

@@ -136,8 +136,9 @@ def _describe(value: object, names: Mapping[AggregateKey, str]) -> str:
             return label
         case Deposit(account, cents):
             return f"deposit {cents} into {names[account_key(account)]}"
-        case Withdrawal(account, cents):
-            return f"withdraw {cents} from {names[account_key(account)]}"
+        case Withdrawal(account, cents, guarantor):
+            backing = "" if guarantor is None else f", backed by {names[account_key(guarantor)]}"
+            return f"withdraw {cents} from {names[account_key(account)]}{backing}"
         case Transfer(source, target, cents):
             return (
                 f"transfer {cents} from {names[account_key(source)]} to "
@@ -152,7 +153,7 @@ def _parts(parts: object, names: Mapping[AggregateKey, str]) -> str:
     return " and ".join(
         f"{names[key]} expecting "
         + ("any version" if expected is None else f"version {expected}")
-        + f" with sequence {seq}"
+        + (f" with sequence {seq}" if seq else " without events")
         for key, expected, seq in parts
     )
 

@@ -3,7 +3,7 @@
 from math import inf
 from uuid import UUID
 
-from landed.log.commands.catch_up import CatchUpReader, catch_up
+from landed.log.commands.catch_up import CatchUpReader, KnownLog, catch_up
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Batch, Event, Page
 from landed.log.projections import OwnWrites
@@ -45,6 +45,8 @@ class Evicting:
 
 async def test_a_projection_update_restarted_by_a_cache_eviction_still_finds_the_requests_stored_result():
     own = OwnWrites(CLIENT, frozenset({CLIENT}), 1_000.0)
-    reader = CatchUpReader(OneBatchMore(), Evicting(), Accounts(), own, lambda: 0.0, inf, 1.0)
+    reader = CatchUpReader(
+        OneBatchMore(), Evicting(), Accounts(), own, lambda: 0.0, inf, 1.0, KnownLog()
+    )
     view = await catch_up(reader, BEFORE, ID, verify_missing=False)
     assert view.recorded is RESULT
