@@ -15,7 +15,7 @@ SEEDS: Final[dict[str, int]] = {
     "action-repeated": 109,
     "age-by-wall-clock": 29,
     "batch-cut-short": 2,
-    "cancellation-forgotten": 70,
+    "cancellation-forgotten": 83,
     "catch-up-skips": 191,
     "client-id-of-a-replica": 0,
     "closed-is-opened": 135,

@@ -418,7 +418,7 @@ def removal_always_rejected(swap: Swap) -> None:
     "doctor_predicts_startup",
 )
 def doctor_ignores_the_release(swap: Swap) -> None:
-    swap.edit(doctor._database, '"deploy": deploy', '"deploy": []')
+    swap.edit(doctor._doctor, '"deploy": deploy', '"deploy": []')
 
 
 @_rule("Housekeeping does not fail", "it divides by zero", "no_internal_error")
