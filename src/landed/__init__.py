@@ -13,10 +13,12 @@ from typing import TYPE_CHECKING, Any
 from landed._internal.errors import (
     ConfigurationError,
     IncompatibleStorageError,
+    KeyProblem,
     LandedError,
     NotSentError,
     Outcome,
     OutcomeUnknownError,
+    Problem,
     Rejected,
     StorageError,
     StorageInUseError,
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
     from landed.effects.effect import Result
     from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
     from landed.effects.recording import BlockedWriteError
+    from landed.idempotency.keys import Key
     from landed.log.aggregates import Aggregate, Existing, New, event
     from landed.log.connect import connect
     from landed.log.integration.aggregates import Aggregates
@@ -57,6 +60,8 @@ __all__ = [
     "HandlingError",
     "InProgress",
     "IncompatibleStorageError",
+    "Key",
+    "KeyProblem",
     "Landed",
     "LandedError",
     "New",
@@ -65,6 +70,7 @@ __all__ = [
     "Outcome",
     "OutcomeUnknownError",
     "PayloadMismatchError",
+    "Problem",
     "ReceivedEvent",
     "Rejected",
     "Result",
@@ -90,6 +96,7 @@ _LAZY_IMPORTS = {
     "Existing": "landed.log.aggregates",
     "New": "landed.log.aggregates",
     "event": "landed.log.aggregates",
+    "Key": "landed.idempotency.keys",
     "Landed": "landed.app",
     "connect": "landed.log.connect",
     "Api": "landed.effects.api",

@@ -46,12 +46,13 @@ from landed.effects import records
 from landed.effects.declaration import ErrorTest
 from landed.effects.effect import Effect
 from landed.idempotency.key_store import KeyStore
+from landed.idempotency.keys import Key
 from landed.idempotency.once import (
     WAIT_S,
     FencePolicy,
     Isolation,
-    Key,
     KeyPolicy,
+    KeyValue,
     OnceFunction,
     Options,
     declare,
@@ -66,14 +67,14 @@ from landed.ops.retention import policy_of
 from landed.ops.worker import Worker, create_worker
 from landed.outbox.topic import Topic
 from landed.providers.brokers import create_reader, create_sink
-from landed.views import check_not_routed, check_routes, view
+from landed.views import check_not_routed, check_routes, find_key, view
 from landed.worker import restores
 from landed.worker.functions import LimitOptions, stored_name
 from landed.worker.jobs import Job, JobDecorator
 from landed.worker.loops import GRACE_S
 from landed.worker.registry import CronSchedule, Registry
 from landed.worker.runtime import Runtime, Secrets
-from landed.worker.tenants import Tenants, choose_tenant, resolve_tenant
+from landed.worker.tenants import Tenants, choose_tenant
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -141,7 +142,7 @@ class Landed:
             keys. In FastAPI it is a dependency, in Django it takes the request, and in Flask it takes
             no arguments. It returns a str, int, UUID, an object with an ``id``, or a tuple of them.
             ``None`` results in a 401. Pass ``"anonymous"`` if all requests share one set of keys.
-            Required for ``once``.
+            Required for ``once`` and ``idempotency_key``.
         log: The URL of the event log that stores aggregates: ``memory:``, ``sqlite:///file``,
             ``postgresql://…`` or ``landed://host``. Defaults to the schema ``landed`` of your
             PostgreSQL database, or a second file next to your SQLite file.
@@ -329,6 +330,26 @@ class Landed:
         return declared if function is None else declared(function)
 
     unprotected = staticmethod(unprotected)
+
+    def idempotency_key(
+        self, request: object = None, /, *, caller: Callable[..., object] | str | None = None
+    ) -> Any:
+        """Return the ``Key`` of a request, which also identifies its caller and its content.
+
+        In FastAPI, this returns a dependency: ``key: Key = landed.idempotency_key()``. In Flask, call
+        it in the view. In Django, pass the request. The key is the ``Idempotency-Key`` header or, in
+        Flask and Django, a form's hidden field. A retry must have the same method, host, path, query
+        and body. Other headers are not compared.
+
+        Args:
+            request: With Django, the view's request.
+            caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
+
+        Raises:
+            KeyProblem: The request has no caller (401), or its key is missing or invalid (400).
+            ConfigurationError: There is no ``caller``, or no request.
+        """
+        return find_key(request, _checked_caller(self._caller if caller is None else caller))
 
     def webhooks(
         self,
@@ -800,7 +821,7 @@ class Landed:
         function: Callable[..., Awaitable[R]],
         /,
         *,
-        key: Key | None = None,
+        key: Key | KeyValue | None = None,
         caller: object = None,
         **arguments: Any,
     ) -> R: ...
@@ -810,7 +831,7 @@ class Landed:
         function: Callable[..., R],
         /,
         *,
-        key: Key | None = None,
+        key: Key | KeyValue | None = None,
         caller: object = None,
         **arguments: Any,
     ) -> R: ...
@@ -819,7 +840,7 @@ class Landed:
         function: Callable[..., Any],
         /,
         *,
-        key: Key | None = None,
+        key: Key | KeyValue | None = None,
         caller: object = None,
         **arguments: Any,
     ) -> Any:
@@ -830,8 +851,9 @@ class Landed:
 
         Args:
             function: Any function that ``once`` accepts, with or without the decorator.
-            key: A str, int, UUID or tuple of them. Optional if the function has a key function.
-            caller: Separates this call's key from the keys of other users.
+            key: A request's ``Key``, or a str, int, UUID or tuple of them. Optional if the function
+                has a key function.
+            caller: Separates a key that is not a ``Key`` from the keys of other users.
             arguments: The function's arguments. They and the result must be JSON-serializable.
 
         Returns:
@@ -851,7 +873,7 @@ class Landed:
         function: Callable[..., R],
         /,
         *,
-        key: Key | None = None,
+        key: Key | KeyValue | None = None,
         caller: object = None,
         **arguments: Any,
     ) -> R:
@@ -1276,10 +1298,7 @@ class Landed:
         return self._log
 
     def _find_tenant(self) -> str | None:
-        if self._tenants is None:
-            return None
-        scoped = self._key_store.scoped
-        return resolve_tenant(self._tenants, "An aggregate", scoped and scoped())
+        return self._key_store.find_tenant("An aggregate")
 
 
 def _checked_caller(caller: object) -> Callable[..., object] | str:

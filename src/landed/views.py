@@ -87,6 +87,26 @@ def _flask_exchange(once: OnceFunction, args: tuple[Any, ...], given: dict[str, 
     return find_exchange(once)
 
 
+def find_key(request: object, caller: Callable[..., Any] | str) -> Any:
+    """Return the ``Key`` of a Django request or of the current Flask request, or a FastAPI dependency."""
+    if request is not None and "django" in sys.modules:
+        from landed.django import requests
+
+        return requests.find_key(request, caller)
+    if request is None and "flask" in sys.modules and sys.modules["flask"].has_request_context():
+        from landed.flask.keys import current_key
+
+        return current_key(caller)
+    if request is None and "fastapi" in sys.modules:
+        from landed.fastapi.keys import key_dependency
+
+        return key_dependency(caller)
+    raise ConfigurationError(
+        "idempotency_key found no request. In FastAPI, add the parameter `key: Key = "
+        "landed.idempotency_key()`. In Flask, call it in a view. In Django, pass the request."
+    )
+
+
 def check_not_routed(function: Callable[..., Any], places: Iterable[object]) -> None:
     """Raise an error if a route calls the function directly, bypassing ``@landed.once``.
 

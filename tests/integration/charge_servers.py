@@ -20,7 +20,7 @@ from sqlalchemy import create_engine, make_url, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, Landed, Rejected, Result
+from landed import Api, Key, Landed, Rejected, Result
 
 TABLES = """
 CREATE TABLE orders (id integer PRIMARY KEY, state text NOT NULL DEFAULT 'new');
@@ -81,11 +81,9 @@ def fastapi_app(landed):
 def fastapi_async(url, bank):
     from fastapi import Depends
 
-    from landed.fastapi import IdempotencyKey
-
     engine = create_async_engine(url.replace("postgresql:", "postgresql+psycopg_async:"))
     sessions = async_sessionmaker(engine)
-    landed = Landed("shop", sessions)
+    landed = Landed("shop", sessions, caller="ann")
     charge, (app, serve) = declare_charge(landed, bank), fastapi_app(landed)
 
     @charge.done
@@ -106,13 +104,11 @@ def fastapi_async(url, bank):
         order: int,
         card: str,
         timeout: float,
-        key: IdempotencyKey,
+        key: Annotated[Key, landed.idempotency_key()],
         db: Annotated[AsyncSession, Depends(get_db)],
         die: bool = False,
     ):
-        payment = await landed.run(
-            open_payment, key=key, caller="ann", db=db, order=order, card=card
-        )
+        payment = await landed.run(open_payment, key=key, db=db, order=order, card=card)
         await db.commit()
         die_if(die)
         return to_body(await charge.wait(payment, timeout=timeout))
@@ -123,10 +119,8 @@ def fastapi_async(url, bank):
 def fastapi_sync(url, bank):
     from fastapi import Depends
 
-    from landed.fastapi import IdempotencyKey
-
     sessions = sessionmaker(create_engine(url.replace("postgresql:", "postgresql+psycopg:")))
-    landed = Landed("shop", sessions)
+    landed = Landed("shop", sessions, caller="ann")
     charge, (app, serve) = declare_charge(landed, bank), fastapi_app(landed)
 
     @charge.done
@@ -147,13 +141,11 @@ def fastapi_sync(url, bank):
         order: int,
         card: str,
         timeout: float,
-        key: IdempotencyKey,
+        key: Annotated[Key, landed.idempotency_key()],
         db: Annotated[Session, Depends(get_db)],
         die: bool = False,
     ):
-        payment = landed.run_sync(
-            open_payment, key=key, caller="ann", db=db, order=order, card=card
-        )
+        payment = landed.run_sync(open_payment, key=key, db=db, order=order, card=card)
         db.commit()
         die_if(die)
         return to_body(charge.wait_sync(payment, timeout=timeout))
@@ -172,12 +164,10 @@ def flask(url, bank):
     from flask import Flask, request
     from flask_sqlalchemy import SQLAlchemy
 
-    from landed.flask import idempotency_key
-
     app = Flask("shop")
     app.config["SQLALCHEMY_DATABASE_URI"] = url.replace("postgresql:", "postgresql+psycopg:")
     db = SQLAlchemy(app)
-    landed = Landed("shop", db)
+    landed = Landed("shop", db, caller="ann")
     charge = declare_charge(landed, bank)
     landed.init_app(app)
 
@@ -192,10 +182,8 @@ def flask(url, bank):
 
     @app.post("/orders/<int:order>/payments")
     def pay(order):
-        key, card = idempotency_key(), request.args["card"]
-        payment = landed.run_sync(
-            open_payment, key=key, caller="ann", session=db.session, order=order, card=card
-        )
+        key, card = landed.idempotency_key(), request.args["card"]
+        payment = landed.run_sync(open_payment, key=key, session=db.session, order=order, card=card)
         db.session.commit()
         die_if("die" in request.args)
         return to_body(charge.wait_sync(payment, timeout=float(request.args["timeout"]))), 201
@@ -211,8 +199,6 @@ def django(url, bank):
     from django.http import JsonResponse
     from django.urls import path
 
-    from landed.django import idempotency_key
-
     parts, urls = make_url(url), type("Urls", (), {"urlpatterns": []})
     database = {"ENGINE": "django.db.backends.postgresql", "NAME": parts.database}
     database |= {"HOST": parts.query.get("host") or parts.host, "USER": parts.username}
@@ -227,7 +213,7 @@ def django(url, bank):
         cursor.execute("SELECT pg_advisory_lock(1)")
         call_command("migrate", verbosity=0, skip_checks=True)
     connection.close()
-    landed = Landed("shop")
+    landed = Landed("shop", caller="ann")
     charge = declare_charge(landed, bank)
 
     def execute(statement, **values):
@@ -248,8 +234,8 @@ def django(url, bank):
 
     @transaction.non_atomic_requests
     def pay(request, order):
-        key, card = idempotency_key(request), request.GET["card"]
-        payment = landed.run_sync(open_payment, key=key, caller="ann", order=order, card=card)
+        key, card = landed.idempotency_key(request), request.GET["card"]
+        payment = landed.run_sync(open_payment, key=key, order=order, card=card)
         die_if("die" in request.GET)
         result = charge.wait_sync(payment, timeout=float(request.GET["timeout"]))
         return JsonResponse(to_body(result), status=201)

@@ -29,8 +29,6 @@ PUBLIC_MODULES = (
     "landed.log.aggregates",
     "landed.log.commands",
     "landed.django",
-    "landed.fastapi",
-    "landed.flask",
     "landed.idempotency",
     "landed.log",
     "landed.log.offline",

@@ -5,7 +5,6 @@ from django.db import transaction
 from django.shortcuts import redirect, render
 
 from landed import Rejected
-from landed.django import idempotency_key
 from shop.effects import charge, landed
 from shop.models import Order, Payment
 
@@ -25,8 +24,8 @@ def open_payment(order: int, card: str) -> int:
 def pay(request, order):
     if request.method != "POST":
         return render(request, "shop/pay.html")
-    key, card = idempotency_key(request), request.POST["card"]
-    payment = landed.run_sync(open_payment, key=key, caller=request.user, order=order, card=card)
+    key, card = landed.idempotency_key(request), request.POST["card"]
+    payment = landed.run_sync(open_payment, key=key, order=order, card=card)
     result = charge.wait_sync(payment, timeout=10)
     if result.succeeded is None:
         raise Rejected("payment_pending", "Reload this page in a moment.", retryable=True)

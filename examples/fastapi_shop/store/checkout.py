@@ -6,8 +6,7 @@ from fastapi import APIRouter, Depends
 from pydantic import BaseModel
 from sqlalchemy.orm import Session
 
-from landed import Rejected, Result
-from landed.fastapi import IdempotencyKey
+from landed import Key, Rejected, Result
 from landed.providers import Stripe
 from store.auth import current_user
 from store.core import landed
@@ -59,12 +58,12 @@ def open_payment(db: Session, user_id: int, order_id: int, card: Card) -> int:
 def pay(
     order_id: int,
     card: Card,
-    key: IdempotencyKey,
+    key: Annotated[Key, landed.idempotency_key()],
     user: Annotated[User, Depends(current_user)],
     db: Annotated[Session, Depends(get_db)],
 ):
     payment = landed.run_sync(
-        open_payment, key=key, caller=user, db=db, user_id=user.id, order_id=order_id, card=card
+        open_payment, key=key, db=db, user_id=user.id, order_id=order_id, card=card
     )
     db.commit()
     result = charge.wait_sync(payment, timeout=10)

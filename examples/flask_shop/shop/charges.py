@@ -5,7 +5,6 @@ from flask_login import current_user, login_required
 from sqlalchemy.orm import Session
 
 from landed import Rejected
-from landed.flask import idempotency_key
 from landed.providers import Stripe
 from shop.extensions import db, landed
 from shop.models import Order, Payment
@@ -44,9 +43,9 @@ def open_payment(session: Session, user: int, order: int, card: str) -> int:
 @charges.post("/api/orders/<int:order>/payments")
 @login_required
 def pay(order):
-    key, user, card = idempotency_key(), current_user.id, request.json["card"]
+    key, user, card = landed.idempotency_key(), current_user.id, request.json["card"]
     payment = landed.run_sync(
-        open_payment, key=key, caller=user, session=db.session, user=user, order=order, card=card
+        open_payment, key=key, session=db.session, user=user, order=order, card=card
     )
     db.session.commit()
     result = charge.wait_sync(payment, timeout=10)

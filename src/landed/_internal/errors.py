@@ -150,7 +150,7 @@ class IncompatibleStorageError(StorageError):
     """
 
 
-# --- ``Rejected``, a business error that is returned as a problem document (RFC 9457).
+# --- Errors that a route returns as a problem document (RFC 9457).
 
 RETRY_AFTER_S: Final = 1
 """The ``Retry-After`` value of a retryable rejection, in seconds."""
@@ -159,21 +159,20 @@ _NOT_FINAL: Final = frozenset({401, 403, 408, 425, 429})
 """Statuses after which the same request may succeed, for example after logging in or waiting."""
 
 
-class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
-    """A business error that rejects the request.
+class Problem(LandedError):  # noqa: N818  # the term of RFC 9457
+    """An error that Landed's framework integrations send as a problem document (RFC 9457).
 
-    The function's changes are rolled back. The error response is stored and returned for any retry
-    with the same idempotency key.
+    Only its subclass ``Rejected`` states that an operation was not executed.
 
     Args:
         code: A machine-readable error code, such as ``sold_out``.
         detail: A human-readable message.
         status: The HTTP status code.
-        retryable: If true, the response is not stored, so a retry runs the function again.
+        retryable: Whether the same request may succeed later. The response then has ``Retry-After``.
         extensions: Extra members of the response body, such as ``left=3``.
     """
 
-    outcome = Outcome.REJECTED
+    outcome = Outcome.UNKNOWN
 
     def __init__(
         self,
@@ -205,6 +204,25 @@ class Rejected(LandedError):  # noqa: N818  # a business decision, not a failure
             "code": self.code,
         }
         return msgspec.json.encode({**self.extensions, **document})
+
+
+class KeyProblem(Problem):
+    """Landed's response about an idempotency key. It does not state that the operation failed.
+
+    The key may be invalid or belong to another request, or the operation's outcome may be unknown.
+    Never compensate for it. If it is ``retryable``, repeat the call with the same key.
+    """
+
+
+class Rejected(Problem):
+    """A business error that rejects the request. It takes the arguments of ``Problem``.
+
+    The function's changes are rolled back. The error response is stored and returned for any retry
+    with the same idempotency key. With ``retryable=True`` it is not stored, so a retry runs the
+    function again.
+    """
+
+    outcome = Outcome.REJECTED
 
     @classmethod
     def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:

@@ -15,7 +15,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from json.encoder import encode_basestring
-from typing import Final, NamedTuple
+from typing import IO, Final, NamedTuple
 
 JCS: Final = "jcs-1"
 RAW: Final = "raw-1"
@@ -26,6 +26,7 @@ _DIGITS_MAX: Final = 600
 _INTEGER_LIMIT: Final[int] = 10**_DIGITS_MAX
 DEPTH_MAX: Final = 64
 """Maximum nesting depth of a JSON document, which protects the parser's stack."""
+_CHUNK_BYTES: Final = 256 * 1024
 
 _STRING: Final = re.compile(rb'"[^"]*"?')
 """A string without escapes. It may be unterminated, because a failed match would be retried at every quote."""
@@ -115,6 +116,16 @@ def join_parts(parts: Iterable[bytes]) -> bytes:
 def digest_parts(*parts: bytes) -> bytes:
     """Return one SHA-256 digest of several byte strings, each prefixed with its length."""
     return hashlib.sha256(join_parts(parts)).digest()
+
+
+def digest_file(file: IO[bytes]) -> bytes:
+    """Return the SHA-256 digest of a whole seekable file, and leave its position unchanged."""
+    position, content = file.tell(), hashlib.sha256()
+    file.seek(0)
+    while chunk := file.read(_CHUNK_BYTES):
+        content.update(chunk)
+    file.seek(position)
+    return content.digest()
 
 
 def keyed_digest(key: bytes, *parts: bytes) -> bytes:

@@ -1,4 +1,4 @@
-"""The HTTP response for a ``Rejected``."""
+"""The HTTP response for a ``Problem``."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from django.http import HttpResponse
 from django.template import TemplateDoesNotExist, loader
 from django.utils.deprecation import MiddlewareMixin
 
-from landed._internal.errors import PROBLEM_TYPE, Rejected
+from landed._internal.errors import PROBLEM_TYPE, Problem
 from landed.idempotency import views
 
 
 class RejectedMiddleware(MiddlewareMixin):  # type: ignore[misc]
-    """Middleware that converts a ``Rejected`` from a view without ``@landed.once`` to its response."""
+    """Middleware that converts a view's ``Rejected``, or another ``Problem``, to its response."""
 
     def process_exception(self, request: Any, error: Exception) -> Any:
-        """Return the response for a ``Rejected``, and ``None`` for any other exception."""
-        return rejection_response(request, error) if isinstance(error, Rejected) else None
+        """Return the response for a ``Problem``, and ``None`` for any other exception."""
+        return rejection_response(request, error) if isinstance(error, Problem) else None
 
 
-def rejection_response(request: Any, rejection: Rejected) -> Any:
+def rejection_response(request: Any, rejection: Problem) -> Any:
     """Return a rejection as an HTML page for a browser, and as a problem document otherwise."""
     status, headers = rejection.status, rejection.headers
     if "text/html" not in request.headers.get("Accept", ""):

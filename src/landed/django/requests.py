@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import weakref
+from collections.abc import Callable
 from tempfile import SpooledTemporaryFile
 from typing import Any, Final
 
@@ -12,7 +12,9 @@ from django.core.files import File
 from django.http import HttpRequest
 
 from landed._internal.errors import ConfigurationError
-from landed.idempotency.models import FORM_FIELD, BodyDigest, ClientKey, Form, client_key
+from landed._internal.fingerprint import digest_file
+from landed.idempotency.keys import Key, identify, request_key
+from landed.idempotency.models import FORM_FIELD, BodyDigest, Form
 from landed.idempotency.views import rewind
 
 _URLENCODED, _MULTIPART = "application/x-www-form-urlencoded", "multipart/form-data"
@@ -21,13 +23,16 @@ _MEMORY_BYTES: Final = 1024 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 
 
-def idempotency_key(request: Any) -> ClientKey:
-    """Return a request's ``Idempotency-Key`` header or hidden form field, for ``Landed.run``.
-
-    Raises:
-        Rejected: The key is missing, repeated or invalid. Its status is 400.
-    """
-    return client_key(request.headers.items(), find_form(request))
+def find_key(request: Any, caller: Callable[..., Any] | str) -> Key:
+    """Return the key of a Django or DRF request, from its header or its hidden form field."""
+    if (raw := unwrap_request(request)) is None:
+        raise ConfigurationError(
+            f"idempotency_key takes Django's request, not {type(request).__name__}. In FastAPI and "
+            "Flask, it takes no argument."
+        )
+    user = caller(request) if callable(caller) else caller
+    identity = identify(user, raw.headers.items(), find_form(request))
+    return request_key(vars(raw), identity, fingerprint_request(raw, request))
 
 
 def unwrap_request(request: Any) -> Any:
@@ -126,12 +131,7 @@ def _digest_parsed(data: Any, files: Any) -> BodyDigest:
 def _describe(value: object) -> object:
     if not isinstance(value, File):
         return repr(value)
-    position, content = value.tell(), hashlib.sha256()
-    value.seek(0)
-    while chunk := value.read(_CHUNK_BYTES):
-        content.update(chunk)
-    value.seek(position)
-    return {"name": value.name, "sha256": content.hexdigest()}
+    return {"name": value.name, "sha256": digest_file(value).hex()}
 
 
 def _media_type(request: Any) -> str:

@@ -1,5 +1,1 @@
-"""The FastAPI integration: idempotent routes and ``Landed.install``."""
-
-from landed.fastapi.keys import IdempotencyKey
-
-__all__ = ["IdempotencyKey"]
+"""The FastAPI integration. Applications use it through ``Landed.install``."""

@@ -30,6 +30,7 @@ from landed._internal.errors import (
     PROBLEM_TYPE,
     ConfigurationError,
     LandedError,
+    Problem,
     Rejected,
 )
 from landed._internal.fingerprint import digest_parts
@@ -170,7 +171,7 @@ class Exchange:
     """The state of one FastAPI request, from locking its idempotency key to sending the response.
 
     It buffers the response until that is committed with the request's writes. Requests to routes
-    without ``@landed.once`` pass through, except that ``Rejected`` becomes its error response.
+    without ``@landed.once`` pass through, except that a ``Problem`` becomes its error response.
     """
 
     def __init__(self, app: object, scope: Scope, receive: Receive, send: Send) -> None:
@@ -264,7 +265,7 @@ class Exchange:
                 with recording_sessions(self.begun):
                     await app(self.scope, self._receive_message, self._send_message)
             except Exception as e:
-                if self._is_sent or (self.route is None and not isinstance(e, Rejected)):
+                if self._is_sent or (self.route is None and not isinstance(e, Problem)):
                     raise
                 await self._handle(e)
             if self.route is not None and not self._is_sent:
@@ -354,7 +355,7 @@ class Exchange:
         """
         if self._replacement is not None:
             return
-        if isinstance(error, Rejected) and not self._is_finished:
+        if isinstance(error, Problem) and not self._is_finished:
             self.error, self._messages = error, []
             send = self._send if self.route is None else self._buffer
             await problem(error)(self.scope, self._receive, send)
@@ -690,8 +691,8 @@ def exchange_of(request: Request) -> Exchange:
     return exchange
 
 
-def problem(rejection: Rejected) -> Response:
-    """Convert a ``Rejected`` error to an ``application/problem+json`` response (RFC 9457)."""
+def problem(rejection: Problem) -> Response:
+    """Convert a ``Problem`` to an ``application/problem+json`` response (RFC 9457)."""
     return Response(rejection.document(), rejection.status, rejection.headers, PROBLEM_TYPE)
 
 

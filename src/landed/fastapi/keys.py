@@ -4,15 +4,18 @@
 
 import functools
 import re
-from collections.abc import Iterator
-from typing import Annotated, Any, Final
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Annotated, Any, Final, cast
 
 from fastapi import Depends, Header, Request
+from fastapi.concurrency import run_in_threadpool
 from pydantic import BaseModel
 from starlette.types import Scope
 
 from landed._internal.errors import PROBLEM_TYPE
-from landed.idempotency.models import client_key
+from landed._internal.fingerprint import digest_file, digest_parts
+from landed.idempotency.keys import Key, identify, request_key
+from landed.idempotency.models import FORM_TYPES, request_fingerprint
 
 VOLATILE_HEADER: Final = re.compile(
     r"accept|b3$|baggage$|cf-|connection$|content-(length|type)$|date$|forwarded$|host$|idempotency-key$"
@@ -39,16 +42,55 @@ KeyHeader = Annotated[str, Header(alias=_NAME, description=_DESCRIPTION)]
 """Only describes the header. An earlier dependency rejects a missing key, with 400 instead of 422."""
 
 
-async def _validate(request: Request) -> str:
-    return client_key(request.headers.items())
+def key_dependency(caller: Callable[..., Any] | str) -> Any:
+    """Return the dependency that provides a request's ``Key``."""
+    who = Depends(caller if callable(caller) else _constant(caller))
+
+    async def check(request: Request, user: Annotated[Any, who]) -> tuple[str, str]:
+        return identify(user, request.headers.items())
+
+    async def idempotency_key(
+        request: Request, identity: Annotated[Any, Depends(check)], _idempotency_key: KeyHeader
+    ) -> Key:
+        return request_key(cast("dict[str, Any]", request.scope), identity, await _hash(request))
+
+    return Depends(idempotency_key)
 
 
-async def _read_key(key: Annotated[str, Depends(_validate)], _idempotency_key: KeyHeader) -> str:
-    return key
+def _constant(value: str) -> Callable[[], Awaitable[str]]:
+    async def caller() -> str:  # FastAPI would run a `def` on a thread
+        return value
+
+    return caller
 
 
-IdempotencyKey = Annotated[str, Depends(_read_key)]
-"""The type of a route's parameter that receives the validated ``Idempotency-Key``, for ``Landed.run``."""
+async def _hash(request: Request) -> bytes:
+    """Return a hash of a request's method, host, path, query and body. The route can still read it."""
+    content_type = request.headers.get("content-type", "")
+    try:
+        body = await request.body()
+    except RuntimeError:  # FastAPI has parsed the body as a form
+        if not content_type.lower().startswith(tuple(FORM_TYPES)):
+            raise
+        fields = (await request.form()).multi_items()
+        body, content_type = await run_in_threadpool(_hash_fields, fields), ""
+    path, query = request.scope["path"], request.scope["query_string"].decode("latin-1")
+    host = request.headers.get("host", "")
+    return request_fingerprint(request.method, path, query, content_type, body, host=host)
+
+
+def _hash_fields(fields: list[tuple[str, Any]]) -> bytes:
+    parts = []
+    for name, value in fields:
+        if isinstance(value, str):
+            parts.append(digest_parts(name.encode(), value.encode()))
+        else:
+            parts.append(
+                digest_parts(
+                    name.encode(), (value.filename or "").encode(), digest_file(value.file)
+                )
+            )
+    return digest_parts(*parts)
 
 
 def add_responses(document: dict[str, Any]) -> None:

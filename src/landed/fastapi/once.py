@@ -55,7 +55,7 @@ from landed.idempotency.checks import (
 )
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.held import has_written_to_sqlite
-from landed.idempotency.models import client_key
+from landed.idempotency.models import read_key
 from landed.idempotency.once import OnceFunction, missing_session, require_caller, unwrap_session
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
 from landed.worker.functions import session_class
@@ -310,7 +310,7 @@ class _Route:
         async def checked_caller(request: Request, caller: Any) -> Any:
             require_caller(caller)
             if self.once.key == "required" and "idempotency-key" not in request.headers:
-                client_key([])  # before FastAPI reports the missing header as a 422
+                read_key([], is_required=True)  # before FastAPI reports the missing header as a 422
             return caller
 
         async def last(

@@ -19,6 +19,7 @@ from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.keys import ENVIRONMENT, read_secret, set_encryption_keys
 from landed.flask import views
 from landed.flask.database import FlaskDatabase
+from landed.flask.keys import unwrap_proxy
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.models import FORM_FIELD
 from landed.inbox.source import Intake
@@ -142,7 +143,7 @@ class Extension:
         )
 
     def _operator(self) -> object:
-        return None if self._auth is None else views.unwrap_proxy(self._auth())
+        return None if self._auth is None else unwrap_proxy(self._auth())
 
 
 def _serve(path: str = "") -> Any:

@@ -9,15 +9,13 @@ from __future__ import annotations
 
 import copy
 import functools
-import hashlib
 import inspect
 import logging
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
-from typing import IO, Any, Final
+from typing import Any, Final
 
 import flask
 from jinja2 import TemplateNotFound
@@ -30,32 +28,25 @@ from werkzeug.routing import BuildError
 from landed._internal.errors import (
     PROBLEM_TYPE,
     ConfigurationError,
+    Problem,
     Rejected,
     StorageError,
     is_final,
 )
-from landed._internal.fingerprint import digest_parts
 from landed._internal.sql import is_write
 from landed.db.sessions import Begun, recording_sessions
 from landed.flask.contexts import sharing
+from landed.flask.keys import Caller, find_form, fingerprint_request, resolve_caller
 from landed.flask.sessions import discard_session, find_session, guard_sessions
 from landed.idempotency import views
 from landed.idempotency.checks import stream_error
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.models import (
-    FORM_FIELD,
-    FORM_TYPES,
     SAFE_METHODS,
-    BodyDigest,
-    ClientKey,
-    Form,
-    client_key,
     database_busy,
 )
 from landed.idempotency.once import OnceFunction, require_caller
 from landed.idempotency.transaction import IdempotentRequest, IdempotentTransaction, is_transient
-
-Caller = Callable[..., Any] | str
 
 _EXTENSION: Final = "landed.once"
 _EXCHANGE: Final = "landed_exchange"
@@ -71,8 +62,6 @@ _OF_ONE_RESPONSE: Final = frozenset(
     }
 )
 _VIEW_METHODS: Final = ("dispatch_request", "get", "post", "put", "patch", "delete")
-_CHUNK_BYTES: Final = 64 * 1024
-_SPOOL_BYTES: Final = 1024 * 1024
 _LOGGER: Final = logging.getLogger("landed")
 
 
@@ -88,8 +77,8 @@ def install(app: flask.Flask) -> None:
     flask.got_request_exception.connect(_roll_back_unhandled, app)
     flask.request_tearing_down.connect(_end_exchange, app)
     app.register_error_handler(_SkipView, _SkipView.get_response)
-    if Rejected not in app.error_handler_spec[None][None]:
-        app.register_error_handler(Rejected, _problem)
+    if Problem not in app.error_handler_spec[None][None]:
+        app.register_error_handler(Problem, _problem)
 
 
 def find_exchange(once: OnceFunction) -> Exchange | None:
@@ -312,7 +301,7 @@ class Exchange:
     def _identify(
         self, once: OnceFunction, caller: Caller, arguments: dict[str, Any] | None
     ) -> IdempotentRequest:
-        request, user = flask.request, _resolve_caller(caller)
+        request, user = flask.request, resolve_caller(caller)
         if user is None and arguments is not None and "Authorization" in request.headers:
             _LOGGER.warning(
                 "%s responds with 401, because caller= returned no user for a request with an "
@@ -324,9 +313,9 @@ class Exchange:
         identity = once.http_request(
             user,
             request.headers.items(),
-            _fingerprint(request),
+            fingerprint_request(request),
             None if arguments is None else {"request": request, **arguments},
-            form=_find_form(request),
+            form=find_form(request),
         )
         self._has_key = identity.key is not None
         return identity
@@ -667,21 +656,6 @@ def _end_exchange(_app: flask.Flask, **_: object) -> None:
 # --- Requests and responses -----------------------------------------------------------------------
 
 
-def idempotency_key() -> ClientKey:
-    """Return the current request's ``Idempotency-Key`` header or hidden form field, for ``Landed.run``.
-
-    Raises:
-        Rejected: The key is missing, repeated or invalid. Its status is 400.
-    """
-    return client_key(flask.request.headers.items(), _find_form(flask.request))
-
-
-def _find_form(request: Any) -> Form | None:
-    if request.mimetype not in FORM_TYPES:
-        return None
-    return Form("{{ idempotency_key() }}", lambda: request.form.getlist(FORM_FIELD))
-
-
 def _login_urls() -> Iterator[str]:
     """Yield the pages to which Flask-Login redirects a user who must log in."""
     manager = getattr(flask.current_app, "login_manager", None)
@@ -692,82 +666,11 @@ def _login_urls() -> Iterator[str]:
                 yield view if "/" in view else flask.url_for(view)
 
 
-def unwrap_proxy(value: object) -> Any:
-    """Return the object behind a proxy such as Flask-Login's ``current_user``."""
-    return value._get_current_object() if issubclass(type(value), LocalProxy) else value  # type: ignore[attr-defined]
-
-
-def _resolve_caller(caller: Caller) -> object:
-    is_function = callable(caller) and not issubclass(type(caller), LocalProxy)
-    return _to_identity(caller() if is_function else caller)  # type: ignore[operator]
-
-
-def _to_identity(value: object) -> object:
-    user = unwrap_proxy(value)
-    if isinstance(user, tuple):
-        return tuple(map(_to_identity, user))
-    if getattr(user, "is_anonymous", False) is True:
-        return None
-    if hasattr(user, "get_id") and not hasattr(user, "id") and not hasattr(user, "__table__"):
-        return type(user).__name__, user.get_id()
-    return user
-
-
 def _rewind_body() -> None:
     """Let a command that runs again read the request's stream and uploads again."""
     request = flask.request
     uploads = request.files.items(multi=True) if "files" in vars(request) else ()
     views.rewind([request.stream, *(upload.stream for _, upload in uploads)])
-
-
-def _fingerprint(request: Any) -> bytes:
-    """Return a hash of the request's method, host, path, query and body.
-
-    The view can still read the body afterwards.
-    """
-    is_form = request.mimetype in FORM_TYPES
-    digest = BodyDigest("" if is_form else request.content_type or "")
-    spool = tempfile.SpooledTemporaryFile(_SPOOL_BYTES)  # noqa: SIM115  # closed with the request
-    request.close = functools.partial(_close_both, request.close, spool)
-    while chunk := request.stream.read(_CHUNK_BYTES):
-        spool.write(chunk)
-        if not is_form:
-            digest.update(chunk)
-    size = spool.tell()
-    spool.seek(0)
-    request.stream = spool
-    if is_form:  # by its fields, because a CSRF check may have parsed and discarded the raw body
-        # Flask-WTF's token contains the time, so a client that refreshes it is still retrying.
-        csrf_field = flask.current_app.config.get("WTF_CSRF_FIELD_NAME", "csrf_token")
-        for name, value in request.form.items(multi=True):
-            if name != csrf_field:
-                digest.update(digest_parts(name.encode(), value.encode()))
-        for name, upload in request.files.items(multi=True):
-            position = upload.tell()
-            upload.seek(0)
-            content = hashlib.sha256()
-            while chunk := upload.read(_CHUNK_BYTES):
-                content.update(chunk)
-            upload.seek(position)
-            details = (name, upload.filename or "", upload.content_type or "")
-            digest.update(digest_parts(*(text.encode() for text in details), content.digest()))
-        spool.seek(0)
-    elif not size:
-        size = len(body := request.get_data())
-        digest.update(body)
-    if not is_form and size < (request.content_length or 0):
-        raise ConfigurationError(
-            "The request body was consumed before the idempotent view, so Landed cannot compare it with "
-            "that of a retry. Read it with request.get_data() or request.get_json(), without cache=False."
-        )
-    query = request.query_string.decode("latin-1")
-    path = request.script_root + request.path
-    return digest.fingerprint(request.method, path, query, host=request.host)
-
-
-def _close_both(close: Callable[[], None], spool: IO[bytes]) -> None:
-    spool.close()
-    close()
 
 
 def _snapshot_cookie_session() -> Callable[[], None]:
@@ -813,7 +716,7 @@ def _from_stored(stored: StoredResponse) -> Any:
     return response
 
 
-def _problem(rejected: Rejected) -> Any:
+def _problem(rejected: Problem) -> Any:
     """Return a rejection as an HTML page for a browser, and as a problem document otherwise."""
     respond, status, headers = flask.current_app.response_class, rejected.status, rejected.headers
     if not flask.has_request_context() or "text/html" not in flask.request.headers.get(

@@ -220,10 +220,21 @@ class KeyStore:
         Raises:
             ConfigurationError: ``caller`` has no stable id, or the tenant is missing.
         """
+        return self.scope_of_name(None if caller is None else name_of(caller), db)
+
+    def scope_of_name(self, caller: str | None, db: object = None) -> str:
+        """Return the namespace of the keys for a result of ``name_of``. See ``scope_of``."""
+        return scope_of(self.name, caller, self.find_tenant("An idempotency key", db))
+
+    def find_tenant(self, subject: str, db: object = None) -> str | None:
+        """Return the current tenant, or ``None`` if the application has no tenants.
+
+        Raises:
+            TenantError: There is no current tenant. The message begins with ``subject``.
+        """
         if db is None and self.tenants is not None and self.scoped is not None:
             db = self.scoped()
-        tenant = resolve_tenant(self.tenants, "An idempotency key", db)
-        return scope_of(self.name, None if caller is None else name_of(caller), tenant)
+        return resolve_tenant(self.tenants, subject, db)
 
     def unprepared(self) -> Runtime | None:
         """Return the application's ``Runtime`` if its job and webhook tables still need setting up.

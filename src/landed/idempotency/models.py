@@ -196,18 +196,6 @@ def read_key(
         raise IdempotencyError(RejectionReason.KEY_INVALID, str(e)) from None
 
 
-class ClientKey(str):
-    """An idempotency key that a client chose, which therefore needs a caller."""
-
-    __slots__ = ()
-
-
-def client_key(headers: Iterable[tuple[str, str]], form: Form | None = None) -> ClientKey:
-    """Return a request's idempotency key, for ``Landed.run``. See ``read_key``."""
-    lines = [(name.lower(), value) for name, value in headers]
-    return ClientKey(read_key(lines, is_required=True, form=form))
-
-
 def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
     """Parse the ``Landed-Fence`` header, or return ``None`` if it is absent.
 

@@ -12,7 +12,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, ClassVar, Final, Literal, Self, TypedDict
 from uuid import UUID
 
@@ -28,9 +27,9 @@ from landed._internal.fingerprint import digest_parts
 from landed._internal.json_values import to_plain
 from landed.idempotency.checks import check, dependency_of, hints_of, is_injected
 from landed.idempotency.guard import StoredResponse
-from landed.idempotency.key_store import KeyStore, is_anonymous, is_identifier
+from landed.idempotency.key_store import KeyStore, is_anonymous, is_identifier, name_of
+from landed.idempotency.keys import Key, full_name
 from landed.idempotency.models import (
-    ClientKey,
     Form,
     IdempotencyError,
     RejectionReason,
@@ -50,11 +49,11 @@ from landed.idempotency.writes import watch_writes
 from landed.worker.counters import REPLAY
 from landed.worker.functions import Codec, Encoded, nested_values, session_class
 
-Key = str | int | UUID | tuple[str | int | UUID, ...]
+KeyValue = str | int | UUID | tuple[str | int | UUID, ...]
 """An idempotency key that the application chooses."""
-KeyPolicy = Literal["required", "optional"] | Callable[..., Key | None]
+KeyPolicy = Literal["required", "optional"] | Callable[..., KeyValue | None]
 """Whether a request needs an ``Idempotency-Key`` header, or a function that derives the key."""
-FencePolicy = Literal["header"] | Callable[..., tuple[Key, int]] | None
+FencePolicy = Literal["header"] | Callable[..., tuple[KeyValue, int]] | None
 """Where a request's ordering key and version come from."""
 Isolation = Literal["repeatable read", "serializable"] | None
 """The isolation level of a function's transaction, if it is not the connection's."""
@@ -239,11 +238,11 @@ class OnceFunction:
         Raises:
             ConfigurationError: the key is missing or invalid.
         """
-        if caller is None and any(isinstance(part, ClientKey) for part in _parts(key)):
-            raise ConfigurationError(
-                f"The key for {self.function.__name__} comes from a client, so one user could receive "
-                'the result of another. Pass caller=user.id, or caller="anonymous" on a public route.'
-            )
+        name = None if caller is None else name_of(caller)
+        if isinstance(key, Key):
+            if caller is not None:
+                raise ConfigurationError("A Key has its own caller. Remove caller=.")
+            name, key = key.caller, key.value
         defaults = {p.name: p.default for p in self.parameters if p.default is not p.empty}
         defaults |= self._field_defaults()
         if key is None and callable(self.key):
@@ -259,7 +258,7 @@ class OnceFunction:
             )
         values = {name: value for name, value in arguments.items() if name != self.session}
         return IdempotentRequest(
-            self.store.scope_of(caller, arguments.get(self.session or "")),
+            self.store.scope_of_name(name, arguments.get(self.session or "")),
             text,
             self.store.protect(digest_parts(self.stable_name.encode(), _to_json(values))),
             self._derive_fence({**defaults, **arguments}),
@@ -665,16 +664,6 @@ def unwrap_session(value: object) -> Any:
     if isinstance(value, scoped_session | async_scoped_session):
         return value()
     return value if isinstance(value, Session | AsyncSession) else None
-
-
-def full_name(function: Callable[..., Any]) -> str:
-    """Return a name such as ``shop.orders.place``, even if ``shop.orders`` runs as ``__main__``."""
-    module = function.__module__
-    if module == "__main__":
-        main = sys.modules[module]
-        spec = getattr(main, "__spec__", None)
-        module = spec.name if spec else Path(getattr(main, "__file__", module)).stem
-    return f"{module}.{function.__qualname__}"
 
 
 def json_response(returned: Any) -> StoredResponse:

@@ -12,7 +12,7 @@ from types import FunctionType
 from typing import Any, Final
 from urllib.parse import unquote, urlsplit
 
-from landed._internal.errors import ConfigurationError, Rejected
+from landed._internal.errors import ConfigurationError, Problem
 from landed.idempotency.checks import called_methods
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.models import RejectionReason
@@ -36,12 +36,12 @@ _MESSAGES: Final[dict[str, str]] = {
 }
 
 
-def format_message(rejection: Rejected) -> str:
+def format_message(rejection: Problem) -> str:
     """Return the explanation of a rejection for a browser's user, as plain text."""
     return _MESSAGES.get(rejection.code) or rejection.detail or rejection.code
 
 
-def render_page(rejection: Rejected) -> str:
+def render_page(rejection: Problem) -> str:
     """Return the default HTML page for a rejection."""
     return _PAGE.format(f"Error {rejection.status}", escape(format_message(rejection)))
 

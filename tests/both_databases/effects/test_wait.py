@@ -8,9 +8,8 @@ from types import SimpleNamespace
 import pytest
 from sqlalchemy.orm import Session
 
-from landed import ConfigurationError, Landed, Result
+from landed import ConfigurationError, Key, Landed, Result
 from landed.effects import waiting as waiting_module
-from landed.fastapi import IdempotencyKey
 from landed.worker import waiters
 from tests.both_databases.idempotency.test_once_regressions import (  # noqa: F401
     ON_SQLITE,
@@ -109,8 +108,8 @@ async def test_each_misuse_of_effect_wait_raises_an_error_whose_suggested_fix_wo
         return 1
 
     @shop.route("/")
-    def pay(key: IdempotencyKey, db: shop.Db, caller: str | None = None, commits: bool = False):
-        payment = shop.landed.run_sync(open_payment, key=key, caller=caller, db=db)
+    def pay(db: shop.Db, key: Key = shop.landed.idempotency_key(), commits: bool = False):
+        payment = shop.landed.run_sync(open_payment, key=key, db=db)
         if commits:
             db.commit()
         return charge.wait_sync(payment, timeout=30).succeeded
@@ -120,12 +119,10 @@ async def test_each_misuse_of_effect_wait_raises_an_error_whose_suggested_fix_wo
         gates.done.set()
         with pytest.raises(ConfigurationError, match=r"without @landed\.once"):
             await shop.post("/once")
-        with pytest.raises(ConfigurationError, match="Pass caller="):
-            await shop.post("/")
         with pytest.raises(ConfigurationError, match=r"Call commit\(\)"):
-            await shop.post("/?caller=ann")
+            await shop.post("/")
         with pytest.raises(LookupError, match="Commit the transaction"):
             await charge.wait(1)
         for _ in range(2):
-            assert (await shop.post("/?caller=ann&commits=1")).json() is True
+            assert (await shop.post("/?commits=1")).json() is True
     assert shop.notes() == ["charged 1"]

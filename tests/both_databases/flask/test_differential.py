@@ -473,11 +473,11 @@ def commit_before_the_teardown(monkeypatch):
 
 
 def share_keys(monkeypatch):
-    monkeypatch.setattr(views, "_resolve_caller", lambda caller: "anonymous")
+    monkeypatch.setattr(views, "resolve_caller", lambda caller: "anonymous")
 
 
 def ignore_the_body(monkeypatch):
-    monkeypatch.setattr(views, "_fingerprint", lambda request: b"")
+    monkeypatch.setattr(views, "fingerprint_request", lambda request: b"")
 
 
 def send_failed_preconditions(monkeypatch):

@@ -1,6 +1,6 @@
 """``@landed.once`` in applications that hide the session in services, or do not annotate it."""
 
-# ruff: noqa: B008, F811
+# ruff: noqa: F811
 
 from dataclasses import dataclass
 from typing import Annotated

@@ -15,11 +15,9 @@ from fastapi.middleware.cors import CORSMiddleware
 from pydantic import BaseModel
 from sqlalchemy import Delete, Update, create_engine, select, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from sqlalchemy.orm import Session, object_session, sessionmaker
+from sqlalchemy.orm import Session, object_session
 
-from landed import ConfigurationError, Landed
-from landed.fastapi import IdempotencyKey
-from landed.idempotency.models import ClientKey
+from landed import ConfigurationError, Key
 from tests.both_databases.idempotency.test_once_fastapi import Row
 from tests.both_databases.idempotency.test_once_fastapi import shop as async_shop
 from tests.both_databases.idempotency.test_once_messages import Note
@@ -383,7 +381,7 @@ async def test_the_request_fingerprint_covers_declared_headers_except_credential
 
 @ON_SQLITE
 async def test_openapi_lists_the_idempotency_key_header_and_its_error_responses(shop):
-    def ordinary(key: IdempotencyKey): ...
+    def ordinary(key: Key = shop.landed.idempotency_key()): ...
 
     def decorated(db: Session): ...
 
@@ -395,12 +393,3 @@ async def test_openapi_lists_the_idempotency_key_header_and_its_error_responses(
         assert (header["name"], header["required"]) == ("Idempotency-Key", path != "/optional")
         assert {"400", "409", "503"} <= item["post"]["responses"].keys()
         assert (await shop.post(path, None)).status_code == (400 if header["required"] else 200)
-
-
-def test_run_sync_raises_for_a_client_supplied_key_without_a_caller_even_inside_a_tuple_key():
-    def pay(db: Session) -> None: ...
-
-    landed, key = Landed("shop", sessionmaker(create_engine("sqlite://"))), ClientKey("k")
-    for given in (key, ("pay", key)):
-        with pytest.raises(ConfigurationError, match="comes from a client"):
-            landed.run_sync(pay, key=given)

@@ -316,14 +316,14 @@ async def test_a_routes_session_is_found_behind_a_newtype_a_scoped_session_or_a_
     class Service:
         db: shop.Db
 
-    def new_type(db: writing = Depends(shop.get_db)):  # noqa: B008
+    def new_type(db: writing = Depends(shop.get_db)):
         write(db, "a")
         db.commit()
 
     def scoped(db: Annotated[Session, Depends(get_registry)]):
         new_type(db)
 
-    def unannotated(db=Depends(shop.get_db)):  # noqa: B008
+    def unannotated(db=Depends(shop.get_db)):
         new_type(db)
 
     def service(service: Annotated[Service, Depends()]):
@@ -477,7 +477,7 @@ async def test_keys_are_scoped_by_caller_class_and_tenant_and_reuse_on_another_h
 ):
     staff, customer = [type(name, (), {"id": 1})() for name in ("Staff", "Customer")]
     callers = [staff, customer, "Staff:1", 1, ("a", staff), ("b", staff), "a,Staff:1"]
-    shop = make_shop(lambda x_n=Header(): callers[int(x_n)])  # noqa: B008
+    shop = make_shop(lambda x_n=Header(): callers[int(x_n)])
 
     @shop.route("/")
     @shop.once

@@ -110,7 +110,7 @@ def test_each_replayed_aggregate_gets_its_own_copy_of_a_new_event_arguments_defa
         count: int = 0
 
         @event
-        def opened(self, record: dict, tally: Tally = Tally()) -> None:  # noqa: B008
+        def opened(self, record: dict, tally: Tally = Tally()) -> None:
             tally.count += 1
             self.count = tally.count
 

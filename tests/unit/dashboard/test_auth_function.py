@@ -60,7 +60,7 @@ def test_the_auth_function_is_not_called_for_static_files(landed, framework):
 
 
 def annotated(user: "Annotated[object, Depends(object)]"): ...
-def default(request: Request, db=Depends(object)): ...  # noqa: B008
+def default(request: Request, db=Depends(object)): ...
 
 
 @pytest.mark.parametrize("auth", [annotated, default])

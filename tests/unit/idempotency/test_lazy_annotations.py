@@ -29,7 +29,7 @@ async def test_a_dependency_may_have_a_type_that_only_the_type_checker_imports(l
 
     @app.post("/")
     @landed.once
-    def place(db: Session, price: Decimal = Depends(lambda: next(prices))) -> str:  # noqa: B008
+    def place(db: Session, price: Decimal = Depends(lambda: next(prices))) -> str:
         return str(price)
 
     client = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")

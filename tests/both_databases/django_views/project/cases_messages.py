@@ -24,7 +24,6 @@ from store.effects import landed, restock
 from store.models import Row
 
 from landed import ConfigurationError, Rejected
-from landed.django import idempotency_key
 
 # ruff: noqa: F811
 pytestmark = pytest.mark.usefixtures("committed")
@@ -362,7 +361,7 @@ def test_a_durable_atomic_block_in_an_idempotent_view_raises_before_it_runs(rout
 
 def test_an_undecorated_view_can_read_the_idempotency_key_and_reject_a_missing_one(route, settings):
     def view(request):
-        raise Rejected("seen", key=str(idempotency_key(request)))
+        raise Rejected("seen", key=landed.idempotency_key(request).value)
 
     settings.MIDDLEWARE = [*settings.MIDDLEWARE, "landed.django.RejectedMiddleware"]
     send = route(view)

@@ -1,0 +1,211 @@
+"""``Key``, the identity of one operation, and the comparison of a call with its retry."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+import sys
+from collections.abc import Callable, Iterable, Mapping
+from datetime import date, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from pathlib import Path
+from typing import Any, final
+from uuid import UUID
+
+import msgspec
+
+from landed._internal.errors import ConfigurationError, KeyProblem
+from landed._internal.fingerprint import digest_parts
+from landed.idempotency.key_store import is_anonymous, name_of
+from landed.idempotency.models import Form, IdempotencyError, read_key
+
+
+@final
+class Key:
+    """The idempotency key of one operation.
+
+    In a route, get it from ``Landed.idempotency_key``. It then belongs to the request's caller and
+    tenant, and a retry is the same request. In a task or a script, create it with ``Key.shared``.
+
+    Attributes:
+        value: The string that the client sent, or the name that was passed to ``shared``.
+        caller: The name of the request's caller, such as ``7`` or ``Customer:7``. ``None`` if shared.
+    """
+
+    __slots__ = ("_call", "_is_decided", "_request", "caller", "value")
+
+    value: str
+    caller: str | None
+    _request: bytes | None
+    _call: bytes | None
+    _is_decided: bool
+
+    def __init__(self, *_: object) -> None:
+        raise ConfigurationError(
+            'Get a request\'s key from landed.idempotency_key(). Elsewhere, write Key.shared("...").'
+        )
+
+    @classmethod
+    def shared(cls, name: str) -> Key:
+        """Create the key of an operation that the application itself names, such as ``"import-7/3"``.
+
+        It is the same for all callers and tenants, so never pass a string that a client chose. A retry
+        is a call of the same function with equal arguments.
+
+        Raises:
+            ConfigurationError: ``name`` is not a string, or is blank.
+        """
+        if not (issubclass(type(name), str) and name.strip()):
+            raise ConfigurationError(
+                f"Key.shared takes a string that names one operation, not {name!r}. Write "
+                'Key.shared(f"refund/{order.id}").'
+            )
+        return _create(name, None, None)
+
+    def __repr__(self) -> str:
+        return f"<Key {self.value!r} of {self.caller or 'all callers'}>"
+
+
+def _create(value: str, caller: str | None, request: bytes | None) -> Key:
+    key = object.__new__(Key)
+    key.value, key.caller, key._request = value, caller, request
+    key._call, key._is_decided = None, False
+    return key
+
+
+# --- The key of a request
+
+
+def identify(
+    caller: object, headers: Iterable[tuple[str, str]], form: Form | None = None
+) -> tuple[str, str]:
+    """Return the name of a request's caller and its key. A stranger's body is not read.
+
+    Raises:
+        KeyProblem: The request has no caller (401), or its key is missing or invalid (400).
+    """
+    if is_anonymous(caller):
+        raise KeyProblem("unauthenticated", "Authentication is required.", status=401)
+    name, lines = name_of(caller), [(header.lower(), value) for header, value in headers]
+    try:
+        value = read_key(lines, is_required=True, form=form)
+    except IdempotencyError as error:
+        raise KeyProblem(error.code, error.detail, status=error.status) from None
+    assert value is not None
+    return name, value
+
+
+def request_key(state: dict[str, Any], identity: tuple[str, str], fingerprint: bytes) -> Key:
+    """Return the key for the result of ``identify``.
+
+    It is stored in the request's ``state``, so that ``bind_call`` sees every use in the request.
+    """
+    caller, value = identity
+    known: dict[str, Key] = state.setdefault("landed.keys", {})
+    return known.setdefault(caller, _create(value, caller, fingerprint))
+
+
+# --- Telling a retry from another call
+
+
+def check_key(key: object) -> Key:
+    """Return ``key``. Raise ``ConfigurationError`` if it is not a ``Key``, such as a header's value."""
+    if not isinstance(key, Key):
+        raise ConfigurationError(
+            f"key= takes a Key, not {type(key).__name__}. In a route, get it from "
+            'landed.idempotency_key(), which adds the caller. Elsewhere, write Key.shared("...").'
+        )
+    return key
+
+
+def bind_call(key: Key, function: Callable[..., Any], arguments: object) -> bytes:
+    """Use a key for a call, and return the hash that a retry must have.
+
+    For a request's key, that is the hash of the request. A later release may therefore pass other
+    arguments to the function. For a shared key, it is the hash of the function's name and arguments.
+
+    Raises:
+        ConfigurationError: An argument is not plain data, a shared key is used with a function that
+            has no permanent name, or a request's key is used for a second operation.
+    """
+    inner = inspect.unwrap(function)
+    name = full_name(inner) if hasattr(inner, "__qualname__") else "<callable>"
+    call = digest_parts(name.encode(), msgspec.msgpack.encode(_describe(arguments)))
+    if key._request is None:
+        if "<" in name:
+            raise ConfigurationError(
+                f"With Key.shared, a retry is recognized by its function and arguments, so {name} "
+                "cannot be used. Define the function in a module, and pass its inputs as arguments."
+            )
+        return call
+    if key._is_decided or key._call not in (None, call):
+        raise ConfigurationError(
+            "A request's key is for one operation, and this request has used it already. Do all the "
+            "work in one call."
+        )
+    key._call = call
+    return key._request
+
+
+def mark_decided(key: Key) -> None:
+    """Record that a key's operation has an outcome, so that its request cannot start another one."""
+    key._is_decided = True
+
+
+def full_name(function: Callable[..., Any]) -> str:
+    """Return a name such as ``shop.orders.place``, even if ``shop.orders`` runs as ``__main__``."""
+    module = function.__module__
+    if module == "__main__":
+        main = sys.modules[module]
+        spec = getattr(main, "__spec__", None)
+        module = spec.name if spec else Path(getattr(main, "__file__", module)).stem
+    return f"{module}.{function.__qualname__}"
+
+
+def _describe(value: Any) -> object:
+    """Return nested lists of strings that are equal only for equal data, in every process."""
+    if isinstance(value, Enum):
+        return [type(value).__name__, _describe(value.value)]
+    if value is None or isinstance(value, bool | bytes):
+        return value
+    if isinstance(value, str):
+        return ["str", value.encode(errors="surrogatepass")]
+    if isinstance(value, int | float | Decimal):
+        return ["number", _format_number(value)]
+    if isinstance(value, date | time):
+        return value.isoformat()
+    if isinstance(value, UUID | timedelta):
+        return str(value)
+    if isinstance(value, list | tuple):
+        return ["list", *map(_describe, value)]
+    if isinstance(value, set | frozenset | Mapping):
+        members = value.items() if isinstance(value, Mapping) else value
+        return ["unordered", *sorted(msgspec.msgpack.encode(_describe(one)) for one in members)]
+    if hasattr(value, "get_secret_value"):
+        return _describe(value.get_secret_value())
+    if hasattr(value, "model_fields_set"):  # a default may be a new time or id in each attempt
+        fields = {name: getattr(value, name) for name in value.model_fields_set}
+    elif dataclasses.is_dataclass(value) and not isinstance(value, type):
+        fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    elif type(value).__module__.startswith("pydantic"):  # such as a URL
+        return str(value)
+    else:
+        raise ConfigurationError(
+            f"An argument must be plain data, not {type(value).__name__}. Pass numbers, strings, "
+            "dates, UUIDs, enums, collections, dataclasses or Pydantic models."
+        )
+    # An absent field equals None, so a release that adds an optional one still recognizes a retry.
+    return [type(value).__name__, _describe({n: v for n, v in fields.items() if v is not None})]
+
+
+def _format_number(number: float | Decimal) -> str:
+    """Return the same string for ``5``, ``5.0`` and ``Decimal("5.00")``, without rounding."""
+    sign, digits, exponent = Decimal(
+        repr(number) if isinstance(number, float) else number
+    ).as_tuple()
+    text = "".join(map(str, digits))
+    if not isinstance(exponent, int):
+        return f"{sign}{exponent}"
+    significant = text.rstrip("0")
+    return f"{sign}:{significant}e{exponent + len(text) - len(significant)}" if significant else "0"
