@@ -27,6 +27,9 @@ from landed._internal.errors import (
 from landed._internal.task_errors import HandlingError, PayloadMismatchError, ScheduleMismatchError
 
 if TYPE_CHECKING:
+    from landed.aggregates.aggregates import Aggregates
+    from landed.aggregates.handlers import AggregateEvent
+    from landed.aggregates.projections import TableProjection
     from landed.app import Landed
     from landed.effects.api import Api
     from landed.effects.client import ApiClient, SyncApiClient
@@ -37,9 +40,6 @@ if TYPE_CHECKING:
     from landed.idempotency.keys import Key
     from landed.log.aggregates import Aggregate, Existing, New, event
     from landed.log.connect import connect
-    from landed.log.integration.aggregates import Aggregates
-    from landed.log.integration.handlers import AggregateEvent
-    from landed.log.integration.projections import TableProjection
     from landed.worker.registry import ReceivedEvent
     from landed.worker.tenants import Tenants
 
@@ -90,9 +90,9 @@ __all__ = [
 
 _LAZY_IMPORTS = {
     "Aggregate": "landed.log.aggregates",
-    "AggregateEvent": "landed.log.integration.handlers",
-    "TableProjection": "landed.log.integration.projections",
-    "Aggregates": "landed.log.integration.aggregates",
+    "AggregateEvent": "landed.aggregates.handlers",
+    "TableProjection": "landed.aggregates.projections",
+    "Aggregates": "landed.aggregates.aggregates",
     "Existing": "landed.log.aggregates",
     "New": "landed.log.aggregates",
     "event": "landed.log.aggregates",

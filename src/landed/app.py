@@ -85,6 +85,10 @@ if TYPE_CHECKING:
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
+    from landed.aggregates.aggregates import Aggregates
+    from landed.aggregates.browser import Gateway
+    from landed.aggregates.handlers import AggregateHandlers
+    from landed.aggregates.projections import Projections, TableProjection
     from landed.effects.api import Api
     from landed.idempotency.key_store import Database
     from landed.idempotency.status import Capabilities
@@ -92,11 +96,7 @@ if TYPE_CHECKING:
     from landed.inbox.reader import Message, Reader
     from landed.log.aggregates.base import Aggregate
     from landed.log.aggregates.store import ApplicationLog
-    from landed.log.browser import Gateway
     from landed.log.ids import AggregateKey
-    from landed.log.integration.aggregates import Aggregates
-    from landed.log.integration.handlers import AggregateHandlers
-    from landed.log.integration.projections import Projections, TableProjection
     from landed.outbox.sinks import Sink
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -920,7 +920,7 @@ class Landed:
         Raises:
             ConfigurationError: The application has no event log.
         """
-        from landed.log.integration.aggregates import Aggregates
+        from landed.aggregates.aggregates import Aggregates
 
         return Aggregates(self.name, self._aggregates())
 
@@ -1012,7 +1012,7 @@ class Landed:
             ConfigurationError: The application has no ``caller`` or no event log, or ``asgi`` was
                 called first.
         """
-        from landed.log.browser import Gateway
+        from landed.aggregates.browser import Gateway
 
         if self._caller is None:
             raise ConfigurationError(
@@ -1049,7 +1049,7 @@ class Landed:
             ConfigurationError: An event, an option or the function's signature is invalid.
         """
         if self._feed is None:
-            from landed.log.integration.handlers import AggregateHandlers
+            from landed.aggregates.handlers import AggregateHandlers
 
             self._feed = AggregateHandlers(self.runtime, self._aggregates())
         return self._feed.on(events, name=name, aliases=aliases, limits=limits)
@@ -1075,7 +1075,7 @@ class Landed:
             ConfigurationError: An argument is invalid, or another projection has the name or a table.
         """
         if self._projections is None:
-            from landed.log.integration.projections import Projections
+            from landed.aggregates.projections import Projections
 
             self._projections = Projections(self.runtime, self._aggregates())
         return self._projections.add(name, tables, timeout=timeout, allow_trimmed=allow_trimmed)
@@ -1261,7 +1261,7 @@ class Landed:
     ) -> OnceFunction:
         is_command = (options or {}).get("aggregates")
         if is_command or "landed.log.aggregates" in sys.modules:  # otherwise no such class exists
-            from landed.log.integration.once import build_aggregate_function, takes_aggregates
+            from landed.aggregates.once import build_aggregate_function, takes_aggregates
 
             if is_command or takes_aggregates(function):
                 log = self._aggregates()
@@ -1280,8 +1280,8 @@ class Landed:
 
     def _aggregates(self) -> ApplicationLog:
         if self._log is None:
+            from landed.aggregates.urls import NO_LOG, default_django_log_url, default_log_url
             from landed.log.aggregates.store import ApplicationLog
-            from landed.log.integration.urls import NO_LOG, default_django_log_url, default_log_url
 
             url: str | Callable[[], str] | None = self._log_url
             if url is None and (flask_database := self._flask_database) is not None:

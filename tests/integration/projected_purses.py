@@ -14,7 +14,7 @@ from sqlalchemy import Column, Integer, MetaData, Table, Text, create_engine, fu
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Aggregate, AggregateEvent, Landed, event
-from landed.log.integration import projector
+from landed.aggregates import projector
 
 lines = Table(
     "lines",

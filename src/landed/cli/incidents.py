@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from sqlalchemy import Connection
 
     from landed.cli.database import OpenedDatabase
+    from landed.dashboard.devices import DeviceQueues
     from landed.db.connection import AppConnection
-    from landed.log.integration.devices import DeviceQueues
     from landed.ops.audit import Action
     from landed.ops.incidents import IncidentList
 
@@ -268,7 +268,7 @@ def _words(do: str) -> str:
 
 
 def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueues:
-    from landed.log.integration.devices import DeviceQueues
+    from landed.dashboard.devices import DeviceQueues
 
     if missing := [path for path in queues or [] if not path.is_file()]:
         raise ConfigurationError(

@@ -12,9 +12,9 @@ from landed._internal.process import run_coroutine
 from landed.cli.operator import CommandResult, command
 
 if TYPE_CHECKING:
+    from landed.aggregates.projections import RebuildProgress, TableProjection
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
-    from landed.log.integration.projections import RebuildProgress, TableProjection
 
 projection = typer.Typer(no_args_is_help=True, rich_markup_mode=None)
 

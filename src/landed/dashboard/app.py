@@ -206,7 +206,7 @@ class Dashboard:
     ) -> None:
         self._devices = None
         if queues:
-            from landed.log.integration.devices import DeviceQueues  # noqa: PLC0415  # loads the log
+            from landed.dashboard.devices import DeviceQueues  # noqa: PLC0415  # loads the log
 
             self._devices = DeviceQueues(queues)
         self._name = intake.runtime.name

@@ -22,11 +22,11 @@ from sqlalchemy.orm import Session
 from sqlalchemy.pool import NullPool
 
 from landed import Aggregate, AggregateEvent, ConfigurationError, Landed, connect, event
+from landed.aggregates import handlers as aggregate_events
 from landed.cli.app import run
 from landed.db.tables import FEED_CURSOR, effects, meta, receipts
 from landed.db.tables import tasks as task_rows
 from landed.log.aggregates import is_key_record
-from landed.log.integration import handlers as aggregate_events
 from landed.log.model import Delete, DeletePart, FeedRead, Part, Write
 from landed.ops import invariants
 from landed.testing import crash_test

@@ -31,10 +31,10 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 from landed import Aggregate, AggregateEvent, ConfigurationError, Rejected, connect, event
 from landed._internal.errors import StorageError
+from landed.aggregates import projector
 from landed.cli.app import run
 from landed.db.tables import projection_cursors, projection_versions
 from landed.log import AggregateKey, Event, FeedEntry, Write
-from landed.log.integration import projector
 from landed.ops.incidents import IncidentList
 from landed.testing import harness
 from landed.worker import projections

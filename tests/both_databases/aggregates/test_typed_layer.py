@@ -9,8 +9,8 @@ import pytest
 
 from landed import Aggregate, ConfigurationError, Landed, event
 from landed._internal.json_values import from_plain
+from landed.aggregates import once, table_writes
 from landed.log.commands import base, records, unit, values
-from landed.log.integration import once, table_writes
 from tests.both_databases.aggregates import typed_layer
 from tests.both_databases.aggregates.typed_layer import check_application
 from tests.both_databases.aggregates.typed_values import EXACT, LOSSY, Calendar, describe

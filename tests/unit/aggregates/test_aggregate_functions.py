@@ -17,8 +17,8 @@ from starlette.testclient import TestClient
 
 from landed import Aggregate, Landed, Rejected, event
 from landed._internal.errors import ConfigurationError
-from landed.log.integration.once import build_aggregate_function
-from landed.log.integration.urls import default_log_url
+from landed.aggregates.once import build_aggregate_function
+from landed.aggregates.urls import default_log_url
 from landed.log.postgres.dsn import parse_dsn, without_password
 from landed.testing import record_events
 
@@ -247,7 +247,7 @@ def test_run_sync_inspects_an_undecorated_function_only_once_across_calls(landed
         read.append(of)
         return build_aggregate_function(*of, **more)
 
-    monkeypatch.setattr("landed.log.integration.once.build_aggregate_function", counting)
+    monkeypatch.setattr("landed.aggregates.once.build_aggregate_function", counting)
 
     def add(card: Card) -> None:
         card.added(1)

@@ -24,6 +24,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 from landed._internal.annotations import signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Rejected, is_final
 from landed._internal.process import running_loop
+from landed.aggregates.table_writes import TableWriteError, forbid_table_writes
 from landed.idempotency.checks import hints_of
 from landed.idempotency.guard import StoredResponse
 from landed.idempotency.key_store import KeyStore, name_of
@@ -41,7 +42,6 @@ from landed.log.aggregates.store import (
 )
 from landed.log.aggregates.unit import UnitOfWork
 from landed.log.aggregates.values import Load, build_loader, encode
-from landed.log.integration.table_writes import TableWriteError, forbid_table_writes
 from landed.worker.functions import session_class
 from landed.worker.tenants import choose_tenant
 from landed.worker.transactions import check_outside_projection

@@ -27,6 +27,8 @@ from landed._internal.errors import ConfigurationError, LandedError, StorageErro
 from landed._internal.instrumentation import suppress_spans
 from landed._internal.sql import bare_name
 from landed._internal.task_errors import RetryTransactionError
+from landed.aggregates.handlers import is_restored, read_events
+from landed.aggregates.table_writes import allow_only
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.database import Database
 from landed.inbox.classification import Invalid, SchemaCheck
@@ -35,8 +37,6 @@ from landed.log.aggregates.records import is_key_record
 from landed.log.aggregates.store import ApplicationLog
 from landed.log.client.base import LogInfo
 from landed.log.errors import UndecodableEventError
-from landed.log.integration.handlers import is_restored, read_events
-from landed.log.integration.table_writes import allow_only
 from landed.log.model import FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.worker import projections
 from landed.worker.failures import Call, FailureLogEntry, describe_failure

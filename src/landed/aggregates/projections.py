@@ -17,6 +17,8 @@ from landed._internal.errors import (
     StorageInUseError,
 )
 from landed._internal.process import run_coroutine
+from landed.aggregates.handlers import find_heirs, find_model_check
+from landed.aggregates.projector import ERASED, Definition, Projector, Subscriber, find_tables
 from landed.db.connection import AppConnection
 from landed.log.aggregates.base import Aggregate, ClassEvent
 from landed.log.aggregates.records import Names
@@ -24,8 +26,6 @@ from landed.log.aggregates.store import ApplicationLog
 from landed.log.client.base import Log
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
-from landed.log.integration.handlers import find_heirs, find_model_check
-from landed.log.integration.projector import ERASED, Definition, Projector, Subscriber, find_tables
 from landed.worker import projections
 from landed.worker.functions import FunctionSpec, Limits, inspect_function
 from landed.worker.registry import Registry
