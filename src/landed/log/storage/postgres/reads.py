@@ -329,7 +329,7 @@ class Readers:
 
         Args:
             on_finished: Called after each batch of reads.
-            on_position: Called after a read of the log-wide change feed, with the highest log
+            on_position: Called after a read that continues from earlier ones, with the highest log
                 position that was seen.
             on_epoch: Called with the stored restore epoch, before such a read is answered.
         """
@@ -438,7 +438,7 @@ class Readers:
         """
         budget, within_s = self._limits.max_response_size, 4 * self._limits.commit_wait_s
         calls = [_call(each, budget) for each in request]
-        if has_feed := any(isinstance(each, FeedRead) and not each.wait_ms for each in request):
+        if needs_epoch := any(map(_needs_epoch, request)):
             calls.append(BoundStatement(_HIGHEST))
         for is_last in (False, True):
             exchange = self._borrow()
@@ -458,7 +458,7 @@ class Readers:
                 self._close_idle()
             else:
                 self._idle.append(exchange)
-                if has_feed:
+                if needs_epoch:
                     ((position, epoch),) = found.pop()
                     self._loop.call_soon_threadsafe(self._on_position, position)
                     self._loop.call_soon_threadsafe(self._on_epoch, epoch)
@@ -524,6 +524,13 @@ class Readers:
         read, done, timer = self._waiters.pop(waiter_id)
         timer.cancel()
         done(FeedPage((), read.after, True))
+
+
+def _needs_epoch(request: ReadRequest) -> bool:
+    """Return whether a read continues from earlier ones, whose events a restore may have lost."""
+    if isinstance(request, Read):
+        return request.filters.from_version > 1
+    return isinstance(request, FeedRead) and not request.wait_ms
 
 
 def _call(request: ReadRequest, budget: int) -> BoundStatement:
