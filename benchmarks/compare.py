@@ -62,7 +62,7 @@ APPLICATIONS: Final = {
     ),
     "card/Landed": Application(
         "examples/gift_cards.py",
-        "`Landed`, `once`, `Aggregate`, `event`, `Rejected`, `aggregates`, `get`, `install`",
+        "`Landed`, `install`, `Key`, `idempotency_key`, `Rejected`, `Store`, `Value`, `Event`, `aggregate`, `execute`, `load`",
     ),
     "card/SQLAlchemy": Application("benchmarks/compared/card_sqlalchemy.py", "nothing"),
     "card/eventsourcing": Application(

@@ -5,7 +5,7 @@ It uses only Landed's public API, so you can copy from it.
 
 # No postponed annotations, because FastAPI evaluates the routes' annotations.
 import os
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager
 from datetime import timedelta
 from typing import Annotated, Any, Final
@@ -16,7 +16,8 @@ from pydantic import BaseModel
 from sqlalchemy import create_engine, update
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
-from landed import Aggregate, Api, Landed, ReceivedEvent, Result, event
+from landed import Api, Landed, ReceivedEvent, Result
+from landed.aggregates import Event, Store, Value
 from landed.providers import Svix
 
 SECRET: Final = "not a secret, because the demo listens only on loopback"  # noqa: S105
@@ -198,32 +199,45 @@ def phone(x_phone: Annotated[str, Header()]) -> str:
     return x_phone
 
 
-class ShoppingList(Aggregate):
+class ShoppingList(Value):
     """The list that the phones share."""
 
-    items: dict[str, str] = {}  # noqa: RUF012  # each aggregate gets a copy
-    history: list[str] = []  # noqa: RUF012
-
-    @event
-    def added(self, item: str, what: str, by: str) -> None:
-        """Add an item under the id that the phone chose."""
-        self.items[item] = what
-        self.history.append(f"{by} added {what}")
-
-    @event
-    def bought(self, item: str, what: str, by: str) -> None:
-        """Remove an item, which the other phone may have removed already."""
-        self.items.pop(item, None)
-        self.history.append(f"{by} bought {what}")
+    items: Mapping[str, str] = {}
+    history: tuple[str, ...] = ()
 
 
-phones = Landed("demo phones", f"{DATABASE}-lists", caller=phone)
-phones.browser_sync(key=lambda _user, name: ShoppingList(name))
-app.mount("/lists", phones.asgi())
+class Change(Event):
+    """A change of one item, under the id that a phone chose."""
+
+    item: str
+    what: str
+    by: str
+
+
+class Added(Change, name="added"):
+    """An item was put on the list."""
+
+
+class Bought(Change, name="bought"):
+    """An item was removed, which the other phone may have done already."""
+
+
+def evolve(state: ShoppingList, event: Added | Bought) -> ShoppingList:
+    """Return the list after a change."""
+    if isinstance(event, Added):
+        items, verb = {**state.items, event.item: event.what}, "added"
+    else:
+        items, verb = {id: what for id, what in state.items.items() if id != event.item}, "bought"
+    return ShoppingList(items, (*state.history, f"{event.by} {verb} {event.what}"))
+
+
+store = Store(Landed("demo phones", caller=phone), f"{DATABASE}-lists")
+lists = store.aggregate("list", ShoppingList(), evolve)
+app.mount("/lists/offline", store.browser_sync(key=lambda _user, name: lists[name]))
 
 
 @app.get("/list")
 async def read_list(name: str) -> dict[str, Any]:
     """Return a list's items and its history."""
-    found = await phones.aggregates.get(ShoppingList, name)
+    found = (await store.load(lists[name])).state
     return {"items": found.items, "history": found.history}

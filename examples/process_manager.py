@@ -5,49 +5,62 @@ python examples/process_manager.py       SQLite in this folder, and a bank that 
 
 import asyncio
 import json
+from collections.abc import Mapping
 from datetime import timedelta
 
 import httpx
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Aggregate, AggregateEvent, Api, Landed, Rejected, Result, event
+from landed import Api, Key, Landed, Rejected, Result
+from landed.aggregates import AggregateEvent, Event, Store, Value
 
 engine = create_engine("sqlite:///bookings.sqlite")
-landed = Landed("bookings", sessionmaker(engine), caller="anonymous")
+landed = Landed("bookings", sessionmaker(engine))
+store = Store(landed)
 bank = Api("bank", "https://bank.example", idempotency_ttl=timedelta(days=1))
 
 
-class Show(Aggregate):
+class Show(Value):
     free: int = 2
 
-    @event
-    def held(self) -> None:
-        self.free -= 1
 
-    @event
-    def released(self) -> None:
-        self.free += 1
+class SeatsChanged(Event, name="seats-changed"):
+    by: int
 
 
-class Booking(Aggregate):
+def evolve_show(show: Show, event: SeatsChanged) -> Show:
+    return Show(show.free + event.by)
+
+
+class Booking(Value):
     show: str = ""
     status: str = "new"
 
-    @event
-    def placed(self, show: str, card: str) -> None:
-        self.show, self.status = show, "paying"
 
-    @event
-    def ended(self, status: str) -> None:
-        self.status = status
+class Placed(Event, name="placed"):
+    show: str
+    card: str
 
 
-def place(booking: Booking, show: Show, card: str) -> None:
-    if booking.status != "new" or not show.free:
-        raise Rejected("unavailable", "The booking exists, or the show is sold out.")
-    show.held()
-    booking.placed(show.id, card)
+class Ended(Event, name="ended"):
+    status: str
+
+
+def evolve_booking(booking: Booking, event: Placed | Ended) -> Booking:
+    if isinstance(event, Placed):
+        return Booking(event.show, "paying")
+    return Booking(booking.show, event.status)
+
+
+shows = store.aggregate("show", Show(), evolve_show)
+bookings = store.aggregate("booking", Booking(), evolve_booking)
+
+
+def place(booking: Booking, show: Show, show_id: str, card: str):
+    if not show.free:
+        raise Rejected("sold_out")
+    return [Placed(show_id, card)], [SeatsChanged(-1)]
 
 
 @landed.effect(bank)
@@ -55,27 +68,25 @@ def charge(api: httpx.Client, booking: str, card: str) -> httpx.Response:
     return api.post("/charges", json={"booking": booking, "card": card})
 
 
-@landed.on(Booking.placed)
-def start_payment(event: AggregateEvent, db: Session) -> None:
+@store.on(bookings, Placed)
+def start_payment(event: AggregateEvent[Placed], db: Session) -> None:
     charge.later(db, event.aggregate_id, card=event.data.card)
 
 
-def settle(booking: Booking, is_paid: bool | None) -> None:
+def settle(booking: Booking, shows: Mapping[str, Show], is_paid: bool | None):
     if booking.status != "paying":
-        return
+        return [], {}
     if is_paid is None:  # the customer may have paid, so the seat stays held
-        booking.ended("needs review")
-    elif is_paid:
-        booking.ended("confirmed")
-    else:
-        booking.ended("cancelled")
-        landed.aggregates.get_sync(Show, booking.show).released()
+        return [Ended("needs review")], {}
+    if is_paid:
+        return [Ended("confirmed")], {}
+    return [Ended("cancelled")], {booking.show: [SeatsChanged(1)]}
 
 
 @charge.done
 def finish_payment(result: Result, db: Session) -> None:
-    key = ("settle", result.key)
-    landed.run_sync(settle, key=key, booking=result.key, is_paid=result.succeeded)
+    both = bookings[result.key], shows.related(lambda booking: [booking.show])
+    store.execute_sync(both, settle, result.succeeded, key=Key.shared(f"settle/{result.key}"))
 
 
 def simulate_bank(request: httpx.Request) -> httpx.Response:
@@ -86,11 +97,12 @@ async def main() -> None:
     bank.transport = httpx.MockTransport(simulate_bank)
     await landed.start()
     for id, card in (("ann", "good"), ("bob", "empty")):
-        await landed.run(place, key=id, booking=id, show="friday", card=card)
+        both = bookings[id].new(), shows["friday"]
+        await store.execute(both, place, "friday", card, key=Key.shared(f"place/{id}"))
     await landed.worker().run_until_idle()
-    for booking in await landed.aggregates.get_many(Booking, ["ann", "bob"]):
-        print(booking.id, booking.status)
-    print("free seats:", (await landed.aggregates.get(Show, "friday")).free)
+    for id, booking in (await store.load(bookings.many(["ann", "bob"]))).items():
+        print(id, booking.state.status)
+    print("free seats:", (await store.load(shows["friday"])).state.free)
     await landed.close()
     engine.dispose()
 

@@ -1,33 +1,43 @@
 """A shared shopping list that also works offline.    uvicorn shopping_list:app"""
 
+from collections.abc import Mapping
 from pathlib import Path
 
 from fastapi import FastAPI
 from fastapi.responses import FileResponse
 
-from landed import Aggregate, Landed, event
+from landed import Landed
+from landed.aggregates import Event, Store, Value
 
 
-class ShoppingList(Aggregate):
-    items: dict[str, str] = {}  # noqa: RUF012  # each aggregate gets a copy
-
-    @event
-    def added(self, item: str, what: str) -> None:
-        self.items[item] = what
-
-    @event
-    def bought(self, item: str) -> None:
-        self.items.pop(item, None)  # two users may buy it while both are offline
+class ShoppingList(Value):
+    items: Mapping[str, str] = {}
 
 
-landed = Landed("groceries", "sqlite:///groceries.sqlite", caller="anonymous")
-landed.browser_sync(key=lambda user, name: ShoppingList(name))  # all users share a list
+class Added(Event, name="added"):
+    item: str
+    what: str
+
+
+class Bought(Event, name="bought"):
+    item: str
+
+
+def evolve(state: ShoppingList, event: Added | Bought) -> ShoppingList:
+    if isinstance(event, Added):
+        return ShoppingList({**state.items, event.item: event.what})
+    # Two users may buy an item while both are offline, so it may be gone already.
+    return ShoppingList({item: what for item, what in state.items.items() if item != event.item})
+
+
+store = Store(Landed("groceries", caller="anonymous"), "sqlite:///groceries.sqlite")
+lists = store.aggregate("list", ShoppingList(), evolve)
 
 app = FastAPI()
-app.mount("/landed", landed.asgi())
+app.mount("/offline", store.browser_sync(key=lambda user, name: lists[name]))  # open to all users
 app.add_api_route("/", lambda: FileResponse(Path(__file__).with_suffix(".html")))
 
 
 @app.get("/lists/{name}")
-async def read_list(name: str) -> dict[str, str]:
-    return (await landed.aggregates.get(ShoppingList, name)).items
+async def read_list(name: str) -> Mapping[str, str]:
+    return (await store.load(lists[name])).state.items

@@ -46,7 +46,7 @@ def test_gift_cards(monkeypatch):
             return http.post(path, json=body, headers={"idempotency-key": key})
 
         assert ask("1", "/cards/a/issue", cents=500).json()["cents"] == 500
-        assert ask("1", "/cards/a/issue", cents=500).headers["idempotent-replayed"] == "true"
+        assert ask("1", "/cards/a/issue", cents=500).json()["cents"] == 500
         refused = ask("2", "/cards/a/redeem", cents=900)
         assert (refused.status_code, refused.json()["cents"]) == (409, 500)
         ask("3", "/cards/b/issue", cents=600)
@@ -65,15 +65,55 @@ def test_gift_cards(monkeypatch):
 
 def test_concurrent_requests_for_one_gift_card_all_succeed():
     async def main():
-        from gift_cards import Card, issue, landed, redeem
+        from gift_cards import Key, cards, issue, landed, redeem, store
 
-        await landed.run(issue, key="hot", card="hot", cents=1000)
-        tills = [landed.run(redeem, key=f"till-{n}", card="hot", cents=1) for n in range(800)]
+        hot = cards["hot"]
+        await store.execute(hot, issue, 1000, key=Key.shared("hot"))
+        tills = [store.execute(hot, redeem, 1, key=Key.shared(f"till-{n}")) for n in range(800)]
         await asyncio.gather(*tills)
-        assert (await landed.aggregates.get(Card, "hot")).cents == 200
+        assert (await store.load(hot)).state.cents == 200
         await landed.close()
 
     asyncio.run(main())
+
+
+def test_checkout(monkeypatch):
+    monkeypatch.delenv("LANDED", raising=False)
+    from checkout import app
+
+    with TestClient(app) as http:
+
+        def post(key, path):
+            return http.post(path, headers={"idempotency-key": key}).json()
+
+        post("1", "/stock/tea?by=3")
+        for key, product in ("2", "tea"), ("3", "tea"), ("4", "jam"):
+            post(key, f"/carts/ann/items?product={product}")
+        assert post("5", "/carts/ann/submit")["code"] == "out_of_stock"
+        post("6", "/stock/jam?by=1")
+        for _ in range(2):  # the retry finds an empty cart
+            assert post("7", "/carts/ann/submit") == {"tea": 1, "jam": 0}
+
+
+def test_accounts(monkeypatch):
+    monkeypatch.delenv("DATABASE_URL", raising=False)
+    from accounts import app, engine
+
+    with TestClient(app) as http:
+
+        def post(key, path, cents):
+            return http.post(path, json={"cents": cents}, headers={"idempotency-key": key})
+
+        post("1", "/accounts/ann/deposit", 100)
+        assert post("2", "/accounts/ann/transfer/bob", 30).status_code == 404
+        post("3", "/accounts/bob/deposit", 1)
+        first = post("4", "/accounts/ann/transfer/bob", 30).json()
+        assert [one["state"]["cents"] for one in first] == [70, 31]
+        post("5", "/accounts/ann/withdraw", 70)
+        assert post("4", "/accounts/ann/transfer/bob", 30).json() == first
+        assert post("6", "/accounts/ann/transfer/bob", 1).json()["code"] == "insufficient_funds"
+        assert http.get("/accounts?including=ann").json() == {"ann": 0, "bob": 31}
+    engine.dispose()
 
 
 class _Bank(BaseHTTPRequestHandler):

@@ -96,7 +96,6 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 SLOW = (
-    "tests/both_databases/aggregates/test_typed_layer.py::test_comparing_aggregates_with_plain_python_objects_detects_an_injected_bug",
     "tests/both_databases/database/test_dashboard_queries.py",
     "tests/both_databases/database/test_engines.py",
     "tests/both_databases/database/test_outages.py",
@@ -132,6 +131,7 @@ SLOW = (
     "tests/docs/test_sdk_recipes.py",
     "tests/docs/test_services.py",
     "tests/integration/",
+    "tests/project/test_pyright.py",
     "tests/simulation/",
     "tests/small_worlds/",
 )

@@ -4,7 +4,8 @@ Start with :class:`Landed`. ``@landed.once`` makes a route idempotent, ``landed.
 webhooks, ``@landed.job`` runs background work, and ``@landed.effect`` calls an external API.
 See docs/tutorial.md for an example that uses them together.
 
-``connect`` opens an event log directly. Its types are in ``landed.log``.
+Event-sourced aggregates are in ``landed.aggregates``. ``connect`` opens an event log directly.
+Its types are in ``landed.log``.
 """
 
 from importlib import import_module
@@ -27,9 +28,6 @@ from landed._internal.errors import (
 from landed._internal.task_errors import HandlingError, PayloadMismatchError, ScheduleMismatchError
 
 if TYPE_CHECKING:
-    from landed.aggregates.aggregates import Aggregates
-    from landed.aggregates.handlers import AggregateEvent
-    from landed.aggregates.projections import TableProjection
     from landed.app import Landed
     from landed.effects.api import Api
     from landed.effects.client import ApiClient, SyncApiClient
@@ -38,7 +36,6 @@ if TYPE_CHECKING:
     from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
     from landed.effects.recording import BlockedWriteError
     from landed.idempotency.keys import Key
-    from landed.log.aggregates import Aggregate, Existing, New, event
     from landed.log.connect import connect
     from landed.worker.registry import ReceivedEvent
     from landed.worker.tenants import Tenants
@@ -46,15 +43,11 @@ if TYPE_CHECKING:
 __version__ = "0.1.0rc2"
 
 __all__ = [
-    "Aggregate",
-    "AggregateEvent",
-    "Aggregates",
     "Api",
     "ApiClient",
     "BlockedWriteError",
     "ConfigurationError",
     "Contract",
-    "Existing",
     "Fence",
     "Found",
     "HandlingError",
@@ -64,7 +57,6 @@ __all__ = [
     "KeyProblem",
     "Landed",
     "LandedError",
-    "New",
     "NotFound",
     "NotSentError",
     "Outcome",
@@ -78,24 +70,15 @@ __all__ = [
     "StorageError",
     "StorageInUseError",
     "SyncApiClient",
-    "TableProjection",
     "TenantError",
     "Tenants",
     "Tombstoned",
     "__version__",
     "connect",
-    "event",
 ]
 
 
 _LAZY_IMPORTS = {
-    "Aggregate": "landed.log.aggregates",
-    "AggregateEvent": "landed.aggregates.handlers",
-    "TableProjection": "landed.aggregates.projections",
-    "Aggregates": "landed.aggregates.aggregates",
-    "Existing": "landed.log.aggregates",
-    "New": "landed.log.aggregates",
-    "event": "landed.log.aggregates",
     "Key": "landed.idempotency.keys",
     "Landed": "landed.app",
     "connect": "landed.log.connect",

@@ -1,6 +1,6 @@
-"""``Landed``, the application object: idempotent functions, aggregates, startup and shutdown."""
+"""``Landed``, the application object: idempotent functions, registration, startup and shutdown."""
 
-# The event log and the web frameworks are imported only by applications that use them.
+# The web frameworks are imported only by applications that use them.
 # ruff: noqa: PLC0415
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from typing import (
     Concatenate,
     Final,
     Literal,
+    NamedTuple,
     ParamSpec,
     TypeVar,
     Unpack,
@@ -36,7 +37,6 @@ from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession
 from sqlalchemy.orm import Session
 
-from landed._internal.clock import SystemClock
 from landed._internal.config import ENVIRON, is_django_project
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
@@ -85,18 +85,11 @@ if TYPE_CHECKING:
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
-    from landed.aggregates.aggregates import Aggregates
-    from landed.aggregates.browser import Gateway
-    from landed.aggregates.handlers import AggregateHandlers
-    from landed.aggregates.projections import Projections, TableProjection
     from landed.effects.api import Api
     from landed.idempotency.key_store import Database
     from landed.idempotency.status import Capabilities
     from landed.inbox.provider import Provider
     from landed.inbox.reader import Message, Reader
-    from landed.log.aggregates.base import Aggregate
-    from landed.log.aggregates.store import ApplicationLog
-    from landed.log.ids import AggregateKey
     from landed.outbox.sinks import Sink
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -120,10 +113,19 @@ def _check_periods(retention: object, response_ttl: object) -> None:
         )
 
 
-def _engine_of(database: object) -> Engine | AsyncEngine | None:
+def engine_of(database: object) -> Engine | AsyncEngine | None:
     """Return the engine of a sessionmaker, or the engine itself."""
     bind = getattr(database, "kw", {}).get("bind", database)
     return bind if isinstance(bind, Engine | AsyncEngine) else None
+
+
+class Extension(NamedTuple):
+    """An object of another package whose resources open and close with the application."""
+
+    owner: object
+    lifespan: Callable[[], AbstractAsyncContextManager[None]]
+    """Entered around the application's own lifespan."""
+    close: Callable[[], Awaitable[None]]
 
 
 class Landed:
@@ -136,21 +138,17 @@ class Landed:
         name: The application's name, 1 to 200 characters. It is part of every idempotency key, so
             it must not change after deployment.
         database: Your ``sessionmaker``, ``async_sessionmaker`` or engine, or Flask-SQLAlchemy's
-            ``db``, on PostgreSQL or SQLite. With Django, omit it. An application that has only
-            aggregates passes the URL of its event log instead.
+            ``db``, on PostgreSQL or SQLite. Omit it with Django, and in an application that has only
+            aggregates.
         caller: A function that returns the current user, so that users never share idempotency
             keys. In FastAPI it is a dependency, in Django it takes the request, and in Flask it takes
             no arguments. It returns a str, int, UUID, an object with an ``id``, or a tuple of them.
             ``None`` results in a 401. Pass ``"anonymous"`` if all requests share one set of keys.
             Required for ``once`` and ``idempotency_key``.
-        log: The URL of the event log that stores aggregates: ``memory:``, ``sqlite:///file``,
-            ``postgresql://…`` or ``landed://host``. Defaults to the schema ``landed`` of your
-            PostgreSQL database, or a second file next to your SQLite file.
         auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
             --database URL`` before you start the application.
-        response_ttl: How long stored responses are retained. Defaults to ``retention`` in your
-            database, and to no limit in the event log. ``timedelta.max`` retains them permanently.
-            Their keys stay, so a late retry is not executed again.
+        response_ttl: How long stored responses are retained. Defaults to ``retention``.
+            ``timedelta.max`` retains them permanently. Their keys stay, so a late retry is not executed again.
         encryption_keys: Keys that encrypt payloads and stored responses in your database. The first
             key encrypts, and all of them decrypt. Defaults to ``LANDED_ENCRYPTION_KEYS``. Without
             keys, nothing is encrypted.
@@ -172,10 +170,9 @@ class Landed:
     def __init__(
         self,
         name: str,
-        database: Database | SQLAlchemy | str = None,
+        database: Database | SQLAlchemy = None,
         *,
         caller: Callable[..., object] | str | None = None,
-        log: str | None = None,
         auto_migrate: bool = True,
         response_ttl: timedelta | None = None,
         encryption_keys: Sequence[str] | None = None,
@@ -199,19 +196,22 @@ class Landed:
             self._flask_database = FlaskDatabase(database, self._reopen)
             database = self._flask_database.sessions
         _check_periods(retention, response_ttl)
+        if issubclass(type(database), str):
+            raise ConfigurationError(
+                f'Landed takes your sessionmaker or engine, not a URL. Write Landed("{name}", '
+                "create_engine(url)). The URL of an event log goes to Store(landed, url)."
+            )
         if using is not None and database is not None:
             raise ConfigurationError(
                 f'using= names a Django database. Write Landed("{name}", using="{using}"), without a '
                 "sessionmaker."
             )
-        if (isinstance(database, str) and retention) or (
-            isinstance(database, str | None) and worker_engine is not None
-        ):
+        if database is None and worker_engine is not None:
             raise ConfigurationError(
-                "retention and worker_engine apply to webhooks, jobs and effects, which need your "
+                "worker_engine applies to webhooks, jobs and effects, which need your "
                 f'database: Landed("{name}", sessionmaker(engine), ...).'
             )
-        if (engine := _engine_of(database)) is not None:
+        if (engine := engine_of(database)) is not None:
             watch_engine(engine)
             if worker_engine is not None:
                 check_worker_engine(worker_engine, engine)
@@ -222,20 +222,17 @@ class Landed:
         self._response_ttl = response_ttl
         self._caller = caller
         self._database = database
-        self._log_url = log or (database if isinstance(database, str) else None)
-        self._log: ApplicationLog | None = None
+        self.extensions: dict[str, Extension] = {}
+        """The objects of other packages that open and close with the application, by name."""
         self._once: dict[Callable[..., Any], OnceFunction] = {}
         # Caches the inspection of undecorated functions, which takes longer than running them. It
         # is bounded because a caller may pass a new closure each time.
         self._methods: dict[object, OnceFunction] = {}
         """The methods under Django's ``method_decorator``, which decorates them at every request."""
         self._declared = lru_cache(_DECLARED_MAX)(self._declare)
-        self._gateway: Gateway | None = None
-        self._is_mounted = self._is_running = False
+        self._is_running = False
         self._has_worker = True
         self._apps: WeakSet[FastAPI] = WeakSet()
-        self._feed: AggregateHandlers | None = None
-        self._projections: Projections | None = None
         self._using = using
         self._tenants = tenants
         if is_django_project():
@@ -259,7 +256,6 @@ class Landed:
         wait: float = WAIT_S,
         name: str | None = None,
         fence: FencePolicy = None,
-        aggregates: bool = False,
         isolation: Isolation = None,
     ) -> Any:
         """Make a route or function idempotent. Place this decorator below the route decorator.
@@ -270,8 +266,7 @@ class Landed:
 
         Args:
             function: A function that writes through a SQLAlchemy session parameter,
-                Flask-SQLAlchemy's ``db.session`` or the Django ORM, or that takes aggregates as
-                parameters.
+                Flask-SQLAlchemy's ``db.session`` or the Django ORM.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
             key: Whether the ``Idempotency-Key`` header is ``"required"`` or ``"optional"``.
                 Alternatively, a callable such as ``lambda cart: cart.id`` that computes the key
@@ -284,7 +279,6 @@ class Landed:
                 an order id, and a version number that must be the highest so far for that key. Pass
                 ``"header"`` to read both from the ``Landed-Fence`` header, or a callable that
                 computes ``(key, version)`` from the function's arguments.
-            aggregates: The function loads or creates aggregates, although no parameter is one.
             isolation: With the Django ORM, runs the transaction at ``"repeatable read"`` or
                 ``"serializable"``. A serialization failure is a 503, which the client retries.
 
@@ -300,7 +294,6 @@ class Landed:
                     f"@landed.once or @landed.once(key={found!r})."
                 )
             options: Options = {"key": key, "wait": wait, "name": name, "fence": fence}
-            options["aggregates"] = aggregates
             options["isolation"] = isolation
             if is_django_project():
                 from landed.django.boundary import observe_views
@@ -755,7 +748,7 @@ class Landed:
                 raise not_started()
 
         def build_asgi() -> ASGIApp | None:
-            return self.asgi(auth=auth) if self._has_runtime or self._gateway else None
+            return self.asgi(auth=auth) if self._has_runtime else None
 
         install(app, lifespan, build_asgi, check_mount)
 
@@ -800,8 +793,8 @@ class Landed:
         """Create FastAPI routes that let a client check whether its request was executed.
 
         ``GET PREFIX/KEY`` returns the state of an idempotency key. ``POST PREFIX/KEY/tombstone``
-        blocks an unused key, so that a delayed request with that key is never executed. Only keys
-        stored in the application's database are covered, not those in the event log.
+        blocks an unused key, so that a delayed request with that key is never executed. The keys
+        of aggregates' commands are in the event log, and these routes do not cover them.
 
         Args:
             capabilities: The service's idempotency guarantees, which are published at
@@ -813,7 +806,7 @@ class Landed:
         from landed.fastapi.setup import key_router
 
         who = _checked_caller(self._caller if caller is None else caller)
-        return key_router(self._key_store, self._once.values(), capabilities, prefix, who)
+        return key_router(self._key_store, capabilities, prefix, who)
 
     @overload
     async def run(
@@ -882,7 +875,7 @@ class Landed:
         This is the blocking form of ``run``.
         """
         once = self._once_of(function)
-        if once.is_async and not once.writes_events:
+        if once.is_async:
             raise ConfigurationError(
                 f"{function.__name__} is async. Write `await landed.run(...)`."
             )
@@ -904,8 +897,9 @@ class Landed:
 
     @cached_property
     def _key_store(self) -> KeyStore:
-        database = None if isinstance(self._database, str) else self._database
-        store = KeyStore(self.name, database, auto_migrate=self._auto_migrate, using=self._using)
+        store = KeyStore(
+            self.name, self._database, auto_migrate=self._auto_migrate, using=self._using
+        )
         store.tenants = self._tenants
         ttl = self._retention if self._response_ttl is None else self._response_ttl
         store.response_ttl = store.response_ttl if ttl is None else ttl
@@ -913,41 +907,15 @@ class Landed:
             store.scoped, store.has_implicit_session = flask_database.current_session, True
         return store
 
-    @cached_property
-    def aggregates(self) -> Aggregates:
-        """The application's typed aggregates, as in ``await landed.aggregates.get(Card, "7")``.
-
-        Raises:
-            ConfigurationError: The application has no event log.
-        """
-        from landed.aggregates.aggregates import Aggregates
-
-        return Aggregates(self.name, self._aggregates())
-
     async def purge_responses(self, older_than: timedelta) -> int:
         """Erase the responses stored for idempotent requests, if older than ``older_than``.
 
-        Return the number of responses erased from your database and the event log. The idempotency
-        keys are retained, so a late retry is not executed again, but it no longer receives the
-        original response body.
-
-        Raises:
-            LandedError: The event log failed. It is safe to call this method again.
+        Return the number of responses erased. The idempotency keys are retained, so a late retry is not
+        executed again, but it no longer receives the original response body.
         """
-        if self._database is None and is_django_project() and not self._log_url:
+        if self._database is None and is_django_project():
             _ = self.runtime  # its pool reaches Django's database
-        erased = await self._key_store.purge_responses(older_than)
-        if self._log is not None or isinstance(self._database, str):
-            before_ms = SystemClock().wall_ms() - older_than // timedelta(milliseconds=1)
-            erased += await self._aggregates().run(lambda store: store.purge_responses(before_ms))
-        return erased
-
-    async def _expire_responses(self) -> None:
-        """Erase expired responses. Those in the event log expire only with ``response_ttl``."""
-        if self._response_ttl is None:
-            await self._key_store.purge_responses(self._key_store.response_ttl)
-        else:
-            await self.purge_responses(self._response_ttl)
+        return await self._key_store.purge_responses(older_than)
 
     @asynccontextmanager
     async def _expiring_responses(self) -> AsyncIterator[None]:
@@ -964,7 +932,7 @@ class Landed:
             await asyncio.sleep(_HOUR_S)
         while True:
             try:
-                await self._expire_responses()
+                await self.purge_responses(self._key_store.response_ttl)
             except Exception:
                 _LOGGER.exception("Expired responses could not be erased. Retrying in one hour.")
             await asyncio.sleep(_HOUR_S)
@@ -975,8 +943,8 @@ class Landed:
         This is optional at process exit, because all results are already committed.
         """
         await self._close_runtime()
-        if self._log is not None:
-            await self._log.close()
+        for extension in self.extensions.values():
+            await extension.close()
 
     def close_sync(self) -> None:
         """Close Landed's connections. This is the blocking form of ``close``."""
@@ -988,97 +956,6 @@ class Landed:
             for api in {effect.api for effect in self._effects.values() if effect.api}:
                 await api.pools.aclose()
             await asyncio.to_thread(self.runtime.close)
-
-    def browser_sync(
-        self,
-        *,
-        key: Callable[[Any, str], Aggregate | AggregateKey | None],
-        check: Callable[[Any, str, str, Any], Any] | None = None,
-    ) -> None:
-        """Let web pages queue events offline and sync them later.
-
-        Experimental: this may change in any release.
-
-        ``asgi`` serves the script at ``/offline/queue.js``. Pages read through your own routes.
-
-        Args:
-            key: Maps ``(user, name)``, where the page chooses ``name``, to the aggregate that
-                stores the events. Return an ``Aggregate`` instance to accept only that class's
-                events, an ``AggregateKey`` to accept any event, or ``None`` to deny access.
-            check: Validates ``(user, name, event, data)``, and raises ``Rejected`` to reject the
-                event. It runs again when a page resends an event, so it must have no side effects.
-
-        Raises:
-            ConfigurationError: The application has no ``caller`` or no event log, or ``asgi`` was
-                called first.
-        """
-        from landed.aggregates.browser import Gateway
-
-        if self._caller is None:
-            raise ConfigurationError(
-                "browser_sync must know the caller, so that one user's events are never saved as another's. Write "
-                'Landed(..., caller=current_user), or caller="anonymous".'
-            )
-        if self._is_mounted:
-            raise ConfigurationError(
-                "The ASGI application was already created. "
-                "Call landed.browser_sync(...) before landed.asgi()."
-            )
-        log = self._aggregates()
-        self._gateway = Gateway(self.name, log, caller=self._caller, key=key, check=check)
-
-    def on(
-        self,
-        *events: Callable[..., None],
-        name: str | None = None,
-        aliases: Iterable[str] = (),
-        **limits: Unpack[LimitOptions],
-    ) -> Callable[[F], F]:
-        """Register a handler ``(event: AggregateEvent, db)`` for events of aggregates.
-
-        A worker runs it once per event, in one transaction. The events of one aggregate are handled in
-        order, across all handlers. If the handler raises, it is rolled back and retried.
-
-        Args:
-            events: Event methods, such as ``Card.redeemed``.
-            name: The name under which its work is stored. Defaults to the function's name.
-            aliases: Former names of the handler. Work that is stored under them is handled too.
-            limits: ``retries``, ``backoff``, ``timeout`` and ``concurrency``. See :class:`LimitOptions`.
-
-        Raises:
-            ConfigurationError: An event, an option or the function's signature is invalid.
-        """
-        if self._feed is None:
-            from landed.aggregates.handlers import AggregateHandlers
-
-            self._feed = AggregateHandlers(self.runtime, self._aggregates())
-        return self._feed.on(events, name=name, aliases=aliases, limits=limits)
-
-    def projection(
-        self,
-        name: str,
-        *,
-        tables: Iterable[object],
-        timeout: timedelta | float | None = None,
-        allow_trimmed: bool = False,
-    ) -> TableProjection:
-        """Create a read model, which a worker fills from the log. See docs/guides/projections.md.
-
-        Args:
-            name: Identifies its cursor, so it must not change. 1 to 100 characters.
-            tables: The SQLAlchemy models or tables, or the Django models, that only this projection
-                writes. A rebuild deletes all their rows.
-            timeout: The time limit of one transaction, 30 seconds by default.
-            allow_trimmed: Continue if events were trimmed before they were applied, instead of stopping.
-
-        Raises:
-            ConfigurationError: An argument is invalid, or another projection has the name or a table.
-        """
-        if self._projections is None:
-            from landed.aggregates.projections import Projections
-
-            self._projections = Projections(self.runtime, self._aggregates())
-        return self._projections.add(name, tables, timeout=timeout, allow_trimmed=allow_trimmed)
 
     async def start(self) -> None:
         """Load secrets, validate the registered functions, and create missing tables.
@@ -1094,8 +971,8 @@ class Landed:
         self.runtime.load_secrets(ENVIRON)
         policy_of(self.runtime.registry)
         await self.runtime.off_loop(self.runtime.prepare)
-        if self._feed is not None:
-            await self._feed.start()
+        for follower in self.runtime.followers:
+            await follower.start()
 
     def worker(
         self,
@@ -1137,9 +1014,9 @@ class Landed:
         async with AsyncExitStack() as stack:
             self._is_running = True
             stack.callback(setattr, self, "_is_running", False)
-            if self._log is not None or isinstance(self._database, str):
-                await stack.enter_async_context(self._aggregates().host_on_current_loop())
-            if not self._auto_migrate and any(not one.writes_events for one in self._once.values()):
+            for extension in self.extensions.values():
+                await stack.enter_async_context(extension.lifespan())
+            if not self._auto_migrate and self._once:
                 await self._key_store.check_tables()
             if self._has_runtime and not self.runtime.is_in_harness:
                 await self.start()
@@ -1167,8 +1044,8 @@ class Landed:
             auth: Takes the request, and returns the operator's name, or a user object with an
                 ``email``, ``username`` or ``id`` whose ``is_authenticated``, if it has one, is
                 ``True``. Any other result gets a 403. Without it the dashboard is closed.
-            only: Serve only ``"webhooks"`` (including ``browser_sync``) or only the
-                ``"dashboard"``, for example to keep the dashboard on an internal port.
+            only: Serve only ``"webhooks"`` or only the ``"dashboard"``, for example to keep the
+                dashboard on an internal port.
             queues: Paths of ``landed.log.offline.DeviceQueue`` files on this machine. The dashboard
                 lists their blocked events.
         """
@@ -1178,13 +1055,7 @@ class Landed:
             from landed.fastapi.setup import check_auth
 
             check_auth(auth)
-        self._is_mounted = True
-        if self._gateway is not None and isinstance(self._database, str):
-            return self._gateway  # a log only: there are no webhooks and no effects
-        console = Dashboard(self.intake, auth=auth, only=only, queues=queues)
-        if self._gateway is None or only == "dashboard":
-            return console
-        return self._gateway.with_fallback(console)
+        return Dashboard(self.intake, auth=auth, only=only, queues=queues)
 
     def metrics_collector(self) -> MetricsCollector:
         """Return a collector of Landed's metrics, for your own ``prometheus_client`` registry.
@@ -1196,7 +1067,7 @@ class Landed:
         endpoints under ``/landed``, and makes Landed's other tables necessary. Call it at import time.
 
         Raises:
-            ConfigurationError: The application has only an event log, and no database.
+            ConfigurationError: The application has no database.
         """
         return MetricsCollector([self.runtime])
 
@@ -1217,7 +1088,7 @@ class Landed:
             from landed.flask.database import FlaskRuntime
 
             runtime = FlaskRuntime(self.name, self._flask_database, **options)
-        elif is_django_project() and not isinstance(self._database, str):
+        elif is_django_project():
             from landed.django.runtime import create_runtime
 
             runtime = create_runtime(self, sessions, options)
@@ -1250,6 +1121,11 @@ class Landed:
         registry.retention_s = self._retention.total_seconds() if self._retention else None
 
     @property
+    def _has_database(self) -> bool:
+        given = self._flask_database, self._key_store.sessions
+        return any(one is not None for one in given) or is_django_project()
+
+    @property
     def _has_runtime(self) -> bool:
         return "runtime" in vars(self)
 
@@ -1259,46 +1135,11 @@ class Landed:
     def _declare(
         self, function: Callable[..., Any], options: Options | None = None
     ) -> OnceFunction:
-        is_command = (options or {}).get("aggregates")
-        if is_command or "landed.log.aggregates" in sys.modules:  # otherwise no such class exists
-            from landed.aggregates.once import build_aggregate_function, takes_aggregates
-
-            if is_command or takes_aggregates(function):
-                log = self._aggregates()
-                return build_aggregate_function(self._key_store, log, function, options or {})
-        if isinstance(self._database, str):
-            raise ConfigurationError(
-                f"{function.__name__} needs a database because it takes no aggregate parameter, but Landed was given only an event log. "
-                f'Pass your database too: Landed("{self.name}", sessionmaker(engine), log=...). '
-                "If it loads or creates aggregates, write @landed.once(aggregates=True)."
-            )
         if is_django_project():
             from landed.django.once import DjangoFunction
 
             return declare(self._key_store, function, options or {}, DjangoFunction)
         return declare(self._key_store, function, options or {})
-
-    def _aggregates(self) -> ApplicationLog:
-        if self._log is None:
-            from landed.aggregates.urls import NO_LOG, default_django_log_url, default_log_url
-            from landed.log.aggregates.store import ApplicationLog
-
-            url: str | Callable[[], str] | None = self._log_url
-            if url is None and (flask_database := self._flask_database) is not None:
-                url = lambda: default_log_url(self._worker_engine or flask_database.engine) or ""  # noqa: E731
-            if url is None:
-                url = default_log_url(self._worker_engine or _engine_of(self._database))
-            if url is None and self._database is None and "django" in sys.modules:
-                url = partial(default_django_log_url, self._using, self.close_sync)
-            if url is None:
-                raise ConfigurationError(NO_LOG)
-            self._log = ApplicationLog(
-                self.name, url, auto_migrate=self._auto_migrate, find_tenant=self._find_tenant
-            )
-        return self._log
-
-    def _find_tenant(self) -> str | None:
-        return self._key_store.find_tenant("An aggregate")
 
 
 def _checked_caller(caller: object) -> Callable[..., object] | str:

@@ -42,8 +42,6 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Any:
                     return views.respond(once, caller, function, args, given)
             return call_directly(once, args, given)
         arguments = once.bind(args, given)
-        if once.writes_events:
-            return exchange.decide(once, caller, arguments)
         with exchange.calling(once, caller, arguments) as session:
             return function(**arguments, **session)
 
@@ -52,8 +50,6 @@ def view(once: OnceFunction, caller: Callable[..., Any] | str) -> Any:
         if (exchange := _flask_exchange(once, args, given)) is None:
             return await call_directly(once, args, given)
         arguments = once.bind(args, given)
-        if once.writes_events:
-            return exchange.decide(once, caller, arguments)
         with exchange.calling(once, caller, arguments) as session:
             return await function(**arguments, **session)
 

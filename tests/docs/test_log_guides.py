@@ -4,6 +4,7 @@ import asyncio
 import re
 import sqlite3
 import sys
+from collections.abc import Mapping
 from contextlib import aclosing, closing
 from pathlib import Path
 from uuid import UUID, uuid4
@@ -13,16 +14,20 @@ import pytest
 from fastapi import FastAPI
 
 import landed
-from landed import Aggregate, Landed, event
+from landed import Key, Landed, aggregates
+from landed.aggregates import Store
 from landed.log import AggregateKey, Delete, DeletePart, Event, Read, Write, commands, offline
 from landed.log.commands import NewEvent, RetryPolicy, fingerprint
+from tests.both_databases.aggregates.shop import Card, Redeemed, Shop, evolve_card, redeem
 from tests.docs.shop import IMPORTS, Redemption
 from tests.support import forked
 from tests.support.pages import ROOT, Page
 
 pytestmark = pytest.mark.real_loop
 
-AGGREGATE_IMPORTS = {"Existing": landed.Existing, "New": landed.New, "uuid4": uuid4}
+AGGREGATE_IMPORTS = {name: getattr(aggregates, name) for name in aggregates.__all__} | {
+    "Mapping": Mapping
+}
 CLIENT = UUID(int=9)
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 
@@ -37,40 +42,33 @@ async def stored_values(log) -> list[bytes]:
     return [one.value for batch in (await log.read(Read(KEY))).batches for one in batch.events]
 
 
-async def test_the_aggregates_example_runs():
-    page = Page("docs/guides/aggregates.md", **IMPORTS, app=FastAPI(), Cents=int)
-    page.placeholders["cents: int = 0 "] = "cents: int = 20"  # the guide omits issuing a card
+async def test_the_aggregates_examples_run():
+    page = Page("docs/guides/aggregates.md", FastAPI=FastAPI, connect=landed.connect)
+    page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
     await page.run("class Card")
-    assert (page["card"].cents, len(page["changes"])) == (15, 1)
-    assert [card.cents for card in page["cards"]] == [15, 20]
-    assert (page["before"].cents, page["ids"]) == (20, ["gift-1"])
+    await page.run("import-7/3")
+    assert (page["before"].state.cents, len(page["events"])) == (5000, 2)
+    await page.run("def transfer")
+    assert (page["payer"].state.cents, page["payee"].state.cents) == (4400, 100)
+    await page["landed"].close()
+    await asyncio.to_thread(  # see Page
+        lambda: page.run_sync("DeviceQueue.open(", DeviceQueue=offline.DeviceQueue)
+    )
+    await page.run("def post_redeem")
+    transport = httpx.ASGITransport(page["app"])
+    async with httpx.AsyncClient(transport=transport, base_url="http://x") as http:
+        response = await http.post("/cards/gift-1/redeem?cents=1", headers={"Idempotency-Key": "1"})
+    assert response.json() == {"cents": 4699}
     await page["landed"].close()
 
 
-async def test_the_examples_of_loading_and_creating_aggregates_run():
-    import gift_cards
-
-    cards = Landed("cards", "memory:", caller="anonymous")
-    names = {"landed": cards, "Card": gift_cards.Card, "redeem": gift_cards.redeem}
-    page = Page("docs/guides/aggregates.md", **IMPORTS | AGGREGATE_IMPORTS | names, app=FastAPI())
-    await page.run("async def split")
-    await cards.run(gift_cards.issue.__wrapped__, key=1, card="a", cents=20)
-    gifts = [page["Gift"](card=card, cents=3) for card in "bc"]
-    found = await cards.run(page["split"], key=2, card="a", gifts=gifts)
-    stored = await cards.aggregates.get_many(gift_cards.Card, ["a", *[one.id for one in found]])
-    assert [card.cents for card in stored] == [0, 3, 3, 14]
-    await cards.close()
-    await page.run("record_events")
-    await page["test_redeeming"]()
-
-
 async def test_the_unique_values_example_runs():
-    accounts, app = Landed("accounts", "memory:", caller="anonymous"), FastAPI()
+    accounts, app = Landed("accounts", caller="anonymous"), FastAPI()
     accounts.install(app)
-    names = IMPORTS | AGGREGATE_IMPORTS | {"landed": accounts, "app": app}
-    page = Page("docs/guides/unique-values.md", **names)
+    names = {"landed": accounts, "app": app, "store": Store(accounts, "memory:")}
+    page = Page("docs/guides/unique-values.md", **IMPORTS | AGGREGATE_IMPORTS | names)
     await page.run("class Account")
-    await page.run("class Email")
+    await page.run("class Claim")
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://x") as http:
 
         async def send(url: str, method: str = "POST", key: str = "") -> httpx.Response:
@@ -78,7 +76,6 @@ async def test_the_unique_values_example_runs():
 
         (first,) = {(await send("/accounts", key="1")).json()["id"] for _ in range(2)}
         assert [(await send("/accounts/b", "PUT")).status_code for _ in range(2)] == [200, 409]
-        assert await accounts.aggregates.ids(page["Account"]) == sorted([first, "b"])
         claims = [f"/accounts/{first}/email?email=A@x", "/accounts/b/email?email=a@x"]
         statuses = [one.status_code for one in await asyncio.gather(*map(send, claims))]
         assert sorted(statuses) == [200, 409]
@@ -88,47 +85,42 @@ async def test_the_unique_values_example_runs():
     await accounts.close()
 
 
-class Card(Aggregate):
-    cents: int = 0
-
-    @event
-    def redeemed(self, cents: int) -> None:
-        self.cents -= cents
-
-
-def redeem(card: Card) -> None:
-    card.redeemed(5)
-
-
 async def test_the_example_of_aggregate_event_handlers_runs(shop):
     @shop.landed.effect(on_unknown="incident")
     async def send_receipt(api, id: str, card: str): ...
 
-    page = Page("docs/guides/aggregates.md", **shop.names, Card=Card, send_receipt=send_receipt)
+    store = Store(shop.landed)
+    cards = store.aggregate("card", Card(), evolve_card)
+    names = {"store": store, "cards": cards, "Redeemed": Redeemed, "send_receipt": send_receipt}
+    page = Page("docs/guides/aggregates.md", **shop.names | AGGREGATE_IMPORTS | names)
     await page.run("async def record_redemption")
     async with shop.database():
         await shop.landed.start()
+        await store.execute(cards["gift-1"], redeem, 0, key=Key.shared("1"))
         await shop.landed.worker().run_until_idle()
-        await shop.landed.run(redeem, key="1", card="gift-1")
-        await shop.landed.worker().run_until_idle()
-        assert await shop.column(Redemption.cents) == [5]
+        assert await shop.column(Redemption.version) == [1]
         await shop.landed.close()
 
 
-async def test_the_evolving_events_examples_run():
-    old = Landed("cards", "sqlite:///log.sqlite", caller="anonymous")
-    await old.run(redeem, key="1", card="gift-1")
-    await old.close()
-    page = Page("docs/guides/evolving-events.md", **IMPORTS)
+async def test_the_example_of_an_upcast_runs():
+    old = Shop("sqlite:///log.sqlite")
+    await old.store.execute(old.cards["gift-1"], redeem, 0, key=Key.shared("1"))
+    await old.landed.close()
+    page = Page("docs/guides/evolving-events.md", **AGGREGATE_IMPORTS)
     await page.run("def cents_to_amount")
-    new = Landed("cards", "sqlite:///log.sqlite", caller="anonymous")
-    assert (await new.aggregates.get(page["GiftCard"], "gift-1")).cents == -5
+    spent, new = page["Spent"], Landed("shop")
+
+    def evolve(card: Card, event: spent) -> Card:
+        return Card(event.amount + 7)
+
+    store = Store(new, "sqlite:///log.sqlite")
+    assert (await store.load(store.aggregate("card", Card(), evolve)["gift-1"])).state == Card(7)
     await new.close()
 
 
 async def test_the_log_server_url_example_runs():
     """Nothing connects here. The server's own tests cover TLS and keys."""
-    page = Page("docs/guides/network.md", **IMPORTS, current_user=lambda: "ann")
+    page = Page("docs/guides/network.md", Store=Store, landed=Landed("shop"))
     await page.run("landed+tls://")
     await page["landed"].close()
 
@@ -213,7 +205,7 @@ async def test_the_example_of_a_log_and_a_projection_on_postgres_runs(postgres_u
 
 def test_the_example_of_a_projection_into_application_tables_runs():
     page = Page("docs/guides/projections.md")
-    Path("cards.py").write_text(page.source("landed.projection("))
+    Path("cards.py").write_text(page.source("store.projection("))
     rebuild = "-m landed projection rebuild balances --app cards:landed --yes"
     for arguments, shown in (
         ("cards.py", "500"),
@@ -222,23 +214,6 @@ def test_the_example_of_a_projection_into_application_tables_runs():
     ):
         done = forked.run([sys.executable, *arguments.split()], timeout=60)
         assert done.stdout == f"{shown}\n", done.stderr
-
-
-@pytest.mark.real_loop
-async def test_the_examples_of_queuing_watching_and_trimming_an_aggregates_events_run(capsys):
-    page = Page("docs/guides/aggregate-streams.md")
-    page.placeholders["landed://log.example:10000"] = "sqlite:///log.sqlite"
-    await page.run("class Meter(")
-    await asyncio.to_thread(lambda: page.run_sync("DeviceQueue.open("))  # see Page
-    page.placeholders["change.arguments)"] = "change.arguments); break"
-    await page.run("aggregates.watch(")
-    assert capsys.readouterr().out == "1 used {'kwh': 3}\n"
-    await page.run("aggregates.trim(")
-    await page["landed"].close()
-    meter = await page["landed"].aggregates.get(page["Meter"], "m-7")
-    assert (meter.kwh, meter.version) == (3, 2)
-    assert len(await page["landed"].aggregates.history(page["Meter"], "m-7")) == 1
-    await page["landed"].close()
 
 
 def test_the_offline_queue_example_runs():

@@ -54,7 +54,7 @@ def test_the_readme_aggregate_example_runs_without_extra_imports():
             client.post("/cards/a/redeem?cents=3000", headers={"Idempotency-Key": key})
             for key in "112"
         )
-    assert first.json() == retry.json() == {"id": "a", "version": 1, "cents": 2000}
+    assert first.json() == retry.json() == {"id": "a", "version": 1, "state": {"cents": 2000}}
     assert second.json()["code"] == "invalid_amount"
 
 

@@ -13,8 +13,9 @@ from collections import Counter
 from sqlalchemy import Column, Integer, MetaData, Table, Text, create_engine, func, insert, select
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Aggregate, AggregateEvent, Landed, event
-from landed.aggregates import projector
+from landed import Landed
+from landed.aggregates import AggregateEvent, Store, projector
+from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 
 lines = Table(
     "lines",
@@ -26,17 +27,8 @@ lines = Table(
 )
 
 
-class KilledPurse(Aggregate):
-    cents: int = 0
-
-    @event
-    def moved(self, cents: int) -> None:
-        self.cents += cents
-
-
-def transfer(source: KilledPurse, target: KilledPurse, cents: int) -> None:
-    source.moved(-cents)
-    target.moved(cents)
+def transfer(source: Card, target: Card, cents: int):
+    return issue(source, -cents), issue(target, cents)
 
 
 _counts: Counter[str] = Counter()
@@ -49,10 +41,14 @@ def _reach(point: str) -> None:
 
 
 def create(database: str, log: str):
-    landed = Landed("purses", sessionmaker(create_engine(database)), caller="anonymous", log=log)
-    statement = landed.projection("statement", tables=[lines])
+    landed = Landed("purses", sessionmaker(create_engine(database)), caller="anonymous")
+    store = Store(landed, log)
+    purses = store.aggregate("purse", Card(), evolve_card)
+    statement = store.projection(
+        "statement", version=1, reset=lambda db: db.execute(lines.delete())
+    )
 
-    @statement.on(KilledPurse.moved)
+    @statement.on(purses)
     def add_line(event: AggregateEvent, db: Session) -> None:
         number = db.scalar(select(func.count()).select_from(lines))
         db.execute(
@@ -60,12 +56,12 @@ def create(database: str, log: str):
         )
         _reach("apply")
 
-    return landed, statement
+    return landed, store, purses, statement
 
 
 def from_environment() -> Landed:
     projector.PAGE = 7
-    landed, _ = create(os.environ["DATABASE"], os.environ["LOG"])
+    landed, *_ = create(os.environ["DATABASE"], os.environ["LOG"])
     begin = projector.HandlerCaller.__init__  # the worker command replaces the runtime's callback
     projector.HandlerCaller.__init__ = lambda self, database, **_: begin(
         self, database, on_event=lambda _name, fields: _reach(fields["point"])

@@ -18,18 +18,12 @@ from sqlalchemy.orm import Session, sessionmaker
 from starlette.testclient import TestClient
 
 import test_examples
-from landed import Aggregate, Landed, event
+from landed import Key, Landed
+from landed.aggregates import Store
+from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 from tests.integration.process import Serving
 from tests.support import forked
 from tests.support.logs_on_postgres import LogDatabase
-
-
-class Card(Aggregate):
-    cents: int = 0
-
-    @event
-    def added(self, cents: int) -> None:
-        self.cents += cents
 
 
 @pytest.fixture(params=["memory", "sqlite", "postgres", "landed"])
@@ -62,7 +56,7 @@ def test_the_gift_card_example_applies_each_request_once_on_every_log_storage_en
 ) -> None:
     """Guards against a log on which a key gets another response than on the others."""
     test_examples.test_gift_cards(monkeypatch)
-    seen = gift_cards.landed.aggregates.get_sync(gift_cards.Card, "b")
+    seen = gift_cards.store.load_sync(gift_cards.cards["b"]).state
     assert (seen.status, seen.cents) == ("void", 0)
     with TestClient(gift_cards.app) as http:
         shown = http.get("/openapi.json").json()["paths"]["/cards/{card}/redeem"]["post"]
@@ -78,14 +72,13 @@ def test_application_tables_and_the_aggregate_log_share_one_postgres_database(
     engine = create_engine(url)
     shop = Landed("shop", sessionmaker(engine), caller="anonymous")
 
-    def add(card: Card, cents: int) -> Card:
-        card.added(cents)
-        return card
+    store = Store(shop)
+    cards = store.aggregate("card", Card(), evolve_card)
 
     def count(db: Session) -> int:
         return db.execute(text("SELECT count(*) FROM landed.landed_log_entries")).scalar_one()
 
-    assert shop.run_sync(add, key="1", card="x", cents=5).cents == 5
+    assert store.execute_sync(cards["x"], issue, 5, key=Key.shared("1")).state.cents == 5
     assert shop.run_sync(count, key="2") > 0
     asyncio.run(shop.close())
     engine.dispose()
@@ -93,10 +86,10 @@ def test_application_tables_and_the_aggregate_log_share_one_postgres_database(
 
 TILL = """
 import asyncio, sys
-from gift_cards import landed, redeem
+from gift_cards import Key, cards, landed, redeem, store
 
 async def main(first, end):
-    tills = [landed.run(redeem, key=f"till-{n}", card="hot", cents=1) for n in range(first, end)]
+    tills = [store.execute(cards["hot"], redeem, 1, key=Key.shared(f"till-{n}")) for n in range(first, end)]
     await asyncio.gather(*tills)
     await landed.close()
 
@@ -110,7 +103,8 @@ def test_two_processes_redeeming_one_gift_card_apply_each_request_once(
     gift_cards: Any, count: int, tmp_path: Path
 ) -> None:
     """Guards against processes that reject each other's requests, or both execute the same request."""
-    gift_cards.landed.run_sync(gift_cards.issue, key="hot", card="hot", cents=1_000)
+    store, hot = gift_cards.store, gift_cards.cards["hot"]
+    store.execute_sync(hot, gift_cards.issue, 1_000, key=Key.shared("hot"))
     environment = {**os.environ, "PYTHONPATH": str(Path(test_examples.__file__).parent)}
     a_third = count // 3
     processes = [
@@ -120,7 +114,7 @@ def test_two_processes_redeeming_one_gift_card_apply_each_request_once(
         for first, end in ((0, 2 * a_third), (a_third, count))
     ]
     assert [program.wait() for program in processes] == [0, 0]
-    assert gift_cards.landed.aggregates.get_sync(gift_cards.Card, "hot").cents == 1_000 - count
+    assert store.load_sync(hot).state.cents == 1_000 - count
 
 
 def test_concurrent_requests_for_one_gift_card_all_succeed(gift_cards: Any) -> None:

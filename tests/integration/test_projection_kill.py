@@ -14,11 +14,10 @@ from contextlib import ExitStack
 import pytest
 from sqlalchemy import select
 
-from landed import connect
-from landed.log.aggregates import is_key_record
+from landed import Key, connect
 from landed.log.model import FeedRead
 from tests.integration.process import Serving
-from tests.integration.projected_purses import KilledPurse, create, lines, transfer
+from tests.integration.projected_purses import create, lines, transfer
 from tests.support import forked
 
 pytestmark = pytest.mark.real_loop
@@ -35,9 +34,9 @@ async def replay(url: str) -> list[tuple[str, int, int]]:
         while (page := await log.feed(FeedRead(after))).next_after > after:
             after = page.next_after
             for entry in page.entries:
-                for event in () if is_key_record(entry.key) else entry.batch.events:
-                    stored = json.loads(event.value)
-                    found.append((stored["$id"], entry.version, stored["moved"]["cents"]))
+                if b'"issued"' in (value := entry.batch.events[0].value):
+                    stored = json.loads(value)
+                    found.append((stored["id"], entry.version, stored["data"]["cents"]))
     return found
 
 
@@ -54,7 +53,7 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
         else:
             serving = stack.enter_context(Serving(f"sqlite:///{tmp_path}/log.sqlite"))
             log, database = f"landed://127.0.0.1:{serving.port}", f"sqlite:///{tmp_path}/app.sqlite"
-        landed, statement = create(database, log)
+        landed, store, purses, statement = create(database, log)
         engine = landed.runtime.sessions.kw["bind"]
         stack.callback(engine.dispose)
         lines.create(engine)
@@ -72,7 +71,9 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
             source, target = rng.sample(PURSES, 2)
             written += 1
             cents = rng.randint(1, 99)
-            await landed.run(transfer, key=written, source=source, target=target, cents=cents)
+            await store.execute(
+                (purses[source], purses[target]), transfer, cents, key=Key.shared(str(written))
+            )
 
         async def write_until_exit(process: subprocess.Popen) -> int:
             async with asyncio.timeout(120):
@@ -92,7 +93,7 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
 
         async def assert_equal_to_replay() -> None:
             for purse in PURSES:
-                await statement.wait(KilledPurse, purse, timeout=60)
+                await statement.wait(purses[purse], timeout=60)
             with engine.connect() as conn:
                 rows = [tuple(row) for row in conn.execute(select(lines).order_by(lines.c.number))]
             assert rows == [(number, *row) for number, row in enumerate(await replay(log))]

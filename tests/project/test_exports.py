@@ -65,7 +65,9 @@ def find_documented_words() -> set[str]:
 def find_named_exceptions() -> set[str]:
     """Return Landed's exceptions that a public docstring, a guide or an example names."""
     source = "\n".join(path.read_text("utf-8") for path in (ROOT / "src").rglob("*.py"))
-    defined = re.findall(r"^class (\w+)\([^)]*(?:Error|Exception|Rejected)\b", source, re.MULTILINE)
+    defined = re.findall(
+        r"^class (\w+)\([^)]*(?:Error|Exception|Problem|Rejected)\b", source, re.MULTILINE
+    )
     docstrings = [part.__doc__ or "" for _, value in EXPORTS for part in walk_public_parts(value)]
     return set(defined) & (find_words(" ".join(docstrings)) | find_documented_words())
 

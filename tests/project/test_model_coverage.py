@@ -47,7 +47,6 @@ ALWAYS_PASSED = {
 _ADMISSION = "It rejects a delivery before anything is stored"
 _HTTP = "It affects only the HTTP exchange, which tests/both_databases/effects/generated covers"
 NOT_GENERATED = {
-    "app.log": "The event log has its own simulation",
     "app.auto_migrate": "It affects only the creation of tables",
     "app.response_ttl": "Stored responses meet no background feature",
     "app.worker_engine": "It affects only the connection pool",

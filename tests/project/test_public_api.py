@@ -26,7 +26,7 @@ from landed.ops import metrics as app_metrics
 
 PUBLIC_MODULES = (
     "landed",
-    "landed.log.aggregates",
+    "landed.aggregates",
     "landed.log.commands",
     "landed.django",
     "landed.idempotency",
@@ -118,11 +118,13 @@ def error_codes(sources: list[str]) -> Iterator[str]:
     """Yield the codes of the problem documents that routes, webhooks and the browser gateway return."""
     yield from (reason.value for reason in RejectionReason)
     for source in sources:
-        if "Rejected" not in source:
+        if "Rejected" not in source and "Problem" not in source:
             continue
         for call in ast.walk(ast.parse(source)):
             match call:
-                case ast.Call(ast.Name("Rejected"), [ast.Constant(str(code)), *_]):
+                case ast.Call(
+                    ast.Name("Rejected" | "Problem" | "KeyProblem"), [ast.Constant(str(code)), *_]
+                ):
                     yield code
                 case ast.Call(ast.Name("RejectedDelivery"), _, keywords):
                     yield from (

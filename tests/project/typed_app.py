@@ -7,20 +7,12 @@ from datetime import timedelta
 
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from landed import Aggregate, ApiClient, Landed, ReceivedEvent, Rejected, Result, event
+from landed import ApiClient, Landed, ReceivedEvent, Rejected, Result
 from landed.providers.services import Stripe
 from landed.worker.jobs import Enqueued
 
 landed = Landed("shop", caller="anonymous")
 stripe = landed.webhooks(Stripe())
-
-
-class Card(Aggregate):
-    cents: int = 0
-
-    @event
-    def issued(self, cents: int) -> None:
-        self.cents = cents
 
 
 @landed.effect(Stripe.api())
@@ -50,16 +42,7 @@ async def told(event: ReceivedEvent, db: AsyncSession) -> None:
     print(event.object["id"])
 
 
-@landed.once
-async def issue(card: Card, cents: int) -> Card:
-    card.issued(cents)
-    card.issued("5")  # type: ignore[arg-type]
-    return card
-
-
 async def send() -> None:
     page: Result = await refund.now(1, cents=5)
     await refund.now(1, cents="5")  # type: ignore[call-overload]
-    issued: Card = await landed.run(issue, key="1", card="gift-1", cents=5)
-    cards: list[Card] = await landed.aggregates.get_many(Card, ["gift-1"])
-    print(page, issued.cents, cards[0].version)
+    print(page)

@@ -128,7 +128,7 @@ async def use(shop: Shop) -> None:
     await shop.landed.run(shop.place, key="waiting", order="waiting")
     await deliver(shop.landed, "hooks", "order.shipped", {"order": "waiting"}, id="waiting")
     if shop.has_log:
-        await shop.landed.run(shop.top_up, key="top-up", card="gift", cents=500)
+        await shop.top_up("gift", 500)
     await shop.close()
 
 

@@ -1,4 +1,4 @@
-"""Conversion of Pydantic models to JSON values and back. Pydantic is imported only if a model is used."""
+"""Conversion of Pydantic models to JSON values. Pydantic is imported only if a model is used."""
 
 from __future__ import annotations
 
@@ -35,18 +35,4 @@ def to_plain(value: Any) -> Any:
     raise ConfigurationError(
         f"{type(value).__name__} cannot be stored as JSON. Use strings, numbers, lists, dicts, "
         "dataclasses or Pydantic models."
-    )
-
-
-def from_plain(kind: type, value: Any) -> Any:
-    """Build a Pydantic model of class ``kind`` from JSON data. Used as msgspec's ``dec_hook``.
-
-    Raises:
-        ConfigurationError: ``kind`` is not a Pydantic model.
-    """
-    if hasattr(kind, "model_validate"):
-        # Without by_name, an aliased field would silently fall back to its default.
-        return kind.model_validate(value, **({"by_name": True} if accepts_field_names() else {}))
-    raise ConfigurationError(
-        f"{kind.__name__} cannot be read from JSON. Use a dataclass or a Pydantic model."
     )

@@ -1,4 +1,4 @@
-"""``@landed.on``: handlers for the events of aggregates.
+"""``@store.on``: handlers for the events of aggregates.
 
 A worker copies events from the log's feed into the inbox, which runs the handlers once and in order.
 The cursor moves in the transaction that stores the receipts, so any number of workers can follow.
@@ -6,158 +6,61 @@ The cursor moves in the transaction that stores the receipts, so any number of w
 
 from __future__ import annotations
 
-import typing
+import asyncio
+import logging
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, fields, replace
+from dataclasses import fields, replace
 from functools import partial
-from typing import Any, ClassVar, Final, NamedTuple, TypeVar
-from uuid import UUID, uuid5
+from typing import Any, Final, NamedTuple, TypeVar
+from uuid import UUID
 
 import msgspec
-from sqlalchemy import Connection
+from sqlalchemy import Connection, select
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
+from landed._internal.instrumentation import EventCallback
+from landed.aggregates.commands import unavailable
+from landed.aggregates.events import (
+    SOURCE,
+    AggregateEvent,
+    LoggedEvent,
+    StoredEvent,
+    check_event_parameter,
+    read_events,
+    select_events,
+)
+from landed.aggregates.model import Address, Aggregate, Names
+from landed.aggregates.shared_log import SharedLog
+from landed.db import tables
 from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.db.tables import FEED_CURSOR
 from landed.inbox import receipts
-from landed.inbox.classification import Invalid, SchemaCheck, SourceConfig
-from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
+from landed.inbox.classification import Invalid, SourceConfig
+from landed.inbox.events import Verified
 from landed.inbox.receipts import NewReceipt, new_receipt, store_receipts
 from landed.inbox.registry import add_source, routes_of, sources_of
-from landed.inbox.source import check_of
-from landed.log.aggregates.base import (
-    Aggregate,
-    ClassEvent,
-    decode_arguments,
-    encode_arguments,
-    split_event,
-)
-from landed.log.aggregates.records import Names
-from landed.log.aggregates.store import ApplicationLog
 from landed.log.client.base import Log, LogInfo
 from landed.log.errors import NoFeedError, UndecodableEventError
-from landed.log.model import FeedEntry, FeedPage, FeedRead
-from landed.worker.context import WorkerContext
+from landed.log.ids import AggregateKey
+from landed.log.model import Batch, FeedEntry, FeedPage, FeedRead
 from landed.worker.functions import FunctionSpec, check_strings, inspect_function
-from landed.worker.registry import Handler, ReceivedEvent, Registry, T
+from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.subscriptions import Subscription, event_topic, handlers_by_type
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-SOURCE: Final = "aggregates"
-"""The name of the source, of its cursor and of its worker queue."""
 PAGE: Final = 200
 """Feed entries per transaction."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class AggregateEvent(ReceivedEvent[T]):
-    """An aggregate's event, as passed to a ``@landed.on`` handler or to a projection.
-
-    Attributes:
-        aggregate_id: The aggregate's id. If it is a UUID, it is in lower case.
-        version: The aggregate's version after the write. All events that one request wrote to the
-            aggregate have the same version.
-        type: The aggregate's class name and the event's name as stored, such as ``Card.redeemed``.
-        id: A UUID string that is unique to the event. Use it as the idempotency key of external
-            calls that the handler makes.
-        data: The arguments of the ``@event`` method as attributes, such as ``event.data.cents``.
-            If the handler is annotated with ``AggregateEvent[Model]``, this is a ``Model``.
-        object: The same arguments as a dict of JSON values.
-        tenant: The aggregate's tenant, as which the handler runs. None for a shared class.
-        caller: The request's caller, such as ``7`` or ``Customer:7``, or None.
-        correlation_id: The request's correlation id. Pass it to ``landed.run`` in a handler.
-    """
-
-    is_unique_occurrence: ClassVar[bool] = True
-
-    aggregate_id: str
-    version: int
-    caller: str | None
-    correlation_id: str
-
-
-class _Body(msgspec.Struct):
-    """The JSON that is stored for an event's handlers: aggregate id, version and arguments."""
-
-    aggregate_id: str
-    version: int
-    arguments: msgspec.Raw
-    tenant: str | None
-    caller: str | None
-    correlation_id: str
-
-    def convert(
-        self, kind: type[Aggregate], event: str, check: SchemaCheck | None
-    ) -> dict[str, Any]:
-        """Decode the arguments, and return the fields that an ``AggregateEvent`` takes from the body."""
-        arguments = decode_arguments(kind, event, self.arguments)
-        document = msgspec.json.decode(encode_arguments(arguments))
-        return {
-            "aggregate_id": self.aggregate_id,
-            "version": self.version,
-            "caller": self.caller,
-            "correlation_id": self.correlation_id,
-            "object": document,
-            "body": document,
-            "data": arguments if check is None else check(document),
-        }
-
-
-class LoggedEvent(NamedTuple):
-    """One event of a feed entry, with its arguments still encoded."""
-
-    id: UUID
-    event_type: str
-    subject: str
-    occurred_us: int
-    body: _Body
-    order: int
-    """Sorts the events of one command as they were recorded."""
-
-    def as_delivered(self) -> DeliveredEvent:
-        """Return the event in the form that the inbox stores."""
-        return DeliveredEvent(
-            event_source=SOURCE,
-            id=str(self.id),
-            identity_rule=IdentityRule.FIELD,
-            type=self.event_type,
-            subject=self.subject,
-            occurred_us=self.occurred_us,
-            content_type="application/json",
-            data=msgspec.json.encode(self.body),
-        )
-
-    def decode(
-        self, kind: type[Aggregate], event: str, check: SchemaCheck | None
-    ) -> AggregateEvent[Any]:
-        """Return the event as a projection receives it. No field depends on when it is applied.
-
-        Raises:
-            UndecodableEventError, Invalid: The arguments do not fit the method or the model.
-        """
-        return AggregateEvent(
-            source=SOURCE,
-            event_source=SOURCE,
-            id=str(self.id),
-            type=self.event_type,
-            schema_version=None,
-            subject=self.subject,
-            receipt_id=self.id,
-            received_us=self.occurred_us,
-            occurred_us=self.occurred_us,
-            origin="live",
-            tenant=self.body.tenant,
-            **self.body.convert(kind, event, check),
-        )
+_ERASURE_WAIT_S: Final = 10.0
+_POLL_S: Final = 0.02
+_LOG: Final = logging.getLogger("landed")
 
 
 class _Cursor(msgspec.Struct):
-    """The position in the log up to which events were queued for ``@landed.on`` handlers.
+    """The position in the log up to which events were queued for ``@store.on`` handlers.
 
     It is stored in the application's database and shared by all processes.
     """
@@ -177,14 +80,9 @@ class _Handler(NamedTuple):
     """The registration of one handler function for one type of aggregate event."""
 
     function: FunctionSpec
-    kind: type[Aggregate]
-    event: str
-    check: SchemaCheck | None
+    aggregate: Aggregate[Any, Any]
+    event_type: str
     aliases: tuple[str, ...]
-
-    @property
-    def event_type(self) -> str:
-        return f"{self.kind._name}.{self.event}"
 
     @property
     def name(self) -> str:
@@ -194,16 +92,9 @@ class _Handler(NamedTuple):
     def former_names(self) -> tuple[str, ...]:
         return tuple(f"{SOURCE}.{alias}/{self.event_type}" for alias in self.aliases)
 
-    def convert(self, payload: bytes) -> dict[str, Any]:
-        """Decode a stored event, and return keyword arguments for building an ``AggregateEvent``.
-
-        They hold the aggregate's id and version, and the event's arguments.
-        """
-        return msgspec.json.decode(payload, type=_Body).convert(self.kind, self.event, self.check)
-
     def decode(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         try:
-            converted = self.convert(event.data)
+            converted = msgspec.json.decode(event.data, type=StoredEvent).convert(self.aggregate)
         except UndecodableEventError as e:
             raise Invalid(str(e)) from None
         common = {field.name: getattr(event, field.name) for field in fields(event)}
@@ -211,65 +102,51 @@ class _Handler(NamedTuple):
 
 
 class AggregateHandlers:
-    """The handlers that one application registered with ``@landed.on``."""
+    """The handlers that one application registered with ``@store.on``."""
 
-    def __init__(self, runtime: Runtime, log: ApplicationLog) -> None:
-        self._names = Names(runtime.name)
+    def __init__(self, runtime: Runtime, log: SharedLog, names: Names) -> None:
+        self._names = names
         self._runtime = runtime
         self._log = log
         self._handlers: list[_Handler] = []
         log.on_first_use.append(self._open_cursor)
         runtime.declarations.append(self._declare)
+        runtime.followers.append(self)
 
     def on(
         self,
-        events: Sequence[object],
+        aggregate: Aggregate[Any, Any],
+        kinds: Sequence[object],
         *,
         name: str | None,
         aliases: Iterable[str],
         limits: Mapping[str, object],
     ) -> Callable[[F], F]:
-        """Return a decorator that registers a function as a handler for these aggregate events.
-
-        This implements ``Landed.on``.
-        """
-        found = [one for one in events if isinstance(one, ClassEvent)]
-        if not found or len(found) < len(events):
-            raise ConfigurationError(
-                f"landed.on() takes methods decorated with @event, not {events!r}. Write "
-                "@landed.on(Card.redeemed)."
-            )
-        former = check_strings("landed.on", "aliases", aliases)
+        """Return the decorator of ``Store.on``."""
+        types = [f"{aggregate.name}.{one}" for one in select_events(aggregate, kinds)]
+        former = check_strings("store.on", "aliases", aliases)
 
         def register(function: F) -> F:
             spec = inspect_function(function, name=name, limits=limits)
             self._runtime.check_not_started(spec.name)
-            check = find_model_check(spec)
-            for one in found:
-                self._log.register(one.kind)
-                self._handlers.append(_Handler(spec, one.kind, one.method.name, check, former))
+            check_event_parameter(spec)
+            self._handlers += [_Handler(spec, aggregate, one, former) for one in types]
             return function
 
         return register
 
     def _declare(self, registry: Registry) -> None:
-        """Add the ``@landed.on`` handlers to the worker's registry.
+        """Add the ``@store.on`` handlers to the worker's registry.
 
         Also add the background loop that reads new events from the log and queues them for the
         handlers.
         """
-        inherited = (
-            one._replace(kind=kind) for one in self._handlers for kind in find_heirs(one.kind)
-        )
-        listed = {one.name for one in self._handlers}
-        self._handlers += {one.name: one for one in inherited if one.name not in listed}.values()
         types = {one.event_type for one in self._handlers}
         add_source(
             registry,
             SourceConfig(
                 name=SOURCE,
                 types=tuple(types),
-                validate=self._validate,
                 order_by=lambda event: event.subject,
                 module=min((one.function.module for one in self._handlers), default=""),
             ),
@@ -287,7 +164,9 @@ class AggregateHandlers:
                     module=one.function.module,
                 )
             )
-        registry.loop_factories.append(partial(_FeedFollower, self._names, self._log, registry))
+        registry.loop_factories.append(
+            lambda context: self._create_follower(registry, context.database, context.on_event)
+        )
         registry.subscriptions += [
             Subscription(
                 event_topic(SOURCE, one.event_type),
@@ -298,9 +177,15 @@ class AggregateHandlers:
             for one in self._handlers
         ]
 
-    async def start(self) -> None:
-        """Check at startup that the event log is reachable and can feed ``@landed.on`` handlers."""
-        await self._log.run_on_log(lambda log: log.info())
+    async def start(self, test_database: Database | None = None) -> None:
+        """Check at startup that the event log is reachable and can feed ``@store.on`` handlers.
+
+        In a test, the handlers start at the current end of the log. The log is not rolled back with a
+        test's transaction, so it still has the events of earlier tests.
+        """
+        info = await self._log.run_on_log(lambda log: log.info())
+        if test_database is not None:
+            await test_database.transact(partial(_start_cursor, info))
 
     async def is_behind(self) -> bool:
         """Return whether the log has events that have not been queued for their handlers yet."""
@@ -311,7 +196,7 @@ class AggregateHandlers:
         return cursor.after < info.position
 
     async def _open_cursor(self, log: Log) -> None:
-        """Make ``@landed.on`` handlers start at the log's current end, on first deployment.
+        """Make ``@store.on`` handlers start at the log's current end, on first deployment.
 
         A position that is already stored in the database is kept. Call this before the process
         writes any event, or the handlers would skip that event.
@@ -323,7 +208,7 @@ class AggregateHandlers:
             info = await log.info()
         except NoFeedError:
             raise ConfigurationError(
-                "@landed.on needs the log's feed of changes to all aggregates, but this log "
+                "@store.on needs the log's feed of changes to all aggregates, but this log "
                 "server does not provide one. Use `landed log serve`, PostgreSQL or SQLite "
                 "as the log."
             ) from None
@@ -333,22 +218,40 @@ class AggregateHandlers:
         if cursor.log is None:
             await runtime.database.transact(partial(_start_cursor, info))
 
-    async def start_in_test(self, database: Database) -> None:
-        """Make handlers start at the current end of the log, at the beginning of a test.
+    async def queue_last_events(self, address: Address, batches: Sequence[Batch]) -> None:
+        """Return once the events of an aggregate that is being erased are queued for their handlers.
 
-        The log is not rolled back with a test's transaction, so it still has the events of earlier
-        tests.
+        Raises:
+            Problem: They are not visible in the feed yet. Repeat the erasure.
         """
-        info = await self._log.run_on_log(lambda log: log.info())
-        await database.transact(partial(_start_cursor, info))
+        runtime, name = self._runtime, address.aggregate.name
+        types = await runtime.database.read(lambda db: handlers_by_type(db.conn, SOURCE))
+        events = (one for each in batches for one in _read(self._names, name, address.key, each))
+        if not (handled := [one for one in events if one.event_type in types]):
+            return
+        end = (await self._log.run_on_log(lambda log: log.info())).position
 
-    def _validate(self, event: DeliveredEvent) -> None:
-        for one in self._handlers:
-            if one.event_type == event.type and one.check is not None:
-                try:
-                    one.convert(event.data)
-                except UndecodableEventError:
-                    return  # a newer release wrote it, and that release's worker can handle it
+        def is_queued(db: AppConnection) -> bool:
+            # The receipt is proof enough for a handler that erases its own aggregate. The end of the
+            # feed is hidden from it, by its own open transaction.
+            tenant = () if address.tenant is None else (address.tenant,)
+            identity = db.context.identity_digest(SOURCE, SOURCE, str(handled[-1].id), *tenant)
+            receipt = select(tables.receipts.c.receipt_id).filter_by(identity_digest=identity)
+            has_receipt = db.conn.scalar(receipt) is not None
+            return has_receipt or _decode_cursor(receipts.load(db.conn, SOURCE)).after >= end
+
+        follower = self._create_follower(runtime.registry, runtime.database, runtime.on_event)
+        deadline_s = time.monotonic() + _ERASURE_WAIT_S
+        while not await runtime.database.read(is_queued):
+            if time.monotonic() > deadline_s:
+                raise unavailable(f"The last events of the {name} have not reached their handlers.")
+            if not await follower.run_once():
+                await asyncio.sleep(_POLL_S)
+
+    def _create_follower(
+        self, registry: Registry, database: Database, on_event: EventCallback
+    ) -> _FeedFollower:
+        return _FeedFollower(self._names, self._log, registry, database, on_event)
 
 
 class _FeedFollower:
@@ -357,12 +260,18 @@ class _FeedFollower:
     name = SOURCE
 
     def __init__(
-        self, names: Names, log: ApplicationLog, registry: Registry, context: WorkerContext
+        self,
+        names: Names,
+        log: SharedLog,
+        registry: Registry,
+        database: Database,
+        on_event: EventCallback,
     ) -> None:
         self._names = names
         self._log = log
         self._registry = registry
-        self._context = context
+        self._database = database
+        self._on_event = on_event
 
     async def run_once(self) -> int:
         """Read the log's next page of changes, and queue its events for their handlers.
@@ -370,7 +279,7 @@ class _FeedFollower:
         Return the number of changes processed (at least 1), or 0 if there was nothing new.
         """
         info = await self._log.run_on_log(lambda log: log.info())
-        stored = await self._context.database.read(lambda db: receipts.load(db.conn, SOURCE))
+        stored = await self._database.read(lambda db: receipts.load(db.conn, SOURCE))
         cursor = _decode_cursor(stored)
         _check_same_log(cursor, info)
         entries: Sequence[FeedEntry] = ()
@@ -389,9 +298,9 @@ class _FeedFollower:
             if receipts.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
                 store_receipts(db, list(self._build_receipts(db.conn, info, entries)))
                 receipts.save(db, SOURCE, _encode(cursor))
-                self._context.on_event("crash_point", {"point": "crash-1"})
+                self._on_event("crash_point", {"point": "crash-1"})
 
-        await self._context.database.transact(store)
+        await self._database.transact(store)
         return max(1, len(entries))
 
     async def _read_page(self, after: int) -> FeedPage:
@@ -401,7 +310,7 @@ class _FeedFollower:
         """Return the log position at which event delivery resumes after a restore from a backup.
 
         This is the position just before the first change in the restored log that the
-        ``@landed.on`` handlers have not received.
+        ``@store.on`` handlers have not received.
         """
         after = 0
         while True:
@@ -418,8 +327,8 @@ class _FeedFollower:
         self, conn: Connection, info: LogInfo, entries: Sequence[FeedEntry]
     ) -> Iterator[NewReceipt]:
         subscribed = handlers_by_type(conn, SOURCE)  # of all releases
-        prefixes = {name[:at] for name in subscribed for at, one in enumerate(name) if one == "."}
-        kinds = {self._names.aggregate(kind, "").type: kind for kind in prefixes}
+        names = {event_type.partition(".")[0] for event_type in subscribed}
+        kinds = {self._names.type_of(name): name for name in names}
         build = partial(
             new_receipt,
             source_config=sources_of(self._registry)[SOURCE],
@@ -427,70 +336,27 @@ class _FeedFollower:
             routes=routes_of(self._registry, SOURCE),
         )
         for entry in entries:
-            for event in read_events(entry, kinds.get(entry.key.type)):
-                origin: Any = {"transport": "log", "transport_ref": str(entry.position)}
+            if entry.batch is None or (name := kinds.get(entry.key.type)) is None:
+                continue
+            origin: Any = {"transport": "log", "transport_ref": str(entry.position)}
+            for event in _read(self._names, name, entry.key, entry.batch):
                 if event.event_type in subscribed:
-                    yield replace(build(event.as_delivered(), tenant=event.body.tenant), **origin)
+                    receipt = build(event.as_delivered(), tenant=event.stored.event.tenant)
+                    yield replace(receipt, **origin)
 
 
-def find_heirs(kind: type[Aggregate]) -> Iterator[type[Aggregate]]:
-    """Yield the subclasses of an aggregate class whose events are stored under other names."""
-    for heir in kind.__subclasses__():
-        with suppress(
-            ConfigurationError
-        ):  # an invalid class raises when it is used, so it has no events
-            heir.check()
-            if heir._name != kind._name:
-                yield heir
-        yield from find_heirs(heir)
+def _read(names: Names, name: str, key: AggregateKey, batch: Batch) -> Iterator[LoggedEvent]:
+    """Yield the events of a write. Anything else in it is logged, because it has no handler."""
+    for event in batch.events:
+        try:
+            yield from read_events(names, name, key, batch._replace(events=(event,)))
+        except UndecodableEventError as error:
+            _LOG.error("%s", error)  # its traceback adds nothing
 
 
-async def is_restored(log: ApplicationLog, before: LogInfo) -> bool:
+async def is_restored(log: SharedLog, before: LogInfo) -> bool:
     """Return whether the log has another epoch now. A process that never writes learns it by reading."""
     return (await log.run_on_log(lambda it: it.info())).restore_epoch != before.restore_epoch
-
-
-def read_events(entry: FeedEntry, kind: str | None) -> Iterator[LoggedEvent]:
-    """Yield the events of a feed entry that belongs to the aggregate class named ``kind``."""
-    if kind is None or (batch := entry.batch) is None:
-        return
-    for index, event in enumerate(batch.events):
-        try:
-            name, arguments, stored_id, tenant, caller, correlation_id, order = split_event(
-                event.value
-            )
-        except ValueError:
-            continue  # not written through an Aggregate class, so it is none of its events
-        id = str(entry.key.id) if stored_id is None else stored_id
-        # A version number recurs after a restore, or when a deleted aggregate is created again.
-        identity = f"{entry.key}/{batch.version}.{index}@{batch.server_ms}/{event.event_id}"
-        yield LoggedEvent(
-            uuid5(entry.key.id, identity),
-            f"{kind}.{name}",
-            f"{kind}/{id}",
-            batch.server_ms * 1000,
-            _Body(
-                id, batch.version, arguments, tenant, caller, correlation_id or str(event.event_id)
-            ),
-            order or 0,
-        )
-
-
-def find_model_check(spec: FunctionSpec) -> SchemaCheck | None:
-    """Return the validator of the model in a parameter ``AggregateEvent[Model]``, if there is one.
-
-    Raises:
-        ConfigurationError: The function does not take exactly one event.
-    """
-    annotation = spec.parameters[0].annotation if len(spec.parameters) == 1 else None
-    if (typing.get_origin(annotation) or annotation) not in (Any, AggregateEvent, ReceivedEvent):
-        raise ConfigurationError(
-            f"{spec.name} handles an aggregate's event, but its parameters do not match. "
-            f"Write `{spec.name}(event: AggregateEvent, db: "
-            f"{'AsyncSession' if spec.is_async else 'Session'})`."
-        )
-    (model,) = typing.get_args(annotation) or (Any,)
-    return None if model is Any else check_of(model)
 
 
 def _start_cursor(info: LogInfo, db: AppConnection) -> None:
@@ -506,9 +372,9 @@ def _start_cursor(info: LogInfo, db: AppConnection) -> None:
 def _check_same_log(cursor: _Cursor, info: LogInfo) -> None:
     if cursor.log is not None and cursor.log[0] != info.log_id:
         raise ConfigurationError(
-            f"The handlers of @landed.on follow log {cursor.log[0]}, but this is another log, "
-            f"{info.log_id}. Point log= at the original. If you replaced it on purpose, delete the row "
-            f"{FEED_CURSOR + SOURCE!r} from the table landed_meta."
+            f"The handlers of @store.on follow log {cursor.log[0]}, but this is another log, "
+            f"{info.log_id}. Pass the original to Store. If you replaced it on purpose, delete the row "
+            f"{tables.FEED_CURSOR + SOURCE!r} from the table landed_meta."
         )
 
 

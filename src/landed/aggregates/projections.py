@@ -4,25 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
-from landed._internal.errors import (
-    ConfigurationError,
-    Rejected,
-    StorageError,
-    StorageInUseError,
-)
-from landed._internal.process import run_coroutine
-from landed.aggregates.handlers import find_heirs, find_model_check
-from landed.aggregates.projector import ERASED, Definition, Projector, Subscriber, find_tables
+from landed._internal.errors import ConfigurationError, Problem, StorageError, StorageInUseError
+from landed._internal.process import run_coroutine, running_loop
+from landed.aggregates.events import check_event_parameter, select_events
+from landed.aggregates.model import Address, Aggregate, Names, Ref
+from landed.aggregates.projector import ERASED, Definition, Projector
+from landed.aggregates.shared_log import SharedLog
+from landed.aggregates.values import Event
 from landed.db.connection import AppConnection
-from landed.log.aggregates.base import Aggregate, ClassEvent
-from landed.log.aggregates.records import Names
-from landed.log.aggregates.store import ApplicationLog
+from landed.db.database import Database
 from landed.log.client.base import Log
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
@@ -56,118 +53,69 @@ class TableProjection:
     """A read model: tables of your own that a worker fills from the events of aggregates.
 
     Events are applied in log order, and the cursor commits with your rows, so each event is applied
-    exactly once. Create it with ``Landed.projection``. See docs/guides/projections.md.
+    exactly once. Create it with ``Store.projection``. See docs/guides/projections.md.
     """
 
-    def __init__(
-        self,
-        runtime: Runtime,
-        log: ApplicationLog,
-        name: str,
-        *,
-        tables: Iterable[object],
-        limits: Limits,
-        allow_trimmed: bool,
-    ) -> None:
-        if not (type(name) is str and 1 <= len(name) <= _NAME_MAX and name.isprintable()):
-            raise ConfigurationError(
-                f"A projection's name has 1 to {_NAME_MAX} characters, unlike {name!r}. Write "
-                'landed.projection("balances", tables=[Balance]).'
-            )
-        runtime.check_not_started(name)
-        self.name = name
-        self._runtime = runtime
-        self._log = log
-        self._names = Names(runtime.name)
-        self._listed: list[tuple[type[Aggregate], Subscriber]] = []
-        self._definition = Definition(
-            name, find_tables(name, tables, runtime), limits, allow_trimmed
-        )
+    def __init__(self, owner: Projections, definition: Definition) -> None:
+        self.name = definition.name
+        self._runtime = owner.runtime
+        self._log = owner.log
+        self._locate = owner.locate
+        self._definition = definition
 
-    def on(self, *events: Callable[..., None] | UUID) -> Callable[[F], F]:
+    def on(
+        self, aggregate: Aggregate[Any, Any] | UUID, /, *events: type[Event]
+    ) -> Callable[[F], F]:
         """Register a function ``(event: AggregateEvent, db)`` that applies events to the tables.
 
         It must depend only on the event and the tables, because a rebuild calls it again. It cannot
         enqueue jobs or effects. If it raises, the projection stops at that event and opens an incident.
 
         Args:
-            events: Event methods, such as ``Card.redeemed``, which includes the subclasses of ``Card``.
-                For events that you write to the log yourself, pass the ``type`` of their
-                ``AggregateKey``. The function then receives each ``FeedEntry`` of that type.
+            aggregate: The kind of aggregate. For events that you write to the log yourself, pass the
+                ``type`` of their ``AggregateKey``. The function then receives each ``FeedEntry`` of it.
+            events: Its event classes. By default, all of them.
 
         Raises:
             ConfigurationError: An event or the function's signature is invalid.
         """
-        is_raw = all(isinstance(one, UUID) for one in events)
-        if not events or not (is_raw or all(isinstance(one, ClassEvent) for one in events)):
-            raise ConfigurationError(
-                f"on() takes methods decorated with @event, not {events!r}. Write "
-                f"@{self.name}.on(Card.redeemed)."
-            )
+        is_raw = isinstance(aggregate, UUID) and not events
+        names = [""] if is_raw else select_events(aggregate, events)
 
         def register(function: F) -> F:
-            spec = self._inspect(function)
-            for one in events:
-                if isinstance(one, ClassEvent):
-                    self._add(one.kind, Subscriber(spec, one.method.name, find_model_check(spec)))
-                elif isinstance(one, UUID):
-                    self._definition.add(one, None, Subscriber(spec, "", None))
+            spec = _inspect(self._runtime, function, ["event: AggregateEvent"])
+            if not is_raw:
+                check_event_parameter(spec)
+            for name in names:
+                self._definition.add(aggregate, name, spec)
             return function
 
         return register
 
-    def on_erased(self, kind: type[Aggregate]) -> Callable[[F], F]:
+    def on_erased(self, aggregate: Aggregate[Any, Any], /) -> Callable[[F], F]:
         """Register a function ``(aggregate_id: str, db)`` that deletes the rows of an erased aggregate.
 
         Without it, the rows stay until the next rebuild. A rebuild does not call it, because the log
         no longer has the aggregate's events or its id.
 
         Raises:
-            ConfigurationError: ``kind`` or the function's signature is invalid.
+            ConfigurationError: ``aggregate`` or the function's signature is invalid.
         """
-        if Aggregate not in getattr(kind, "__mro__", ()):
-            raise ConfigurationError(
-                f"on_erased() takes an aggregate class, not {kind!r}. Write "
-                f"@{self.name}.on_erased(Card)."
-            )
+        select_events(aggregate, ())
 
         def register(function: F) -> F:
-            self._add(kind, Subscriber(self._inspect(function), ERASED, None))
+            spec = _inspect(self._runtime, function, ["aggregate_id: str"])
+            self._definition.add(aggregate, ERASED, spec)
             return function
 
         return register
-
-    def _add(self, kind: type[Aggregate], subscriber: Subscriber) -> None:
-        self._log.register(kind)
-        self._listed.append((kind, subscriber))
-
-    def _declare(self) -> None:
-        """Add each function for its class and the subclasses, which have all been imported by now."""
-        for listed, subscriber in self._listed:
-            for kind in (listed, *find_heirs(listed)):
-                self._definition.add(self._names.aggregate(kind._name, "").type, kind, subscriber)
-
-    def _inspect(self, function: Callable[..., Any]) -> FunctionSpec:
-        spec = inspect_function(function)
-        self._runtime.check_not_started(spec.name)
-        self._runtime.wrap_handler(spec, spec.call)  # rejects the wrong kind of session
-        has_session = spec.session is not None or self._runtime.has_implicit_session
-        if len(spec.parameters) != 1 or not has_session:
-            session = f", db: {'AsyncSession' if spec.is_async else 'Session'}"
-            raise ConfigurationError(
-                f"{spec.name} is a function of the projection {self.name}, but its parameters do not "
-                f"match. Write `{spec.name}(event: AggregateEvent"
-                f"{'' if self._runtime.has_implicit_session else session})`."
-            )
-        return spec
 
     # --- Read-your-writes
 
     async def wait(
         self,
-        kind: type[Aggregate],
-        id: object,
-        version: int | None = None,
+        ref: Ref[Any, Any],
+        /,
         *,
         timeout: float = WAIT_S,  # the blocking form takes it too
     ) -> None:
@@ -176,36 +124,25 @@ class TableProjection:
         It works in any process, and wakes the worker.
 
         Args:
-            kind: The aggregate's class.
-            id: The aggregate's id.
-            version: The aggregate's version after the write. Defaults to its current version.
+            ref: The aggregate, such as ``cards[id]`` for its current version or ``cards[id].at(7)``.
             timeout: The maximum wait in seconds.
 
         Raises:
-            Rejected: The time has passed. Its code is ``projection_behind``, and its status is 503.
-            ConfigurationError: The projection has no function for this class.
+            Problem: The time has passed. Its code is ``projection_behind``, and its status is 503.
+            ConfigurationError: The projection has no function for this kind of aggregate.
         """
-        await self._wait(self._key_of(kind, id), version, timeout)
-
-    def wait_sync(
-        self,
-        kind: type[Aggregate],
-        id: object,
-        version: int | None = None,
-        *,
-        timeout: float = WAIT_S,
-    ) -> None:
-        """Wait until the tables contain a write. This is the blocking form of ``wait``."""
-        _reject_running_loop(f"{self.name}.wait")
-        run_coroutine(self._wait(self._key_of(kind, id), version, timeout))
-
-    def _key_of(self, kind: type[Aggregate], id: object) -> AggregateKey:
-        if not any(listed in getattr(kind, "__mro__", ()) for listed, _ in self._listed):
+        key = self._locate(ref).key
+        if key.type not in self._definition.aggregates:
             raise ConfigurationError(
-                f"The projection {self.name} has no function for {kind!r}, so it never contains such "
-                f"a write. Pass the class and the id, as in {self.name}.wait(Card, card_id)."
+                f"The projection {self.name} has no function for {ref._aggregate.name}, so it never "
+                "contains such a write."
             )
-        return self._names.key_of(self._log.locate(kind, id))
+        await self._wait(key, ref._expected if isinstance(ref._expected, int) else None, timeout)
+
+    def wait_sync(self, ref: Ref[Any, Any], /, *, timeout: float = WAIT_S) -> None:
+        """Wait until the tables contain a write. This is the blocking form of ``wait``."""
+        reject_running_loop(f"{self.name}.wait")
+        run_coroutine(self.wait(ref, timeout=timeout))
 
     async def _wait(self, key: AggregateKey, version: int | None, timeout_s: float) -> None:
         runtime, pause_s = self._runtime, _POLL_FIRST_S
@@ -217,7 +154,7 @@ class TableProjection:
         while not await runtime.database.read(partial(self._has_applied, key, version)):
             left_s = deadline_s - time.monotonic()
             if left_s <= 0:
-                raise Rejected(
+                raise Problem(
                     "projection_behind",
                     "The data does not include the latest change yet. Retry the request.",
                     status=503,
@@ -231,7 +168,7 @@ class TableProjection:
 
     def _has_applied(self, key: AggregateKey, version: int, db: AppConnection) -> bool:
         # A rebuild empties the tables before it has deleted the versions of every tenant.
-        if any(one.state.is_clearing for one in projections.load_cursors(db, self.name)):
+        if any(one.state.log is None for one in projections.load_cursors(db, self.name)):
             return False
         applied = projections.load_versions(db, self.name, [key.packed]).get(key.packed)
         return version <= (0 if applied is None else applied.version)
@@ -239,7 +176,7 @@ class TableProjection:
     # --- Rebuilding
 
     async def rebuild(self, progress: Callable[[RebuildProgress], object] | None = None) -> int:
-        """Empty the tables, apply the whole log again, and return the number of events applied.
+        """Call the projection's ``reset``, apply the whole log again, and return the number of events.
 
         It is safe while workers run and requests write, but readers see incomplete tables until it
         ends. If this call is interrupted, the workers finish the rebuild.
@@ -249,15 +186,15 @@ class TableProjection:
 
         Raises:
             StorageError: The projection has stopped at an event, or made no progress for a minute.
-            ConfigurationError: A foreign key would delete or change rows of another table.
         """
         runtime, definition = self._runtime, self._definition
-        definition.check_no_cascade()
         await runtime.off_loop(runtime.prepare)
         database = runtime.database.for_worker()
         projector = Projector(definition, runtime, self._log, database)
         began_us = await database.transact(
-            lambda db: projections.request_rebuild(db, self.name, *definition.summary())
+            lambda db: projections.request_rebuild(
+                db, self.name, definition.version, definition.handled
+            )
         )
         runtime.notify()
         while True:
@@ -278,51 +215,54 @@ class TableProjection:
                 await asyncio.sleep(_PROGRESS_S)
 
     def rebuild_sync(self, progress: Callable[[RebuildProgress], object] | None = None) -> int:
-        """Empty the tables and apply the whole log again. This is the blocking form of ``rebuild``."""
-        _reject_running_loop(f"{self.name}.rebuild")
+        """Reset the tables and apply the whole log again. This is the blocking form of ``rebuild``."""
+        reject_running_loop(f"{self.name}.rebuild")
         return run_coroutine(self.rebuild(progress))
 
 
 class Projections:
     """The projections of one application."""
 
-    def __init__(self, runtime: Runtime, log: ApplicationLog) -> None:
+    def __init__(
+        self, runtime: Runtime, log: SharedLog, names: Names, locate: Callable[[Any], Address]
+    ) -> None:
         self.by_name: dict[str, TableProjection] = {}
-        self._runtime = runtime
-        self._log = log
+        self.runtime = runtime
+        self.log = log
+        self.locate = locate
+        self._names = names
         runtime.declarations.append(self._declare)
         runtime.on_prepare.append(lambda db, _: self._record_definitions(db))
+        runtime.followers.append(self)
         log.on_first_use.append(self._record_before_writing)
 
     def add(
-        self, name: str, tables: Iterable[object], *, timeout: object, allow_trimmed: bool
+        self, name: str, *, version: int, reset: Callable[..., Any], timeout: object
     ) -> TableProjection:
-        """Create and register a projection. This implements ``Landed.projection``."""
+        """Create and register a projection. This implements ``Store.projection``."""
+        if not (type(name) is str and 1 <= len(name) <= _NAME_MAX and name.isprintable()):
+            raise ConfigurationError(
+                f"A projection's name has 1 to {_NAME_MAX} characters, unlike {name!r}."
+            )
+        if type(version) is not int:
+            raise ConfigurationError(f"The version of {name} must be an int, not {version!r}.")
+        if name in self.by_name:
+            raise ConfigurationError(f"Two projections have the name {name}. Rename one of them.")
         limits = Limits.parse(f"The projection {name}", {"timeout": timeout})
-        added = TableProjection(
-            self._runtime,
-            self._log,
-            name,
-            tables=tables,
-            limits=limits,
-            allow_trimmed=allow_trimmed,
+        definition = Definition(
+            name, self._names, version, _inspect(self.runtime, reset, []), limits
         )
-        for other in self.by_name.values():
-            shared = added._definition.tables.keys() & other._definition.tables.keys()
-            if other.name == name or shared:
-                raise ConfigurationError(
-                    f"The projections {other.name} and {name} have the same "
-                    f"{f'table {min(shared)}' if shared else 'name'}. Give each projection its own "
-                    "name and tables."
-                )
-        self.by_name[name] = added
-        return added
+        self.by_name[name] = TableProjection(self, definition)
+        return self.by_name[name]
+
+    async def start(self, test_database: Database | None = None) -> None:
+        """Do nothing, because a projection starts at the beginning of the log."""
 
     async def is_behind(self) -> bool:
         """Return whether the log has events that a projection has not reached, and can reach."""
-        info = await self._log.run_on_log(lambda log: log.info())
-        cursors = await self._runtime.database.read(projections.load_cursors)
-        stopped = await self._runtime.database.read(projections.find_stopped)
+        info = await self.log.run_on_log(lambda log: log.info())
+        cursors = await self.runtime.database.read(projections.load_cursors)
+        stopped = await self.runtime.database.read(projections.find_stopped)
         return any(
             one.name in self.by_name
             and one.subject not in stopped
@@ -332,28 +272,29 @@ class Projections:
 
     def _declare(self, registry: Registry) -> None:
         for one in self.by_name.values():
-            one._declare()
-            if not one._definition.subscribers:
+            if not one._definition.functions:
                 raise ConfigurationError(
                     f"The projection {one.name} has no function. Add one with "
-                    f"@{one.name}.on(Card.redeemed), and import its module at startup."
+                    f"@{one.name}.on(cards, Redeemed), and import its module at startup."
                 )
             registry.loop_factories.append(partial(self._create_projector, one._definition))
 
     def _create_projector(self, definition: Definition, context: Any) -> Projector:
-        return Projector(definition, self._runtime, self._log, context.database)
+        return Projector(definition, self.runtime, self.log, context.database)
 
     def _record_definitions(self, db: AppConnection) -> None:
         stored = {one.name: one.state for one in projections.load_cursors(db)}
         for name, one in sorted(self.by_name.items()):
             # Recording takes the cursor's lock, which a worker holds while it applies events.
             if name not in stored or not one._definition.is_recorded_in(stored[name]):
-                projections.add_definition(db, name, *one._definition.summary())
+                projections.add_definition(
+                    db, name, one._definition.version, one._definition.handled
+                )
 
     async def _record_before_writing(self, _log: Log) -> None:
         """Record this release's event types before it writes any, or an older worker would skip them."""
-        if not self._runtime.is_prepared:
-            await asyncio.to_thread(self._runtime.prepare)
+        if not self.runtime.is_prepared:
+            await asyncio.to_thread(self.runtime.prepare)
 
 
 async def _current_version(key: AggregateKey, timeout_s: float, log: Log) -> int:
@@ -361,12 +302,30 @@ async def _current_version(key: AggregateKey, timeout_s: float, log: Log) -> int
         details = await log.details(key, timeout_s=max(timeout_s, WAIT_S))
     except AggregateMissingError:
         return 0
-    return 0 if details.is_deleted else details.version
+    return 0 if details.is_deleted else details.event_seq
 
 
-def _reject_running_loop(method: str) -> None:
-    with suppress(RuntimeError):
-        asyncio.get_running_loop()
+def _inspect(runtime: Runtime, function: Callable[..., Any], before: list[str]) -> FunctionSpec:
+    """Return the spec of a projection's function, which takes the parameters ``before`` and a session."""
+    spec = inspect_function(function)
+    runtime.check_not_started(spec.name)
+    needs_session = spec.session is None and not runtime.has_implicit_session
+    if needs_session and len(spec.parameters) == len(before) + 1:  # such as a lambda
+        spec = replace(spec, session=spec.parameters[-1].name, parameters=spec.parameters[:-1])
+    elif needs_session or len(spec.parameters) != len(before):
+        session = [f"db: {'AsyncSession' if spec.is_async else 'Session'}"]
+        expected = ", ".join(before if runtime.has_implicit_session else before + session)
+        raise ConfigurationError(
+            f"{spec.name} is a function of a projection, but its parameters do not match. Write "
+            f"`{spec.name}({expected})`."
+        )
+    runtime.wrap_handler(spec, spec.call)  # rejects the wrong kind of session
+    return spec
+
+
+def reject_running_loop(method: str) -> None:
+    """Raise ``ConfigurationError`` if the blocking form of ``method`` is called on an event loop."""
+    if running_loop() is not None:
         raise ConfigurationError(
             f"{method}_sync would block the event loop. Write `await {method}(...)`."
         )

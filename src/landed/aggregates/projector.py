@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain, groupby, repeat
@@ -16,28 +15,23 @@ from typing import Any, Final, NamedTuple
 from uuid import UUID
 
 from msgspec.structs import replace as replace_state
-from sqlalchemy import Table, delete, inspect, literal_column, select
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Mapper, Session
-from sqlalchemy.schema import sort_tables
+from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
 from landed._internal.errors import ConfigurationError, LandedError, StorageError
 from landed._internal.instrumentation import suppress_spans
-from landed._internal.sql import bare_name
 from landed._internal.task_errors import RetryTransactionError
-from landed.aggregates.handlers import is_restored, read_events
-from landed.aggregates.table_writes import allow_only
+from landed.aggregates.events import read_events
+from landed.aggregates.handlers import is_restored
+from landed.aggregates.model import INTERNAL, Aggregate, Names
+from landed.aggregates.shared_log import SharedLog
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.database import Database
-from landed.inbox.classification import Invalid, SchemaCheck
-from landed.log.aggregates.base import Aggregate
-from landed.log.aggregates.records import is_key_record
-from landed.log.aggregates.store import ApplicationLog
 from landed.log.client.base import LogInfo
 from landed.log.errors import UndecodableEventError
-from landed.log.model import FeedEntry, FeedKind, FeedPage, FeedRead
+from landed.log.model import Batch, FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.worker import projections
 from landed.worker.failures import Call, FailureLogEntry, describe_failure
 from landed.worker.functions import FunctionSpec, Limits
@@ -62,131 +56,37 @@ _PAUSE_MAX_MS: Final = 30_000.0
 # --- What the application declared
 
 
-class Subscriber(NamedTuple):
-    """One function of a projection, for one event type."""
-
-    function: FunctionSpec
-    event: str
-    check: SchemaCheck | None
-
-
 @dataclass
 class Definition:
-    """The tables and functions of a projection in this release."""
+    """The functions of a projection in this release."""
 
     name: str
-    tables: dict[str, OwnTable]
-    """By name, in the order in which they can be emptied."""
+    names: Names
+    version: int
+    reset: FunctionSpec
     limits: Limits
-    allow_trimmed: bool
-    kinds: dict[UUID, type[Aggregate] | None] = field(default_factory=dict)
-    """The classes by type id. None if the function takes feed entries."""
-    subscribers: dict[str, list[Subscriber]] = field(default_factory=dict)
-    """By event type, such as ``Card.redeemed``, or by type id."""
+    aggregates: dict[UUID, Aggregate[Any, Any] | None] = field(default_factory=dict)
+    """By type id. None if the function takes feed entries."""
+    functions: dict[str, list[FunctionSpec]] = field(default_factory=dict)
+    """By event type, such as ``card.redeemed``, or by type id."""
     handled: dict[str, str] = field(default_factory=dict)
     """See ``State.handled``."""
 
-    def add(self, type_id: UUID, kind: type[Aggregate] | None, subscriber: Subscriber) -> None:
+    def add(self, source: Aggregate[Any, Any] | UUID, event: str, function: FunctionSpec) -> None:
         """Register a function. Several functions for one event run in the order of registration."""
-        event_type = str(type_id) if kind is None else f"{kind._name}.{subscriber.event}"
-        self.kinds[type_id] = kind
+        if isinstance(source, UUID):
+            type_id, event_type, self.aggregates[source] = source, str(source), None
+        else:
+            type_id, event_type = self.names.type_of(source.name), f"{source.name}.{event}"
+            self.aggregates[type_id] = source
         self.handled[event_type] = str(type_id)
-        known = self.subscribers.setdefault(event_type, [])
-        if not any(one.function.function is subscriber.function.function for one in known):
-            known.append(subscriber)
-
-    def summary(self) -> tuple[dict[str, str], list[str]]:
-        """Return the event types and the table names, as they are stored with the cursor."""
-        return self.handled, list(self.tables)
+        known = self.functions.setdefault(event_type, [])
+        if not any(one.function is function.function for one in known):
+            known.append(function)
 
     def is_recorded_in(self, state: State) -> bool:
-        """Return whether other releases know all event types and tables of this one."""
-        return self.handled.keys() <= state.handled.keys() and self.tables.keys() <= state.tables
-
-    def check_no_cascade(self) -> None:
-        """Raise ``ConfigurationError`` if emptying the tables would delete or change other rows."""
-        own = [one.table for one in self.tables.values() if isinstance(one.table, Table)]
-        for other in {other for table in own for other in table.metadata.tables.values()} - {*own}:
-            for key in other.foreign_keys:
-                action = (key.ondelete or "").upper()
-                if action.startswith(("CASCADE", "SET")) and any(map(key.references, own)):
-                    raise ConfigurationError(
-                        f"A rebuild of {self.name} would also change the rows of {other.fullname}, whose "
-                        f"column {key.parent.name} has ON DELETE {action}. Drop that foreign key. If the "
-                        "projection writes that table, add it to tables=."
-                    )
-
-
-class OwnTable(NamedTuple):
-    """A SQLAlchemy table, or the name of a Django table with the alias of its database."""
-
-    table: Table | str
-    alias: str = ""
-
-    def clear(self, session: Session | None) -> None:
-        """Delete all rows. Django's own ``delete`` is avoided, because it cascades to other tables."""
-        if isinstance(self.table, str):
-            self._run_in_django("DELETE FROM {}")
-        elif session is not None:
-            session.execute(delete(self.table))
-
-    def is_visible(self, session: Session | None) -> bool:
-        """Return whether the table exists for the current tenant, which may have its own schema."""
-        if isinstance(self.table, str):
-            from django.db import connections  # noqa: PLC0415  # optional
-
-            is_sqlite = connections[self.alias].vendor == "sqlite"
-            return is_sqlite or self._run_in_django("SELECT to_regclass('{}')") != (None,)
-        assert session is not None, "find_tables accepts only Django's models without a session"
-        conn = session.connection()
-        return inspect(conn).has_table(self.table.name, conn.schema_for_object(self.table))
-
-    def has_rows(self, session: Session | None) -> bool:
-        """Return whether the table has any row."""
-        if isinstance(self.table, str):
-            return self._run_in_django("SELECT 1 FROM {} LIMIT 1") is not None
-        assert session is not None, "find_tables accepts only Django's models without a session"
-        query: Any = select(literal_column("1")).select_from(self.table).limit(1)
-        return session.execute(query).first() is not None
-
-    def _run_in_django(self, template: str) -> object:
-        from django.db import connections  # noqa: PLC0415  # optional
-
-        connection = connections[self.alias]
-        with connection.cursor() as cursor:
-            cursor.execute(template.format(connection.ops.quote_name(self.table)))
-            return cursor.fetchone() if cursor.description else None
-
-
-def find_tables(name: str, given: object, runtime: Runtime) -> dict[str, OwnTable]:
-    """Return the tables of models by name, with referencing tables first.
-
-    Raises:
-        ConfigurationError: There is no model, or one does not belong to the application's ORM.
-    """
-    alias: str | None = getattr(runtime, "alias", None)
-    names: list[str] = []
-    tables: list[Table] = []
-    models = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [None]
-    for model in models or [None]:
-        meta: Any = getattr(model, "_meta", None)
-        mapped: Any = inspect(model, raiseerr=False) if alias is None else None
-        if alias is not None and hasattr(meta, "db_table"):
-            links = [one.remote_field.through for one in meta.local_many_to_many]
-            metas = [
-                one._meta for one in links if getattr(getattr(one, "_meta", 0), "auto_created", 0)
-            ]
-            names += [one.db_table for one in (*metas, meta, *(p._meta for p in meta.parents))]
-        elif isinstance(mapped, Mapper | Table):
-            tables += getattr(mapped, "tables", [mapped])
-        else:
-            orm = "SQLAlchemy models or tables" if alias is None else "Django models"
-            raise ConfigurationError(
-                f"The projection {name} needs the list of {orm} that a rebuild empties, not "
-                f'{given!r}. Write landed.projection("{name}", tables=[Balance]).'
-            )
-    found = {str(table.fullname): OwnTable(table) for table in reversed(sort_tables(tables))}
-    return found | {one: OwnTable(one, alias or "") for one in names}
+        """Return whether other releases know all event types of this one."""
+        return self.handled.keys() <= state.handled.keys()
 
 
 # --- From feed entries to calls
@@ -210,10 +110,7 @@ class _StopError(Exception):
 class _Call(NamedTuple):
     function: FunctionSpec
     arguments: Iterator[object]
-    """One for each attempt, because a function may change its event."""
-    order: int = 0
-    """See ``LoggedEvent.order``."""
-    is_erasure: bool = False
+    """One for each attempt, because a function may change its event's ``object``."""
 
 
 @dataclass(slots=True)
@@ -270,68 +167,64 @@ class _Planner:
                     yield write
                     write = _Write()
                 write = _merge([write, part])
-                write.calls.sort(key=lambda call: call.order)
             yield write
 
     def _plan_entry(self, entry: FeedEntry) -> _Write:
         write = _Write(entry.position, entry.batch and entry.batch.server_ms * 1000)
         type_id, definition = entry.key.type, self._definition
-        if type_id not in definition.kinds:
-            if not is_key_record(entry.key):
-                self._subscribers(write, str(type_id))
+        if type_id not in definition.aggregates:
+            if type_id != INTERNAL:
+                self._functions(write, str(type_id))
             return write
-        write.anchor, kind = _identify(entry), definition.kinds[type_id]
-        if kind is None:
+        write.anchor, aggregate = _identify(entry), definition.aggregates[type_id]
+        if aggregate is None:
             write.about, write.events = str(entry.key), 1
             write.calls = [
-                _Call(one.function, repeat(entry)) for one in self._subscribers(write, str(type_id))
+                _Call(one, repeat(entry)) for one in self._functions(write, str(type_id))
             ]
-        elif entry.kind is FeedKind.WRITTEN:
-            self._plan_events(write, entry, kind)
+        elif entry.batch is not None:
+            try:
+                self._plan_events(write, entry, entry.batch, aggregate)
+            except UndecodableEventError as e:  # a newer release may be able to decode it
+                raise _StopError(str(e), may_pass=True, since_us=write.at_us) from e
         elif entry.kind is FeedKind.DELETED and entry.key.packed in self._applied:
             _, id, write.tenant = self._applied.pop(entry.key.packed)
-            write.about, write.versions[entry.key.packed] = f"the erasure of a {kind._name}", None
-            subscribers = self._subscribers(write, f"{kind._name}.{ERASED}")
-            write.calls = [_Call(one.function, repeat(id), is_erasure=True) for one in subscribers]
-            write.events = int(bool(subscribers))
+            write.about = f"the erasure of a {aggregate.name}"
+            write.versions[entry.key.packed] = None
+            functions = self._functions(write, f"{aggregate.name}.{ERASED}")
+            write.calls = [_Call(one, repeat(id)) for one in functions]
+            write.events = int(bool(functions))
             if self._has_tenants:
                 write.versions |= projections.remember_tenant(write.tenant)
         return write
 
-    def _plan_events(self, write: _Write, entry: FeedEntry, kind: type[Aggregate]) -> None:
-        id = str(entry.key.id)
-        for event in read_events(entry, kind._name):
-            id, write.tenant = event.body.aggregate_id, event.body.tenant
-            subscribers = self._subscribers(write, event.event_type)
-            write.events += bool(subscribers)
-            for one in subscribers:
-                write.about = f"{event.event_type} of {event.subject}, version {entry.version}"
-                decode = partial(event.decode, kind, one.event, one.check)
-                try:
-                    decoded = chain([decode()], iter(decode, None))
-                except (UndecodableEventError, Invalid) as e:  # a newer release may be able to
-                    reason = f"This release cannot decode {write.about}: {e}"
-                    raise _StopError(reason, may_pass=True, since_us=write.at_us) from e
-                write.calls.append(_Call(one.function, decoded, event.order))
+    def _plan_events(
+        self, write: _Write, entry: FeedEntry, batch: Batch, aggregate: Aggregate[Any, Any]
+    ) -> None:
         known = self._applied.get(entry.key.packed)
-        expected = 1 if known is None else known.version + 1
-        if entry.version < expected:
-            raise _StopError(
-                f"The log has version {entry.version} of {kind._name}/{id} a second time, so it has "
-                f"lost events that the tables contain. {_rebuild_hint(self._definition)}"
-            )
-        if entry.version > expected and not self._definition.allow_trimmed:
-            raise _StopError(
-                f"Versions {expected} to {entry.version - 1} of {kind._name}/{id} were trimmed before "
-                "they were applied. If the tables are right without them, pass allow_trimmed=True",
-                since_us=write.at_us,
-            )
-        applied = Applied(entry.version, id, write.tenant)
-        write.versions[entry.key.packed] = self._applied[entry.key.packed] = applied
+        for event in read_events(self._definition.names, aggregate.name, entry.key, batch):
+            stored, version = event.stored.event, event.stored.version
+            if version != (applied := known.version if known else 0) + 1:
+                raise _StopError(
+                    f"The log has version {version} of {event.subject} after version {applied}, so it "
+                    f"has lost events or was trimmed. {_rebuild_hint(self._definition)}",
+                    since_us=write.at_us,
+                )
+            known, write.tenant = Applied(version, stored.id, stored.tenant), stored.tenant
+            functions = self._functions(write, event.event_type)
+            write.events += bool(functions)
+            for one in functions:
+                write.about = f"{event.event_type} of {event.subject}, version {version}"
+                decode = partial(event.decode, aggregate)
+                write.calls.append(_Call(one, chain([decode()], iter(decode, None))))
+        if known is not None:
+            # The mark that begins an erasure has a number too.
+            known = known._replace(version=batch.events[-1].event_seq)
+            write.versions[entry.key.packed] = self._applied[entry.key.packed] = known
 
-    def _subscribers(self, write: _Write, event_type: str) -> Sequence[Subscriber]:
+    def _functions(self, write: _Write, event_type: str) -> Sequence[FunctionSpec]:
         """Return the functions for an event type, and record that it was skipped if there are none."""
-        if found := self._definition.subscribers.get(event_type):
+        if found := self._definition.functions.get(event_type):
             return found
         if event_type in self._foreign:
             raise _StopError(
@@ -391,17 +284,11 @@ def _call_work(session: Any, work: _Work) -> Any:
     return session.run_sync(work, apply)
 
 
-def _begin(session: Session | None) -> AbstractContextManager[object]:
-    """Return a transaction for Landed's own statements, in case the session has ``autobegin=False``."""
-    return nullcontext() if session is None or session.in_transaction() else session.begin()
-
-
 def _apply_calls(
     calls: Sequence[_Call],
     session: Session | None,
     apply: _Apply,
     *,
-    tables: frozenset[str],
     is_isolated: bool,
 ) -> None:
     """Call the functions so that their result does not depend on which events share a session.
@@ -410,26 +297,24 @@ def _apply_calls(
         calls: The functions with their arguments.
         session: The session, or None with Django.
         apply: Calls one function.
-        tables: The tables that they may write to. An erasure is not repeated, so it may write to any.
         is_isolated: Give each call its own savepoint. That is slower, but a function may then commit
             or roll back the session.
     """
     begun = None if session is None or is_isolated else session.get_transaction() or session.begin()
     for call in calls:
-        with allow_only(None if call.is_erasure else tables):
-            apply(call.function, next(call.arguments))
-            if session is None:
-                continue
-            if is_isolated:
-                if session.autobegin or session.in_transaction():
-                    session.commit()
-            elif session.get_transaction() is not begun:
-                raise RuntimeError(
-                    "A rollback may have discarded earlier events, so they are repeated."
-                )
-            else:
-                session.flush()
-            session.expunge_all()
+        apply(call.function, next(call.arguments))
+        if session is None:
+            continue
+        if is_isolated:
+            if session.autobegin or session.in_transaction():
+                session.commit()
+        elif session.get_transaction() is not begun:
+            raise RuntimeError(
+                "A rollback may have discarded earlier events, so they are repeated."
+            )
+        else:
+            session.flush()
+        session.expunge_all()
 
 
 class _CursorTransaction(CallTransaction):
@@ -463,7 +348,7 @@ class Projector:
         self,
         definition: Definition,
         runtime: Runtime,
-        log: ApplicationLog,
+        log: SharedLog,
         database: Database,
     ) -> None:
         self.name = projections.queue_of(definition.name)
@@ -473,7 +358,7 @@ class Projector:
         self._log = log
         self._database = database
         self._caller = HandlerCaller(database, on_event=runtime.on_event)
-        functions = [one.function for some in definition.subscribers.values() for one in some]
+        functions = [*chain.from_iterable(definition.functions.values()), definition.reset]
         spec = replace(
             functions[0],
             name=f"The projection {definition.name}",
@@ -534,9 +419,17 @@ class Projector:
 
     async def _advance(self) -> int:
         definition, state = self._definition, self._cursor.state
-        if not definition.is_recorded_in(state):
+        if state.version not in (None, definition.version):
+            raise _StopError(
+                f"The tables were built by version {state.version} of the projection, and this release "
+                f"has version {definition.version}. {_rebuild_hint(definition)}",
+                may_pass=definition.version < (state.version or 0),  # a newer release is running it
+            )
+        if state.version is None or not definition.is_recorded_in(state):
             missed = await self._database.transact(
-                lambda db: projections.add_definition(db, definition.name, *definition.summary())
+                lambda db: projections.add_definition(
+                    db, definition.name, definition.version, definition.handled
+                )
             )
             if missed:
                 raise _StopError(
@@ -546,88 +439,46 @@ class Projector:
             return 1
         info = await self._log.run_on_log(lambda log: log.info(timeout_s=_READ_S))
         if state.log is None:
-            return await (self._clear() if state.is_clearing else self._start(info))
+            return await self._reset(info)
         if state.log != (info.log_id, info.restore_epoch):
             return await self._follow_restore(info)
         return await self._apply_page(info)
 
     # --- Before the first event
 
-    async def _clear(self) -> int:
-        """Empty the tables for each tenant in turn, because each may have its own schema."""
+    async def _reset(self, info: LogInfo) -> int:
+        """Call the application's ``reset``, and bind the cursor to the log.
+
+        With tenants, it runs as each tenant whose events were applied, which may have its own schema.
+        """
         definition, state = self._definition, self._cursor.state
-        if unknown := state.tables - definition.tables.keys():
-            raise _StopError(f"This release lacks the table {min(unknown)}", may_pass=True)
-
-        def clear(session: Session | None, _apply: _Apply) -> None:
-            with _begin(session):
-                for table in self._find_visible(session).values():
-                    table.clear(session)
-
-        name = definition.name
-        tenants = await self._database.read(lambda db: projections.find_tenants(db, name))
-        tenants = tenants or {None: self._runtime.tenants is None}
+        started = replace_state(state, log=(info.log_id, info.restore_epoch))
+        calls = [_Call(definition.reset, repeat(None))]
+        reset = partial(_apply_calls, calls, is_isolated=True)
+        tenants: dict[str | None, bool] = {None: True}
+        if self._runtime.tenants is not None:
+            tenants = await self._database.read(
+                lambda db: projections.find_tenants(db, definition.name)
+            )
+        if not tenants:
+            return int(await self._commit(started, self._cursor.behind_since))
         for left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
-            following = replace_state(state, is_clearing=left > 0)
-            forget = partial(projections.delete_versions, name=name, tenant=tenant)
+            following = state if left else started
+            forget = partial(projections.delete_versions, name=definition.name, tenant=tenant)
+            commit = partial(self._commit, following, self._cursor.behind_since)
             try:
-                is_first = await self._prepare_tables(following, clear, tenant, forget)
-            except _StopError as e:
-                # An erased tenant may be gone, and the application may forbid work without a tenant.
-                if has_events or not (tenant is None or isinstance(e.__cause__, ActivationError)):
-                    raise
-                _LOG.warning("The rebuild of %s skipped the tenant %s: %s", name, tenant, e)
-                is_first = await self._prepare_tables(following, None, tenant, forget)
+                is_first = await commit(reset, tenant, forget)
+            except _FunctionError as e:
+                # A tenant whose aggregates were all erased may be gone.
+                if has_events or not isinstance(e.__cause__, ActivationError):
+                    raise _StopError(f"Its reset failed: {e}") from e.__cause__
+                _LOG.warning(
+                    "The rebuild of %s skipped the tenant %s: %s", definition.name, tenant, e
+                )
+                is_first = await commit(None, tenant, forget)
             if not is_first:
                 return 0
         return 1
-
-    def _find_visible(self, session: Session | None) -> dict[str, OwnTable]:
-        tables = self._definition.tables
-        if self._runtime.tenants is None:
-            return tables
-        return {name: table for name, table in tables.items() if table.is_visible(session)}
-
-    def _check_empty(self, session: Session | None, _apply: _Apply) -> None:
-        with _begin(session):
-            tables = self._find_visible(session).items()
-            filled = [name for name, table in tables if table.has_rows(session)]
-        if filled:
-            hint = _rebuild_hint(self._definition)
-            if self._runtime.tenants is not None:
-                hint += ". With a schema per tenant, delete the rows yourself"
-            raise ConfigurationError(
-                f"The table {filled[0]} has rows that this projection did not write. To replace "
-                f"them: {hint}."
-            )
-
-    async def _start(self, info: LogInfo) -> int:
-        """Bind a new cursor to the log, after checking that no event would be applied a second time."""
-        definition, state = self._definition, self._cursor.state
-        for other in await self._database.read(projections.load_cursors):
-            shared = other.state.tables & state.tables
-            if shared and other.name != definition.name and other.state.log is not None:
-                raise _StopError(
-                    f"The table {min(shared)} belongs to the projection {other.name}. Keep that name, "
-                    "or use new tables"
-                )
-
-        started = replace_state(state, log=(info.log_id, info.restore_epoch))
-        # A tenant's tables can only be read as that tenant, so _apply checks them.
-        work = self._check_empty if self._runtime.tenants is None else None
-        return int(await self._prepare_tables(started, work))
-
-    async def _prepare_tables(
-        self,
-        state: State,
-        work: _Work | None,
-        tenant: str | None = None,
-        record: Callable[[AppConnection], None] = lambda _: None,
-    ) -> bool:
-        try:
-            return await self._commit(state, self._cursor.behind_since, work, tenant, record)
-        except _FunctionError as e:
-            raise _StopError(str(e)) from e.__cause__
 
     async def _follow_restore(self, info: LogInfo) -> int:
         """Continue on a restored log if it still has the last entry that the tables reflect.
@@ -680,7 +531,7 @@ class Projector:
             if cursor.behind_since or cursor.checked_at < cursor.read_us - projections.HEARTBEAT_US:
                 await self._commit(cursor.state, None)
             return 0
-        keys = {one.key.packed for one in page.entries if definition.kinds.get(one.key.type)}
+        keys = {one.key.packed for one in page.entries if definition.aggregates.get(one.key.type)}
         applied = await self._database.read(
             lambda db: projections.load_versions(db, definition.name, keys)
         )
@@ -716,7 +567,7 @@ class Projector:
                 events=state.events + write.events,
             )
             is_last = is_current and count == len(writes)
-            work = partial(self._apply, write.calls, is_first=not state.events)
+            work = partial(_apply_calls, write.calls, is_isolated=self._is_isolated)
             try:
                 if not await self._commit(
                     following,
@@ -739,14 +590,6 @@ class Projector:
                 self._writes_max = min(PAGE, 2 * self._writes_max)
                 del writes[:count]
         return True
-
-    def _apply(
-        self, calls: Sequence[_Call], session: Session | None, apply: _Apply, *, is_first: bool
-    ) -> None:
-        if is_first and self._runtime.tenants is not None:
-            self._check_empty(session, apply)
-        tables = frozenset(map(bare_name, self._definition.tables))
-        _apply_calls(calls, session, apply, tables=tables, is_isolated=self._is_isolated)
 
     async def _commit(
         self,

@@ -17,7 +17,7 @@ from landed.db.engines import connect_arguments, sync_engine_of
 
 _DIALECT: Final[Any] = PGDialect_psycopg
 NO_LOG: Final = (
-    'Aggregates need a log. Pass its URL: Landed(..., log="postgresql://user@host/database").'
+    'Aggregates need a log. Pass its URL: Store(landed, "postgresql://user@host/database").'
 )
 _LIBPQ_NAMES: Final = {
     "database": "dbname",
@@ -39,7 +39,7 @@ _SPECIAL: Final = re.compile(r"[\\\s]")
 
 
 def default_log_url(engine: Engine | AsyncEngine | None) -> str | None:
-    """Return the default event log URL for an application that did not pass ``log=``.
+    """Return the default event log URL for an application that passed none to its ``Store``.
 
     With PostgreSQL, the log is stored in the application's database. With SQLite, it is stored in a
     separate file next to the database file.
@@ -129,5 +129,5 @@ def _not_transferable(setting: str) -> ConfigurationError:
     return ConfigurationError(
         f"Aggregates are stored in a log that opens its own connections, and cannot use your engine's "
         f"setting: {setting}. Pass the log's URL with equivalent settings: "
-        'Landed(..., log="postgresql://user@host/database?sslmode=verify-full&sslrootcert=ca.pem").'
+        'Store(landed, "postgresql://user@host/database?sslmode=verify-full&sslrootcert=ca.pem").'
     )

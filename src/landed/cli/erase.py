@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, Final
 from uuid import uuid5
 
 import typer
 
-from landed._internal.process import run_coroutine
 from landed.cli.operator import CommandResult, with_options
 
 if TYPE_CHECKING:
+    from landed.app import Landed
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppConnection
     from landed.ops.audit import Action
@@ -38,6 +39,7 @@ _WORDS: Final = {
 
 def _erase(
     db: OpenedDatabase | None,
+    app: Landed | None,
     action: Action,
     what: Annotated[
         str,
@@ -62,18 +64,13 @@ def _erase(
             help="Only this tenant's events, effects, jobs and aggregates. Also the tenant of --caller.",
         ),
     ] = None,
-    log: Annotated[
-        str | None,
+    is_aggregate: Annotated[
+        bool,
         typer.Option(
-            "--log", metavar="URL", help="Also erase the subject's aggregate in this event log."
+            "--aggregate",
+            help="SUBJECT is an aggregate such as card/7. Also delete its events. Needs --app.",
         ),
-    ] = None,
-    app_name: Annotated[
-        str | None,
-        typer.Option(
-            "--app-name", metavar="NAME", help="The application's name, if you pass only --log."
-        ),
-    ] = None,
+    ] = False,
     with_names: Annotated[
         bool,
         typer.Option(
@@ -94,27 +91,33 @@ def _erase(
 
     Example: landed erase order/77 --database sqlite:///app.db --yes --reason "request of May 3"
 
+    Example: landed erase card/7 --aggregate --app shop:landed --yes
+
     Example: landed erase --caller 481 --database sqlite:///app.db --yes
     """
     from landed._internal.errors import ConfigurationError
     from landed.db.engines import overwrite_erased
 
-    if not (what := what.strip()) and (caller is None or log is not None):
+    if not (what := what.strip()) and (caller is None or is_aggregate):
         raise ConfigurationError(
             "No subject was specified. Pass one such as order/77, or pass only --caller."
         )
-    name = app_name or (None if db is None else db.context.name)
-    if name is None or (db is None and log is None):
+    if db is None and (not is_aggregate or caller is not None):
         raise ConfigurationError(
-            "No database or log was specified. Pass --database URL, --app MODULE:APP, or "
-            "--log URL with --app-name NAME."
+            "No database was specified. Pass --database URL or --app MODULE:APP."
+            if app is None
+            else f"{app.name} has no database with Landed's tables. For an aggregate, pass --aggregate."
         )
-    if db is None and (caller is not None or with_names):
-        raise ConfigurationError("--caller and --names need --app or --database.")
     found = dict.fromkeys(_WORDS, 0)
     remarks: list[str] = []
     lines: list[str] = []
-    if db is not None:
+    if is_aggregate:  # first, because its last events are copied to the database for their handlers
+        found["aggregates"] = _in_log(app, what, tenant, lines, remarks, is_confirmed=is_confirmed)
+    if db is None:
+        remarks.append(
+            "Only the log was searched, because there is no database with Landed's tables"
+        )
+    else:
         if what:
             erasing = {"with_names": with_names} if is_confirmed else None
             found |= _in_database(db, action, what, tenant, lines, remarks, erasing)
@@ -124,10 +127,6 @@ def _erase(
             )
         if is_confirmed and not overwrite_erased(db.engine):
             remarks.append(STILL_IN_FILE)
-    if log is not None:
-        found["aggregates"] = run_coroutine(
-            _in_log(log, name, what, tenant, lines, remarks, is_confirmed=is_confirmed)
-        )
     if not any(found.values()):
         nothing = (
             f"Nothing matches {what or caller}. Only subjects, keys and ids are compared, and payloads "
@@ -138,7 +137,7 @@ def _erase(
         f"{found[one]:,} {word}{'s' * (found[one] != 1)}" for one, word in _WORDS.items()
     )
     remarks.append(
-        _NOT_REACHED if log else f"{_NOT_REACHED}. To include aggregates, pass --log URL"
+        _NOT_REACHED if is_aggregate else f"{_NOT_REACHED}. For an aggregate, pass --aggregate"
     )
     if caller is not None:
         remarks.append("An aggregate's events keep their caller until that aggregate is erased")
@@ -236,9 +235,8 @@ def _in_responses(
     return len(digests)
 
 
-async def _in_log(
-    url: str,
-    app_name: str,
+def _in_log(
+    app: Landed | None,
     what: str,
     tenant: str | None,
     lines: list[str],
@@ -246,26 +244,44 @@ async def _in_log(
     *,
     is_confirmed: bool,
 ) -> int:
-    """Find the aggregate named ``what``, such as ``order/77``, in the event log at ``url``.
+    """Return 1 if the log has the aggregate ``what``, such as ``card/7``, and otherwise 0.
 
-    Append its description to ``lines``, and erase it if ``is_confirmed``. Return 1 if it was found,
-    or else 0.
+    Append its description to ``lines``, and erase it if ``is_confirmed``. No event is decoded.
     """
-    from landed import connect
-    from landed.log.aggregates.records import erase_aggregate, find_aggregate
+    from landed._internal.errors import ConfigurationError, Rejected
+    from landed.aggregates.model import EVENT
+    from landed.aggregates.store import find_store
 
-    async with await connect(url) as log:
-        mentions = await find_aggregate(log, app_name, what, tenant)
-        if mentions is not None:
-            lines.append(
-                f"  aggregate {mentions.name} with {mentions.events:,} events and "
-                f"{len(mentions.records):,} stored responses"
-            )
-            if is_confirmed:
-                await erase_aggregate(log, app_name, mentions)
-        elif "/" not in what:
-            remarks.append(f"The log was not searched. Name the class too, as in Order/{what}")
-        # Also if nothing was found, because an earlier run may have been interrupted here.
-        if is_confirmed and not await log.reclaim():
-            remarks.append(_STILL_ON_SERVER)
-        return int(mentions is not None)
+    if app is None or (store := find_store(app)) is None:
+        raise ConfigurationError(
+            "--aggregate needs an application that has a Store. Pass --app MODULE:APP."
+        )
+    name, _, id = what.partition("/")
+    known = {one.name: one for one in store._aggregates.values()}
+    if name not in known or not id:
+        raise ConfigurationError(
+            f"{what!r} is not NAME/ID of an aggregate. The names are: {', '.join(known) or 'none'}."
+        )
+    if app._tenants is not None and (tenant is None) != known[name]._is_shared:
+        raise ConfigurationError(
+            f"Each tenant has its own {what}. Pass --tenant."
+            if tenant is None
+            else f"All tenants share {what}. Omit --tenant."
+        )
+    ref, is_deleted = known[name][id], False
+    try:
+        with nullcontext() if tenant is None else app.for_tenant(tenant):
+            key = store._address(ref).key
+            try:
+                batches = store._log.run_sync(lambda executor: executor.read_history(key))
+            except Rejected:  # an earlier run may have ended before the data left the storage
+                batches, is_deleted = [], True
+            # An id without events is probably mistyped, and an erasure would close it permanently.
+            if is_confirmed and (batches or is_deleted) and not store.erase_sync(ref):
+                remarks.append(_STILL_ON_SERVER)
+    finally:
+        app.close_sync()
+    if batches:
+        events = sum(one.type_major == EVENT for batch in batches for one in batch.events)
+        lines.append(f"  aggregate {what} with {events:,} event{'s' * (events != 1)}")
+    return int(bool(batches))

@@ -15,6 +15,7 @@ from landed.cli.operator import AppOption, DatabaseOption, connected, target_of
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
 
+    from landed.aggregates import Store
     from landed.app import Landed
 
 
@@ -86,7 +87,8 @@ def migrate(
     else:
         with connected(database, app) as (engine, loaded):
             log = _log_url(target_of(database, app)[0], loaded)
-            has_log = log is not None and (loaded is None or loaded._log_url is None)
+            store = _find_store(loaded)
+            has_log = log is not None and not (store and store._has_own_url)
             typer.echo(_script(engine.dialect.name, group, start or 0, role, has_log=has_log))
         if log is not None and not has_log and group is None:
             typer.echo("The event log has its own URL. For its SQL, add --tables log.", err=True)
@@ -194,9 +196,16 @@ def _report(before: int, *, is_check: bool, as_json: bool) -> None:
         raise typer.Exit(1)
 
 
+def _find_store(app: Landed | None) -> Store | None:
+    from landed.aggregates.store import find_store
+
+    return None if app is None else find_store(app)
+
+
 def _log_url(database: str | None, app: Landed | None) -> str | None:
     """Return the URL of the event log if it is on PostgreSQL, or else ``None``."""
-    url = database if app is None else None if app._log is None else app._log._resolve_url()
+    store = _find_store(app)
+    url = database if app is None else None if store is None else store._log.resolve_url()
     return url if url is not None and url.startswith("postgres") else None
 
 

@@ -115,12 +115,14 @@ def with_options(
     """Wrap a function as a typer command that prints the ``CommandResult`` it returns.
 
     The command gets ``--json``. A ``db`` parameter adds ``--app`` and ``--database``. An ``action``
-    parameter adds ``--actor``, ``--action-id`` and ``--reason``, whose default is ``why``.
+    parameter adds ``--actor``, ``--action-id`` and ``--reason``, whose default is ``why``. An ``app``
+    parameter beside ``db`` receives the application of ``--app``, which then needs no database.
     """
     parameters = dict(inspect.signature(function).parameters)
     database = parameters.pop("db", None)
     has_database = database is not None
     is_optional = database is not None and str(database.annotation).endswith("| None")
+    has_app = has_database and parameters.pop("app", None) is not None
     has_action = parameters.pop("action", None) is not None
 
     def run(*, as_json: bool, **given: Any) -> None:
@@ -132,7 +134,11 @@ def with_options(
                 place = target_of(url, app)
                 stack.callback(TARGET.reset, TARGET.set(_format_target(url, app)))
                 is_named = any(place) or not is_optional
-                given["db"] = stack.enter_context(opened(*place)) if is_named else None
+                if has_app and place[1] is not None:
+                    given["app"], given["db"] = _open_app(stack, place[1])
+                else:
+                    given["db"] = stack.enter_context(opened(*place)) if is_named else None
+                    given |= {"app": None} if has_app else {}
             result = function(**given)
         if as_json:
             echo(json.dumps(result.document, default=plain, ensure_ascii=False))
@@ -162,6 +168,20 @@ def with_options(
     run.__annotations__ = {option.name: option.annotation for option in options}
     run.__doc__ = function.__doc__
     return run
+
+
+def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | None]:
+    """Load an application, and open its database. One that has only aggregates may have none."""
+    from landed.cli.options import load_app
+
+    app = load_app(target)
+    has_only_aggregates = bool(app.extensions) and not app._has_runtime
+    try:
+        return app, stack.enter_context(opened(None, app))
+    except ConfigurationError:
+        if not has_only_aggregates:
+            raise
+        return app, None
 
 
 def _format_target(url: str | None, app: str | None) -> str:
@@ -196,7 +216,9 @@ def target_of(database: str | None, app: str | None) -> tuple[str | None, str | 
 
 
 @contextmanager
-def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, Landed | None]]:
+def connected(
+    database: str | None, app: str | Landed | None
+) -> Iterator[tuple[Engine, Landed | None]]:
     """Yield ``(engine, application)`` for ``--database`` or ``--app``, then close the engine.
 
     The application is ``None`` if only a database URL was given.
@@ -207,8 +229,14 @@ def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, L
     from landed.cli.options import load_app
     from landed.db.engines import close_engine, open_engine
 
-    database, app = target_of(database, app)
-    loaded = None if app is None else load_app(app)
+    if app is None or isinstance(app, str):
+        database, app = target_of(database, app)
+    loaded = load_app(app) if isinstance(app, str) else app
+    if loaded is not None and loaded.extensions and not loaded._has_database:
+        raise ConfigurationError(
+            f"{loaded.name} has an event log, but no database. Use the `landed log` commands. To "
+            "migrate a log on PostgreSQL, run `landed migrate --database URL`."
+        )
     if loaded is not None:
         engine = loaded.runtime.engine
     elif database is not None:
@@ -224,7 +252,7 @@ def connected(database: str | None, app: str | None) -> Iterator[tuple[Engine, L
 
 
 @contextmanager
-def opened(database: str | None, app: str | None = None) -> Iterator[OpenedDatabase]:
+def opened(database: str | None, app: str | Landed | None = None) -> Iterator[OpenedDatabase]:
     """Yield an ``OpenedDatabase`` for ``--database`` or ``--app``, and close it afterwards.
 
     No migrations are applied, so the application must have started on this database before.

@@ -39,7 +39,7 @@ def list_projections(db: OpenedDatabase) -> CommandResult:
 
 @command(projection)
 def rebuild(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> CommandResult:
-    """Empty a projection's tables, and apply the log again.
+    """Reset a projection's tables, and apply the log again.
 
     This is safe while the application runs, but readers see incomplete tables until it ends. If the
     command is interrupted, the workers finish the rebuild.
@@ -48,21 +48,27 @@ def rebuild(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comm
     """
     if db.app is None:
         raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
-    known = {} if db.app._projections is None else db.app._projections.by_name
+    known = _find_projections(db.app)
     if name not in known:
         raise ConfigurationError(
             f"The application has no projection {name!r}. It has: {', '.join(known) or 'none'}."
         )
-    tables = sorted(known[name]._definition.tables)
     if not is_confirmed:
         lines = [
-            f"Would delete all rows of {', '.join(tables)}, and apply the log again",
+            f"Would call the reset function of {name}, and apply the log again",
             "To do that, run the same command with --yes",
         ]
-        return CommandResult({"name": name, "tables": tables}, lines)
+        return CommandResult({"name": name}, lines)
     events = run_coroutine(_rebuild(db.app, known[name]))
-    document = {"name": name, "tables": tables, "events": events}
+    document = {"name": name, "events": events}
     return CommandResult(document, [f"Rebuilt {name} from {events:,} events"])
+
+
+def _find_projections(app: Landed) -> dict[str, TableProjection]:
+    from landed.aggregates.store import find_store
+
+    store = find_store(app)
+    return {} if store is None else store._projections.by_name
 
 
 async def _rebuild(app: Landed, found: TableProjection) -> int:
@@ -96,7 +102,7 @@ def remove(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comma
 
     if not db.read_sync(lambda tx: projections.load_cursors(tx, name)):
         raise ConfigurationError(f"There is no projection {name!r}. Run `landed projection list`.")
-    if db.app is not None and db.app._projections and name in db.app._projections.by_name:
+    if db.app is not None and name in _find_projections(db.app):
         raise ConfigurationError(
             f"The application still has {name}. Remove it from the code first."
         )

@@ -124,6 +124,10 @@ def worker(
             "worker keeps running."
         )
     app = load_app(target)
+    if app.extensions and not app._has_database:
+        raise ConfigurationError(
+            f"{app.name} has no database, so a worker has nothing to do. Commands need no worker."
+        )
     if not app._has_runtime:  # not an error, because a worker also expires stored responses
         typer.echo(
             f"landed worker: {app.name} has no handlers, jobs, effects or outboxes. If you defined "
@@ -184,7 +188,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
         if options.is_once:
             done = await worker.run_until_idle()
             await worker._close()
-            await app._expire_responses()
+            await app.purge_responses(app._key_store.response_ttl)
             typer.echo(
                 json.dumps({"done": done}) if options.as_json else f"landed worker: {done} done"
             )

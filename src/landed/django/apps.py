@@ -128,7 +128,9 @@ def _check_secrets(landed: Any) -> Iterator[Any]:
 def _check(landed: Any) -> Iterator[Any]:
     if landed._has_runtime:
         yield from _check_registrations(landed)
-    if landed._database is not None or (landed._log_url and not landed._has_runtime):
+    if landed._database is not None or (
+        landed.extensions and not landed._has_runtime and not landed._once
+    ):
         return
     alias = landed._using or DEFAULT_DB_ALIAS
     try:

@@ -33,7 +33,7 @@ from landed.django.once import (
     restart_block,
     unrecoverable,
 )
-from landed.django.requests import find_form, fingerprint_request, rewind_body, unwrap_request
+from landed.django.requests import find_form, fingerprint_request, unwrap_request
 from landed.django.responses import (
     CHECKED,
     CLIENT_ERRORS,
@@ -99,7 +99,7 @@ class Call(NamedTuple):
 
     def identify(self) -> IdempotentRequest:
         """Return the request's caller, key and fingerprint."""
-        if self.request.method in SAFE_METHODS:  # the view still needs its session or aggregates
+        if self.request.method in SAFE_METHODS:  # the view still needs its session
             error = safe_write_error(self.once, self.request.method)
             return IdempotentRequest(
                 "", None, b"", write_error=error if expects_key(self.once) else None
@@ -131,16 +131,12 @@ class Exchange:
         self._error: Exception | None = None
         self._checked: list[str] = []
 
-    # --- A view with a SQLAlchemy session or aggregates -------------------------------------------
+    # --- A view with a SQLAlchemy session ---------------------------------------------------------
 
     def serve_without_orm(self) -> Any:
         """Run the view in its own kind of transaction, and return its new or stored response."""
         once, responder, responses = self.call.once, self._responder, []
         session = _SessionState(self._raw, None)
-
-        def rewind() -> None:
-            rewind_body(self._raw)
-            session.begin_run()
 
         def record(response: Any) -> StoredResponse:
             responses.append(responder.render(response))
@@ -167,7 +163,6 @@ class Exchange:
                 self.call.given,
                 lambda r: record(responder.finalize(r)),
                 render_error,
-                before_run=rewind,
             )
         except Rejected as rejection:
             self._roll_back_request()
@@ -624,7 +619,6 @@ class _SessionState:
         self._data = copy.deepcopy(dict(session.items())) if is_modified else None
         self._messages = getattr(getattr(request, "_messages", None), "_queued_messages", [])
         self._count = len(self._messages)
-        self._has_run = False
 
     @property
     def _session(self) -> Any:
@@ -649,20 +643,6 @@ class _SessionState:
         if self._is_in_block and self._session.modified and self._session.session_key:
             with suppress(UpdateError):  # the session middleware reports it
                 self._session.save()
-
-    def begin_run(self) -> None:
-        """Discard the changes of a command's earlier run, such as a cart that it has popped."""
-        session, has_run, self._has_run = self._session, self._has_run, True
-        if not has_run:
-            return
-        del self._messages[self._count :]
-        # A new key means that the stored session has been replaced already.
-        if isinstance(session, SessionBase) and session.session_key == self._key:
-            vars(session).pop("_session_cache", None)
-            session.modified = False
-            if self._data is not None:
-                session.clear()
-                session.update(copy.deepcopy(self._data))
 
     def restore(self, *, is_duplicate: bool = False) -> None:
         """Discard the view's changes after a rollback.

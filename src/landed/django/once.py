@@ -66,7 +66,6 @@ class DjangoFunction(OnceFunction):
         render_error: RenderError,
         *,
         is_retrying: bool = False,
-        before_run: Callable[[], None] | None = None,  # noqa: ARG002
     ) -> Result:
         """Call a function that is not a view in ``atomic()``. See ``OnceFunction.run``."""
         function = self.function

@@ -15,7 +15,6 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_file
 from landed.idempotency.keys import Key, identify, request_key
 from landed.idempotency.models import FORM_FIELD, BodyDigest, Form
-from landed.idempotency.views import rewind
 
 _URLENCODED, _MULTIPART = "application/x-www-form-urlencoded", "multipart/form-data"
 _FINGERPRINT: Final = "_landed_fingerprint"
@@ -65,15 +64,6 @@ def fingerprint_request(raw: Any, request: Any) -> bytes:
         vars(raw)[_FINGERPRINT] = digest.fingerprint(raw.method, raw.path, query, host=host)
     fingerprint: bytes = vars(raw)[_FINGERPRINT]
     return fingerprint
-
-
-def rewind_body(raw: Any) -> None:
-    """Let a command that runs again read the request's stream and uploads again."""
-    state = vars(raw)
-    uploads = (
-        [one for _, some in state["_files"].lists() for one in some] if state.get("_files") else []
-    )
-    rewind([state.get("_stream"), *uploads])
 
 
 def _digest_body(raw: Any, request: Any) -> BodyDigest:

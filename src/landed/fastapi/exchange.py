@@ -196,11 +196,7 @@ class Exchange:
         """What middleware has loaded, such as the user. An ``AsyncSession`` cannot reload it lazily."""
         self.caller: object = None
         self.fingerprint = b""
-        self.request: object = None
-        """The route's ``Request``, which has the parsed form."""
         self.tasks = BackgroundTasks()
-        self.injected = Response()
-        """Where dependencies and the function set the status and headers."""
         self.returned: Response | None = None
         self.error: BaseException | None = None
         self.db: Any = None
@@ -582,13 +578,11 @@ class Exchange:
             if not self.has_started:
                 await self._replay_if_completed(start["status"])
                 return False
-            if self._transaction is None:  # an aggregate's events are in the log already
-                return bool(start["status"] < 500)
             body = b"".join(message.get("body", b"") for message in rest)
             headers = Headers(raw=list(start.get("headers", ()))).items()
             response, transaction = (
                 self.to_stored(start["status"], body, headers),
-                self._transaction,
+                self.transaction,
             )
             is_stored = await self.call(
                 self.db,

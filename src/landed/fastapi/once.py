@@ -3,29 +3,25 @@
 # No deferred annotations, because FastAPI could not resolve those of nested functions.
 
 import asyncio
-import copy
 import functools
 import inspect
 import types
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterable, Iterator
 from contextlib import suppress
 from types import MemberDescriptorType, ModuleType
-from typing import Annotated, Any, Final, get_args
+from typing import Annotated, Any, Final
 
 from anyio import from_thread
 from fastapi import BackgroundTasks, Depends, Request, Response
 from fastapi.dependencies.utils import get_typed_signature
-from fastapi.encoders import jsonable_encoder
 from fastapi.routing import APIRoute
-from pydantic import TypeAdapter
 from pydantic.json_schema import SkipJsonSchema
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, SessionTransaction
-from starlette.datastructures import UploadFile
 from starlette.exceptions import HTTPException
 from starlette.types import ASGIApp, Message
 
-from landed._internal.errors import ConfigurationError, Rejected, StorageError, is_final
+from landed._internal.errors import ConfigurationError, Rejected, StorageError
 from landed._internal.process import running_loop
 from landed.db.listeners import restore_loaded
 from landed.db.sessions import recording_sessions, write_bind
@@ -36,7 +32,6 @@ from landed.fastapi.exchange import (
     current_exchange,
     exchange_of,
     exempt_from_thread_limit,
-    problem,
 )
 from landed.fastapi.keys import KeyHeader
 from landed.fastapi.setup import (
@@ -44,7 +39,6 @@ from landed.fastapi.setup import (
     check_app,
     check_response_class,
     missing_install,
-    response_class_of_route,
 )
 from landed.idempotency.checks import (
     dependency_of,
@@ -171,7 +165,7 @@ def make_endpoint(
         if isinstance(kind, type) and issubclass(kind, STREAMS):
             raise stream_error(once.function)
     check_response_class(once.function, response_class_of(once.function))
-    route = (_AggregateRoute if once.writes_events else _SessionRoute)(once, caller)
+    route = _Route(once, caller)
     endpoint = route.endpoint(direct)
     first, last = (
         _parameter(name, Annotated[SkipJsonSchema[Any], Depends(dependency)]).replace(default=None)  # type: ignore[misc]
@@ -276,9 +270,18 @@ class _Route:
         self.sources: list[inspect.Parameter] = []
         """The dependencies that a lookup tries, one at a time, to get the session."""
         self._lookup_app = functools.lru_cache(64)(self._build_lookup)
-
-    def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
-        raise NotImplementedError
+        if once.session is not None:
+            self.sources = [
+                p for p in once.parameters if p.name == once.session and dependency_of(p)
+            ]
+            return
+        self.sources = session_sources(once.parameters)
+        if len(nested := nested_sessions(once.parameters)) == 1:  # for example, the login's
+            self.parameters[_SESSION] = _as_session(nested[0])
+        elif once.store.sessions is not None and not any(
+            may_hold_session(p) or p.name == "self" for p in once.parameters
+        ):
+            raise missing_session(once.function)
 
     def first_dependency(self) -> Callable[..., Any]:
         async def first(request: Request) -> AsyncIterator[Exchange]:
@@ -313,13 +316,11 @@ class _Route:
                 read_key([], is_required=True)  # before FastAPI reports the missing header as a 422
             return caller
 
-        async def last(
-            request: Request, response: Response, tasks: BackgroundTasks, caller: Any, **_key: Any
-        ) -> None:
+        async def last(request: Request, tasks: BackgroundTasks, caller: Any, **_key: Any) -> None:
             exchange = exchange_of(request)
-            exchange.caller, exchange.tasks, exchange.injected = caller, tasks, response
+            exchange.caller, exchange.tasks = caller, tasks
             exchange.fingerprint = await exchange.body.fingerprint()
-            exchange.request, exchange.awaits_call = request, True
+            exchange.awaits_call = True
 
         request = _parameter("request", Request)
         checked_caller.__signature__ = inspect.Signature(  # type: ignore[attr-defined]
@@ -327,7 +328,6 @@ class _Route:
         )
         parameters = [
             request,
-            _parameter("response", Response),
             _parameter("tasks", BackgroundTasks),
             _parameter("caller", Annotated[Any, Depends(checked_caller)]),
         ]
@@ -425,25 +425,6 @@ class _Route:
         if len(found) != 1:
             raise missing_session(self.once.function, is_ambiguous=is_ambiguous)
         return found.pop()
-
-
-class _SessionRoute(_Route):
-    """A route that writes through a SQLAlchemy session."""
-
-    def __init__(self, once: OnceFunction, caller: Callable[..., Any] | str) -> None:
-        super().__init__(once, caller)
-        if once.session is not None:
-            self.sources = [
-                p for p in once.parameters if p.name == once.session and dependency_of(p)
-            ]
-            return
-        self.sources = session_sources(once.parameters)
-        if len(nested := nested_sessions(once.parameters)) == 1:  # for example, the login's
-            self.parameters[_SESSION] = _as_session(nested[0])
-        elif once.store.sessions is not None and not any(
-            may_hold_session(p) or p.name == "self" for p in once.parameters
-        ):
-            raise missing_session(once.function)
 
     def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
         function = self.once.function
@@ -572,152 +553,6 @@ class _SessionRoute(_Route):
             exchange.transaction.session.rollback()
 
 
-class _AggregateRoute(_Route):
-    """An idempotent route that appends events to the event log instead of using a session.
-
-    The response is built first, so that it is stored atomically with the events.
-    """
-
-    def endpoint(self, direct: Callable[..., Any]) -> Callable[..., Any]:
-        @functools.wraps(self.once.function)
-        async def endpoint(*args: Any, **given: Any) -> Any:
-            if (exchange := self.exchange_for(args, given)) is None:
-                return await direct(*args, **given)
-            renderer = _Renderer(exchange, self.once.function)
-            try:
-                result = await self.once.run_async(
-                    exchange.identify(given),
-                    given,
-                    renderer.render,
-                    renderer.render_error,
-                    before_run=renderer.reset,
-                )
-            except Rejected as rejection:
-                exchange.reject(rejection)
-                return Response()
-            if result.is_replayed:
-                renderer.restore_session()  # the function may have run before the response was found
-                exchange.replay(result.response)
-                return Response()
-            exchange.has_started, exchange.returned = True, renderer.response
-            renderer.response.headers["idempotent-replayed"] = "false"
-            return renderer.response
-
-        return endpoint
-
-    async def _search(self, exchange: Exchange, lookup: _Lookup) -> None:
-        lookup.offer(await self.once.find_response(exchange.identify(None)))
-
-
-def _add_properties(value: Any, model: Any) -> Any:
-    """Complete the dict of a returned aggregate with the properties that the response model names."""
-    if isinstance(value, list | tuple) and len(inner := get_args(model)) == 1:
-        return [_add_properties(one, inner[0]) for one in value]
-    if (aggregate := getattr(value, "__landed_aggregate__", None)) is None:
-        return value
-    missing = getattr(model, "model_fields", {}).keys() - value.keys()
-    return value | {
-        name: getattr(aggregate, name) for name in missing if _is_property(aggregate, name)
-    }
-
-
-def _is_property(owner: object, name: str) -> bool:
-    return isinstance(getattr(type(owner), name, None), property | functools.cached_property)
-
-
-class _Renderer:
-    """A builder of the stored response from a route function's return value or exception.
-
-    Used for routes that write to the event log. Their function may be called several times for one
-    request, so call ``reset`` before each call.
-    """
-
-    def __init__(self, exchange: Exchange, function: Callable[..., Any]) -> None:
-        self._exchange, self._function = exchange, function
-        self._tasks = list(exchange.tasks.tasks)
-        self._status, self._headers = (
-            exchange.injected.status_code,
-            [*exchange.injected.raw_headers],
-        )
-        session = exchange.scope.get("session")  # of Starlette's SessionMiddleware
-        self._session = copy.deepcopy({**session}) if isinstance(session, dict) else None
-        self.response = Response()
-
-    def reset(self) -> None:
-        """Restore the request's background tasks, session, response status, headers and upload offsets.
-
-        Call this before running the route's function again for the same request.
-        """
-        injected = self._exchange.injected
-        self._exchange.tasks.tasks[:] = self._tasks
-        injected.status_code, injected.raw_headers[:] = self._status, self._headers
-        self.restore_session()
-        form: Any = getattr(self._exchange.request, "_form", None)
-        for _, value in form.multi_items() if form else ():
-            if isinstance(value, UploadFile) and not value.file.closed:
-                value.file.seek(0)
-
-    def restore_session(self) -> None:
-        """Discard what the function has changed in ``request.session``."""
-        if self._session is not None and (now := self._exchange.scope["session"]) != self._session:
-            now.clear()
-            now.update(copy.deepcopy(self._session))
-
-    def render(self, returned: Any) -> StoredResponse:
-        response = returned if isinstance(returned, Response) else self._serialize(returned)
-        if isinstance(response, STREAMS):
-            raise stream_error(self._function)
-        self.response = response
-        headers = response.headers.items()
-        return self._exchange.to_stored(response.status_code, bytes(response.body), headers)
-
-    async def render_error(self, error: Exception) -> StoredResponse | None:
-        """Convert an ``HTTPException`` or ``Rejected`` error to a response to store for retries.
-
-        The application's exception handler builds the response. Return ``None`` if the error should
-        not be stored, as with a server error.
-        """
-        is_rejection = isinstance(error, HTTPException) and is_final(error.status_code)
-        if not is_rejection and not isinstance(error, Rejected):
-            return None
-        scope = self._exchange.scope
-        self._exchange.tasks.tasks.clear()
-        by_type, by_status = scope.get("starlette.exception_handlers", ({}, {}))
-        handler = by_status.get(getattr(error, "status_code", None)) or next(
-            (by_type[kind] for kind in type(error).__mro__ if kind in by_type), None
-        )
-        if handler is None:
-            return self.render(problem(error)) if isinstance(error, Rejected) else None
-        response = handler(Request(scope), error)
-        return self.render(await response if inspect.isawaitable(response) else response)
-
-    def _serialize(self, returned: Any) -> Response:
-        route, injected = self._exchange.scope["route"], self._exchange.injected
-        kind = response_class_of_route(route)
-        check_response_class(self._function, kind)
-        if route.response_model is None:
-            content = jsonable_encoder(returned)
-        else:
-            adapter = _adapter(route.response_model)
-            returned = _add_properties(returned, route.response_model)
-            content = adapter.dump_python(
-                adapter.validate_python(returned, from_attributes=True),
-                mode="json",
-                by_alias=route.response_model_by_alias,
-                include=route.response_model_include,
-                exclude=route.response_model_exclude,
-                exclude_unset=route.response_model_exclude_unset,
-                exclude_defaults=route.response_model_exclude_defaults,
-                exclude_none=route.response_model_exclude_none,
-            )
-        status = injected.status_code or route.status_code or 200
-        response: Response = kind(content, status_code=status)
-        if status in (204, 304):
-            response = Response(status_code=status)
-        response.headers.raw.extend(injected.headers.raw)
-        return response
-
-
 class _SyncOutsideFastApi:
     """A route wrapper that is async for FastAPI, and sync for Flask, Django and tests.
 
@@ -743,11 +578,6 @@ class _SyncOutsideFastApi:
 
 def _as_session(parameter: inspect.Parameter) -> inspect.Parameter:
     return parameter.replace(name=_SESSION, kind=inspect.Parameter.KEYWORD_ONLY)
-
-
-@functools.cache
-def _adapter(model: Any) -> TypeAdapter[Any]:
-    return TypeAdapter(model)
 
 
 def _parameter(name: str, annotation: Any) -> inspect.Parameter:

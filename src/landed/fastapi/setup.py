@@ -33,7 +33,6 @@ from landed.idempotency.checks import stream_error
 from landed.idempotency.held import record_changes
 from landed.idempotency.key_store import KeyStore, is_anonymous
 from landed.idempotency.models import database_busy, parse_path_key
-from landed.idempotency.once import OnceFunction
 from landed.idempotency.status import (
     WELL_KNOWN,
     Capabilities,
@@ -290,25 +289,12 @@ _REJECTED: Final = "rejected"
 
 def key_router(
     store: KeyStore,
-    functions: Iterable[OnceFunction],
     capabilities: Capabilities,
     prefix: str,
     caller: Callable[..., Any] | str,
 ) -> APIRouter:
-    """Build the FastAPI routes that let a client look up or block an idempotency key.
-
-    ``functions`` are the application's idempotent functions. It is read again at each request, so
-    it includes those that are decorated later.
-    """
+    """Build the FastAPI routes that let a client look up or block an idempotency key."""
     router, who = APIRouter(), Depends(caller if callable(caller) else lambda: caller)
-
-    def check_functions() -> None:
-        for once in functions:
-            if once.writes_events:
-                raise ConfigurationError(
-                    f"{once.function.__name__} stores its keys in the event log, so key_router() would "
-                    "report them as absent. Register that function on a separate Landed application."
-                )
 
     async def respond(
         operation: Callable[..., Any], caller: object, key: str, statuses: dict[str, int]
@@ -331,7 +317,6 @@ def key_router(
             with store.open_session() as session:
                 return run(session)
 
-        check_functions()
         try:
             if is_anonymous(caller):
                 return problem(
@@ -370,7 +355,6 @@ def key_router(
         """Return the guarantees that this service gives its clients."""
         return JSONResponse(describe(capabilities))
 
-    check_functions()
     router.get(WELL_KNOWN)(get_capabilities)
     if capabilities.has_lookup:
         router.get(prefix + "/{key:path}")(get_key)

@@ -31,7 +31,6 @@ from landed._internal.errors import (
     Problem,
     Rejected,
     StorageError,
-    is_final,
 )
 from landed._internal.sql import is_write
 from landed.db.sessions import Begun, recording_sessions
@@ -106,7 +105,7 @@ def find_exchange(once: OnceFunction) -> Exchange | None:
     if exchange is None:
         return None
     if exchange.once is not None:
-        if not is_view or once.writes_events:
+        if not is_view:
             return None
         views.check_nesting(exchange.once, once)  # an override calls super()
         return exchange
@@ -319,43 +318,6 @@ class Exchange:
         )
         self._has_key = identity.key is not None
         return identity
-
-    def decide(self, once: OnceFunction, caller: Caller, arguments: dict[str, Any]) -> Any:
-        """Run a view that writes to the event log, at most once per idempotency key.
-
-        Return the view's response, which is stored atomically with the events.
-        """
-        self.once = once
-        app, responses = flask.current_app, []
-        restore_cookie = _snapshot_cookie_session()
-
-        def rewind() -> None:
-            _rewind_body()
-            restore_cookie()
-
-        def render(returned: Any) -> StoredResponse:
-            responses.append(app.make_response(returned))
-            return _to_stored(once, responses[-1])
-
-        def render_error(error: Exception) -> StoredResponse | None:
-            is_rejection = isinstance(error, HTTPException) and is_final(error.code or 500)
-            if is_rejection or isinstance(error, Rejected):
-                return render(app.handle_user_exception(error))
-            return None
-
-        try:
-            request = self._identify(once, caller, arguments)
-            stored, is_replayed = once.run(
-                request, arguments, render, render_error, before_run=rewind
-            )
-        except Rejected as rejected:
-            return _problem(rejected)
-        if is_replayed:
-            restore_cookie()  # the view may have run before the stored response was found
-            once.count_replay()
-            return _from_stored(stored)
-        responses[-1].headers["Idempotent-Replayed"] = "false"
-        return responses[-1]
 
     # --- Instead of the view ----------------------------------------------------------------------
 
@@ -575,7 +537,7 @@ def _start_exchange(app: flask.Flask, **_: object) -> None:
     found = [getattr(each, views.PROTECTED) for each in places if hasattr(each, views.PROTECTED)]
     if found:
         once, caller = found[0]
-        if not once.writes_events and views.replaces_preconditions(once, caller):
+        if views.replaces_preconditions(once, caller):
             exchange.expect(once, caller)
     elif view_class is not None:
         views.check_callers(view_class, (), "dispatch_request")
@@ -664,13 +626,6 @@ def _login_urls() -> Iterator[str]:
         for view in filter(None, (manager.login_view, manager.refresh_view, own)):
             with suppress(BuildError):
                 yield view if "/" in view else flask.url_for(view)
-
-
-def _rewind_body() -> None:
-    """Let a command that runs again read the request's stream and uploads again."""
-    request = flask.request
-    uploads = request.files.items(multi=True) if "files" in vars(request) else ()
-    views.rewind([request.stream, *(upload.stream for _, upload in uploads)])
 
 
 def _snapshot_cookie_session() -> Callable[[], None]:

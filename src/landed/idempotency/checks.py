@@ -109,7 +109,7 @@ def is_injected(parameter: inspect.Parameter) -> bool:
 def check(
     function: Callable[..., Any],
     parameters: Sequence[inspect.Parameter],
-    required_type: Any,
+    returns: Any,
     *,
     key: object,
     fence: object,
@@ -119,7 +119,7 @@ def check(
     Args:
         function: the decorated function.
         parameters: the function's parameters.
-        required_type: the type that the function must return.
+        returns: the function's return annotation.
         key: the decorator's ``key=`` option, which selects the idempotency key.
         fence: the decorator's ``fence=`` option, which rejects out-of-order requests.
 
@@ -149,13 +149,13 @@ def check(
             'fence= requires an idempotency key on every request. Remove key="optional" from @landed.once.'
         )
     is_stream = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-    kinds = kinds_of(required_type)
+    kinds = kinds_of(returns)
     # Django's response classes have a `streaming` attribute.
     if is_stream or any(
         kind in _STREAMS or getattr(kind, "streaming", 0) is True for kind in kinds
     ):
         raise stream_error(function)
-    _check_return(function, required_type)
+    _check_return(function, returns)
 
 
 def stream_error(function: Callable[..., Any], *, by: str = "") -> ConfigurationError:
@@ -233,13 +233,13 @@ def _source_of(function: Callable[..., Any]) -> ast.stmt | None:
     return declared
 
 
-def _check_return(function: Callable[..., Any], required_type: Any) -> None:
+def _check_return(function: Callable[..., Any], returns: Any) -> None:
     """Raise an error if a function is annotated to return a value but never returns one.
 
     Otherwise the mistake would only show at run time, after the function's writes.
     """
-    if required_type is Any or not {None, type(None), inspect.Signature.empty}.isdisjoint(
-        kinds_of(required_type)
+    if returns is Any or not {None, type(None), inspect.Signature.empty}.isdisjoint(
+        kinds_of(returns)
     ):
         return
     declared = _source_of(function)
@@ -247,7 +247,7 @@ def _check_return(function: Callable[..., Any], required_type: Any) -> None:
         declared
     ):
         raise ConfigurationError(
-            f"{function.__name__} is annotated to return {getattr(required_type, '__name__', required_type)}, but has "
+            f"{function.__name__} is annotated to return {getattr(returns, '__name__', returns)}, but has "
             "no `return` with a value. Add one, or write `-> None`."
         )
 

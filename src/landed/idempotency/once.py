@@ -77,7 +77,6 @@ class Options(TypedDict, total=False):
     wait: float
     name: str | None
     fence: FencePolicy
-    aggregates: bool
     isolation: Isolation
 
 
@@ -101,7 +100,6 @@ class OnceFunction:
     wait: float = WAIT_S
     name: str | None = None
     fence: FencePolicy = None
-    aggregates: bool = False
     isolation: Isolation = None
     isolation_levels: ClassVar[tuple[Isolation, ...]] = (None,)
 
@@ -111,19 +109,9 @@ class OnceFunction:
                 f'isolation={self.isolation!r} is not supported. With the Django ORM, use "repeatable '
                 'read" or "serializable". With SQLAlchemy, set the level on the engine.'
             )
-        check(self.function, self.parameters, self.required_type, key=self.key, fence=self.fence)
+        check(self.function, self.parameters, self.returns, key=self.key, fence=self.fence)
         if not self.wait >= 0:
             raise ConfigurationError(f"wait= must be 0 seconds or more, not {self.wait!r}.")
-
-    @property
-    def required_type(self) -> Any:
-        """The return type that the function decorated with ``@landed.once`` must have."""
-        return self.returns
-
-    @property
-    def writes_events(self) -> bool:
-        """Whether the function changes event-sourced aggregates instead of SQL tables."""
-        return False
 
     @property
     def is_async(self) -> bool:
@@ -321,7 +309,6 @@ class OnceFunction:
         render_error: RenderError,
         *,
         is_retrying: bool = False,
-        before_run: Callable[[], None] | None = None,  # noqa: ARG002
     ) -> Result:
         """Call the function once for a request, or return the stored response.
 
@@ -331,7 +318,6 @@ class OnceFunction:
             render: converts the return value to a response.
             render_error: converts an exception to a response, or returns ``None`` to re-raise it.
             is_retrying: retry transient database failures instead of rejecting the call.
-            before_run: resets the request for a command, which can run several times.
 
         Raises:
             IdempotencyError: the key was rejected, or the database is busy.

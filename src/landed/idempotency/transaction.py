@@ -54,9 +54,6 @@ class IdempotentRequest(NamedTuple):
     expires_us: int | None = None
     erase_older_than: timedelta | None = None
     """Set on the few requests that also erase expired responses."""
-    caller: str | None = None
-    """Set for a command, whose events store it."""
-    correlation_id: str | None = None
     is_form: bool = False
     """It is an HTML form, which the user may correct and submit again with the same key."""
     write_error: Exception | None = None

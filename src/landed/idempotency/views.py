@@ -6,10 +6,9 @@ import functools
 import inspect
 import re
 from collections.abc import Iterable
-from contextlib import suppress
 from html import escape
 from types import FunctionType
-from typing import Any, Final
+from typing import Final
 from urllib.parse import unquote, urlsplit
 
 from landed._internal.errors import ConfigurationError, Problem
@@ -168,10 +167,3 @@ def safe_write_error(once: OnceFunction, method: str) -> ConfigurationError:
         "so a reload would repeat the write. Move the write into a function that takes no request, "
         "and move @landed.once(key=...) to that function."
     )
-
-
-def rewind(files: Iterable[Any]) -> None:
-    """Move each file that is open and seekable to its start."""
-    for file in files:
-        with suppress(AttributeError, OSError, ValueError):
-            file.seek(0)

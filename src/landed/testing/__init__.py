@@ -12,7 +12,6 @@ if TYPE_CHECKING:
     from landed.testing.brokers import check_broker, check_broker_outage
     from landed.testing.checks import invariants, no_sockets
     from landed.testing.faulty_api import ApiFault, FaultyApi
-    from landed.testing.recording import record_events
     from landed.testing.sync_harness import SyncHarness, harness_sync
 
 _WHERE = {
@@ -27,7 +26,6 @@ _WHERE = {
     "crash_test": "boundaries",
     "invariants": "checks",
     "no_sockets": "checks",
-    "record_events": "recording",
     "Harness": "app_harness",
     "Published": "app_harness",
     "harness": "app_harness",
@@ -55,7 +53,6 @@ __all__ = [
     "harness_sync",
     "invariants",
     "no_sockets",
-    "record_events",
     "settle",
 ]
 

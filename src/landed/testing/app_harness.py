@@ -222,8 +222,8 @@ class Harness:
         runtime.run_queue = self._run_queue
         self._registry = runtime.registry
         await self._database.transact(self._register)
-        if self._landed._feed is not None:
-            await self._landed._feed.start_in_test(self._database)
+        for follower in runtime.followers:
+            await follower.start(self._database)
         for name, topic in self._landed._topics.items():
             stack.enter_context(patch.object(topic, "sink", self._sinks[name]))
         for effect in self._landed._effects.values():
@@ -510,8 +510,7 @@ async def _work(landed: Landed) -> int:
     worker = landed.worker()
     done = await worker.run_until_idle()
     deadline = asyncio.get_running_loop().time() + _FEED_WAIT_S
-    readers = [one for one in (landed._feed, landed._projections) if one is not None]
-    while any([await one.is_behind() for one in readers]):
+    while any([await one.is_behind() for one in landed.runtime.followers]):
         # PostgreSQL's feed shows an event only after all older transactions on the server have ended.
         if asyncio.get_running_loop().time() > deadline:
             raise TimeoutError(

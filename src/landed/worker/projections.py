@@ -33,21 +33,20 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     """How far a projection has read the log, and which events its tables reflect."""
 
     log: tuple[UUID, int] | None = None
-    """The log's id and restore epoch. None until a worker has checked that the tables are empty."""
+    """The log's id and restore epoch. None until a worker has called the application's ``reset``."""
+    version: int | None = None
+    """The ``version`` of the projection that fills the tables. None until a release has recorded it."""
     after: int = 0
     anchor: tuple[int, str] | None = None
     """The position and identity of the last relevant entry. It shows whether a restore lost any."""
     handled: dict[str, str] = {}
     """The event types that any release handles, each with the type id of its aggregate."""
     skipped: frozenset[str] = frozenset()
-    """The event types, or type ids of whole classes, that the cursor has passed without a function."""
-    tables: frozenset[str] = frozenset()
+    """The event types, or type ids of whole kinds of aggregates, that the cursor has passed without a function."""
     events: int = 0
     """The number of events applied since the last rebuild began."""
     events_before: int = 0
     """The number of events applied before that, as an estimate of the rebuild's size."""
-    is_clearing: bool = False
-    """Whether a rebuild was requested, and the tables are not empty yet."""
 
 
 class Cursor(NamedTuple):
@@ -130,35 +129,34 @@ def advance(db: AppConnection, cursor: Cursor, state: State, behind_since: int |
 
 
 def add_definition(
-    db: AppConnection, name: str, handled: Mapping[str, str], tables: Collection[str]
+    db: AppConnection, name: str, version: int, handled: Mapping[str, str]
 ) -> list[str]:
-    """Record the event types and tables of this release, so that other releases do not skip them.
+    """Record the event types of this release, so that other releases do not skip them.
+
+    Nothing is recorded if another version of the projection fills the tables.
 
     Returns:
         The event types that the cursor has already passed. If there are any, nothing is recorded.
     """
     cursor = lock_cursor(db, name)
     state = cursor.state
+    if state.version not in (None, version):
+        return []
     missed = sorted(one for one, kind in handled.items() if {one, kind} & state.skipped)
-    merged = msgspec.structs.replace(
-        state, handled={**state.handled, **handled}, tables=state.tables | set(tables)
-    )
+    merged = msgspec.structs.replace(state, version=version, handled={**state.handled, **handled})
     if not missed and merged != state:
         encoded = msgspec.json.encode(merged).decode()
         _update(db, cursor, {"state": encoded, "revision": cursor.revision + 1})
     return missed
 
 
-def request_rebuild(
-    db: AppConnection, name: str, handled: Mapping[str, str], tables: Collection[str]
-) -> int:
-    """Make the workers empty a projection's tables and apply the log again. Return the current time."""
+def request_rebuild(db: AppConnection, name: str, version: int, handled: Mapping[str, str]) -> int:
+    """Make the workers reset a projection and apply the log again. Return the current time."""
     cursor = lock_cursor(db, name)
     state = State(
         handled=dict(handled),
-        tables=frozenset(tables),
+        version=version,
         events_before=max(cursor.state.events, cursor.state.events_before),
-        is_clearing=True,
     )
     advance(db, cursor, state, cursor.read_us)
     return cursor.read_us

@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cached_property, partial
 from threading import Lock
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from sqlalchemy import Connection, Engine, event
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
@@ -75,6 +75,16 @@ class Secrets(NamedTuple):
     """Whether only a process that sends needs them."""
 
 
+class Follower(Protocol):
+    """A feature whose worker loop follows a source outside the database, such as the event log."""
+
+    async def start(self, test_database: Database | None = None) -> None:
+        """Check the source at startup. The test harness passes its database."""
+
+    async def is_behind(self) -> bool:
+        """Return whether the source has work that the loop has not seen yet."""
+
+
 class Runtime:
     """The internal object that starts an application and holds its handlers and database pool.
 
@@ -126,6 +136,7 @@ class Runtime:
         """Callbacks that ``open`` runs in one transaction."""
         self.on_prepare: list[Callable[[AppConnection, Registry], None]] = []
         """Callbacks that ``prepare`` runs in one transaction. Operator commands skip them."""
+        self.followers: list[Follower] = []
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
         """Set by tests that have no background worker. Runs the due work of the named queue."""
         self._borrowed: Database | None = None

@@ -67,7 +67,7 @@ def check_outside_projection(action: str) -> None:
     if (name := _PROJECTION.get()) is not None:
         raise ConfigurationError(
             f"The projection {name} cannot {action}, because a rebuild would repeat that. Move the "
-            "call to a @landed.on handler."
+            "call to a @store.on handler."
         )
 
 

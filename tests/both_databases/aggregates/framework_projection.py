@@ -8,16 +8,9 @@ import threading
 
 from sqlalchemy import make_url
 
-from landed import Aggregate, AggregateEvent, Landed, event
-
-
-class Purse(Aggregate):
-    @event
-    def moved(self, cents: int) -> None: ...
-
-
-def move(purse: Purse, cents: int) -> None:
-    purse.moved(cents)
+from landed import Key, Landed
+from landed.aggregates import AggregateEvent, Store
+from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 
 
 def with_django(url: str):
@@ -45,15 +38,16 @@ def with_django(url: str):
     with connection.schema_editor() as editor:
         editor.create_model(Balance)
     landed = Landed("tests", caller="anonymous")
-    balances = landed.projection("balances", tables=[Balance])
 
-    @balances.on(Purse.moved)
     def apply(event: AggregateEvent) -> None:
         row, _ = Balance.objects.get_or_create(purse=event.aggregate_id)
         row.cents += event.data.cents
         row.save()
 
-    return landed, balances, lambda: list(Balance.objects.values_list("purse", "cents"))
+    def rows() -> list:
+        return list(Balance.objects.values_list("purse", "cents"))
+
+    return landed, Store(landed), apply, lambda: Balance.objects.all().delete(), rows
 
 
 def with_flask(url: str):
@@ -67,9 +61,8 @@ def with_flask(url: str):
         cents = db.Column(db.Integer)
 
     landed = Landed("tests", db, caller="anonymous")
-    balances = landed.projection("balances", tables=[Balance])
+    store = Store(landed)
 
-    @balances.on(Purse.moved)
     def apply(event: AggregateEvent) -> None:
         id = event.aggregate_id
         row = db.session.get(Balance, id) or Balance(purse=id, cents=0)
@@ -82,27 +75,33 @@ def with_flask(url: str):
     with app.app_context():
         db.create_all()
 
+    def reset() -> None:
+        Balance.query.delete()
+
     def rows() -> list:
         with app.app_context():
             return [(one.purse, one.cents) for one in Balance.query]
 
-    return landed, balances, rows
+    return landed, store, apply, reset, rows
 
 
 def main(framework: str, url: str) -> None:
-    landed, balances, rows = (with_django if framework == "django" else with_flask)(url)
+    landed, store, apply, reset, rows = (with_django if framework == "django" else with_flask)(url)
+    cards = store.aggregate("card", Card(), evolve_card)
+    balances = store.projection("balances", version=1, reset=reset)
+    balances.on(cards)(apply)
     for cents in (1, 2):
-        landed.run_sync(move, key=cents, purse="a", cents=cents)
+        store.execute_sync(cards["a"], issue, cents, key=Key.shared(str(cents)))
 
     async def work() -> None:
         await landed.start()
         await landed.worker().run()
 
     threading.Thread(target=asyncio.run, args=[work()], daemon=True).start()
-    balances.wait_sync(Purse, "a", timeout=60)
+    balances.wait_sync(cards["a"], timeout=60)
     print(rows())
     balances.rebuild_sync()
-    balances.wait_sync(Purse, "a", timeout=60)
+    balances.wait_sync(cards["a"], timeout=60)
     print(rows(), flush=True)
 
 

@@ -1,4 +1,4 @@
-"""``@landed.on`` runs handlers once and in order for the events of each aggregate."""
+"""``@store.on`` runs handlers once and in order for the events of each aggregate."""
 
 from __future__ import annotations
 
@@ -8,68 +8,34 @@ import shutil
 import sys
 from contextlib import asynccontextmanager
 from datetime import timedelta
-from decimal import Decimal
 from pathlib import Path
 from types import SimpleNamespace
 from uuid import uuid4
 
 import httpx
 import pytest
-from pydantic import BaseModel, Field
 from sqlalchemy import create_engine, delete, select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 from sqlalchemy.pool import NullPool
 
-from landed import Aggregate, AggregateEvent, ConfigurationError, Landed, connect, event
+from landed import ConfigurationError, Key, Rejected
+from landed.aggregates import AggregateEvent, Store
 from landed.aggregates import handlers as aggregate_events
-from landed.cli.app import run
 from landed.db.tables import FEED_CURSOR, effects, meta, receipts
 from landed.db.tables import tasks as task_rows
-from landed.log.aggregates import is_key_record
-from landed.log.model import Delete, DeletePart, FeedRead, Part, Write
+from landed.log import AggregateKey, Event, FeedRead, Write
 from landed.ops import invariants
 from landed.testing import crash_test
-from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.aggregates.shop import Card, Issued, Redeemed, back_up, evolve_card, issue
 from tests.both_databases.sample_app import SampleApp, note
+from tests.support.async_drivers import ASYNC_DRIVERS
+
+pytestmark = pytest.mark.usefixtures("digest_key")
 
 
-@pytest.fixture(autouse=True)
-def _digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-
-
-class Card(Aggregate):
-    cents: int = 0
-
-    @event
-    def issued(self, cents: int, rate: Decimal = Decimal("1.5")) -> None:
-        self.cents = cents
-
-    @event
-    def redeemed(self, cents: int) -> None:
-        self.cents -= cents
-
-
-class Voucher(Aggregate):
-    @event
-    def redeemed(self, cents: int) -> None: ...
-
-
-class GiftCard(Card):
-    pass
-
-
-def issue(card: Card, cents: int) -> None:
-    card.issued(cents)
-
-
-def redeem(card: Card, cents: int) -> None:
-    card.redeemed(cents)
-
-
-def redeem_voucher(voucher: Voucher) -> None:
-    voucher.redeemed(1)
+def redeem(_card: Card, cents: int) -> list[Redeemed]:
+    return [Redeemed(cents)]
 
 
 class Killed(BaseException):
@@ -79,13 +45,18 @@ class Killed(BaseException):
 class Cards(SampleApp):
     """An application whose log is in its database, or beside it."""
 
+    def __init__(self, db, driver: str | None = None, log: str | None = None) -> None:
+        super().__init__(db, driver)
+        self.store = Store(self.landed, log)
+        self.cards = self.store.aggregate("card", Card(), evolve_card)
+
     def record(self, *events, name: str = "record", **options) -> None:
-        @self.landed.on(*events, name=name, **options)
+        @self.store.on(self.cards, *events, name=name, **options)
         def record(event: AggregateEvent, db: Session) -> None:
             db.execute(note(f"{name} {event.aggregate_id} {event.data.cents}"))
 
     async def do(self, function, card: str, cents: int) -> None:
-        await self.landed.run(function, key=str(uuid4()), card=card, cents=cents)
+        await self.store.execute(self.cards[card], function, cents, key=Key.shared(str(uuid4())))
 
     async def work_until(self, count: int) -> list[str]:
         """Work until there are that many rows. PostgreSQL's feed waits for other tests' transactions."""
@@ -111,10 +82,17 @@ class Cards(SampleApp):
         self.landed.runtime.on_event = on_event
 
 
+async def append(cards: Cards, key: AggregateKey, type_major: int, value: bytes) -> None:
+    """Write to the application's log as a device does."""
+    event = Event.new(type_major, value, client_seq=1, event_id=uuid4())
+    write = Write.to(key, [event], client_id=uuid4(), expected_version=0)
+    await cards.store._log.run_on_log(lambda log: log.write(write))
+
+
 @asynccontextmanager
 async def recording(db, *events, **options):
     cards = Cards(db)
-    cards.record(*(events or [Card.redeemed]), **options)
+    cards.record(*(events or [Redeemed]), **options)
     async with cards:
         yield cards
 
@@ -132,34 +110,24 @@ def with_receipt_effect(db) -> Cards:
     def sent(result, db: Session) -> None:
         db.execute(note("sent"))
 
-    @cards.landed.on(Card.redeemed)
+    @cards.store.on(cards.cards, Redeemed)
     def enqueue(event: AggregateEvent, db: Session) -> None:
         send_receipt.later(db, event.id, event.aggregate_id)
 
     return cards
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-@pytest.mark.parametrize("events", [[Card.redeemed], [GiftCard.redeemed, Card.redeemed]])
-async def test_an_event_handler_receives_each_event_of_an_aggregate_subclass_once(app_db, events):
-    def redeem_gift(card: GiftCard, cents: int) -> None:
-        card.redeemed(cents)
-
-    async with recording(app_db, *events) as cards:
-        await cards.do(redeem_gift, "gift-1", 5)
-        assert await cards.work_until(1) == ["record gift-1 5"]
-
-
 async def test_a_handled_aggregate_event_creates_one_receipt_and_one_effect(app_db):
     async with with_receipt_effect(app_db) as cards:
         await cards.do(issue, "gift-1", 100)
-        await cards.landed.run(redeem_voucher, key=1, voucher="gift-1")
+        vouchers = cards.store.aggregate("voucher", Card(), evolve_card)
+        await cards.store.execute(vouchers["gift-1"], redeem, 1, key=Key.shared("voucher"))
         await cards.do(redeem, "gift-1", 5)
         assert await cards.work_until(1) == ["sent"]
         (receipt,) = cards.rows(receipts)
-        assert (receipt.source, receipt.type) == ("aggregates", "Card.redeemed")
+        assert (receipt.source, receipt.type) == ("aggregates", "card.redeemed")
         assert (receipt.auth_method, receipt.transport) == ("log", "log")
-        assert receipt.subject == "Card/gift-1"
+        assert receipt.subject == "card/gift-1"
         assert [effect.state for effect in cards.rows(effects)] == ["confirmed"]
         assert [request.content for request in cards.requested] == [b'{"card":"gift-1"}']
         assert await cards.landed.worker().run_until_idle() == 0
@@ -224,11 +192,11 @@ async def test_the_crash_test_helper_injects_crashes_into_both_the_log_feed_and_
             urls[number] = cluster.url(cluster.create(request.getfixturevalue("postgres_template")))
         engine = create_engine(urls[number], poolclass=NullPool)
         cards = Cards(SimpleNamespace(url=urls[number], engine=engine))
-        cards.record(Card.redeemed)
+        cards.record(Redeemed)
         return cards
 
     async def scenario(cards: Cards) -> None:
-        await cards.landed.run(redeem, key="k", card="c", cents=5)
+        await cards.store.execute(cards.cards["c"], redeem, 5, key=Key.shared("k"))
 
     def check(cards: Cards) -> None:
         assert cards.notes() == ["record c 5"]
@@ -266,33 +234,29 @@ async def test_the_feed_cursor_commits_with_the_receipts_and_deleting_the_cursor
         cards.assert_consistent()
 
 
-class Issued(BaseModel):
-    cents: int = Field(gt=0)
-
-
 async def test_async_handlers_get_an_aggregates_events_typed_and_in_order_even_if_one_handler_fails_once(
     app_db,
 ):
     cards = Cards(app_db, "postgresql+psycopg" if app_db.is_postgres else "sqlite+aiosqlite")
     failures, done = [RuntimeError("once")], asyncio.Event()
 
-    @cards.landed.on(Card.issued, backoff=timedelta(milliseconds=20))
+    @cards.store.on(cards.cards, Issued, backoff=timedelta(milliseconds=20))
     async def issued(event: AggregateEvent, db: AsyncSession) -> None:
-        await db.execute(note(f"{event.aggregate_id} {event.version} {event.data.rate!r}"))
+        await db.execute(note(f"{event.aggregate_id} {event.version} {event.data!r}"))
         if failures:
             raise failures.pop()
 
-    @cards.landed.on(Card.redeemed)
-    async def redeemed(event: AggregateEvent[Issued], db: AsyncSession) -> None:
+    @cards.store.on(cards.cards, Redeemed)
+    async def redeemed(event: AggregateEvent[Redeemed], db: AsyncSession) -> None:
         await db.execute(note(f"{event.aggregate_id} {event.version} {event.data!r}"))
         done.set()
 
     id = str(uuid4())
     async with cards, cards.landed.lifespan():
-        await cards.do(issue, id.upper(), 100)
+        await cards.do(issue, id, 100)
         await cards.do(redeem, id, 5)
         await done.wait()
-    assert cards.notes() == [f"{id} 1 Decimal('1.5')", f"{id} 2 Issued(cents=5)"]
+    assert cards.notes() == [f"{id} 1 Issued(cents=100)", f"{id} 2 Redeemed(cents=5)"]
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
@@ -301,8 +265,8 @@ async def test_workers_of_an_old_and_a_new_release_handle_each_aggregate_event_o
 ):
     monkeypatch.setattr(aggregate_events, "PAGE", 4)
     new = Cards(app_db)
-    new.record(Card.redeemed)
-    new.record(Card.issued, name="added")
+    new.record(Redeemed)
+    new.record(Issued, name="added")
     async with recording(app_db) as old, new:
         for cents in range(12):
             await old.do(redeem if cents % 3 else issue, "c", cents)
@@ -316,14 +280,14 @@ async def test_a_worker_process_handles_events_that_were_written_before_the_work
     app_db, tmp_path
 ):
     web = Cards(app_db)
-    web.record(Card.redeemed)
+    web.record(Redeemed)
     await web.do(redeem, "c", 5)
     await web.landed.close()
     (tmp_path / "cards.py").write_text(
         f"from types import SimpleNamespace\nfrom sqlalchemy import create_engine\n"
-        f"from tests.both_databases.aggregates.test_event_handlers import Card, Cards\n"
+        f"from tests.both_databases.aggregates.test_event_handlers import Cards, Redeemed\n"
         f"cards = Cards(SimpleNamespace(url={app_db.url!r}, engine=create_engine({app_db.url!r})))\n"
-        "cards.record(Card.redeemed)\nlanded = cards.landed\n"
+        "cards.record(Redeemed)\nlanded = cards.landed\n"
     )
     environment = {
         **os.environ,
@@ -360,11 +324,11 @@ async def test_a_restarted_process_loads_an_aggregate_while_a_database_write_tra
     async with recording(app_db) as cards:
         await cards.do(issue, "a", 5)
     restarted = Cards(app_db)
-    restarted.record(Card.redeemed)
+    restarted.record(Redeemed)
     restarted.landed.runtime.prepare()
     with app_db.engine.begin() as conn:
         conn.execute(note("holds the write lock"))
-        assert (await restarted.landed.aggregates.get(Card, "a")).cents == 5
+        assert (await restarted.store.load(restarted.cards["a"])).state.cents == 5
     await restarted.__aexit__()
 
 
@@ -375,59 +339,37 @@ async def test_events_written_after_restoring_the_log_from_a_backup_are_handled(
         await cards.do(redeem, "c", 0)
     async with recording(app_db) as cards:
         await cards.do(redeem, "c", 1)
-    assert await asyncio.to_thread(run, ["log", "copy", log, backup]) == 0
+    back_up(log, backup)
     async with recording(app_db) as cards:
         await cards.do(redeem, "c", 2)
         await cards.work_until(2)
-    restored = Cards(app_db)
-    restored.landed = Landed("tests", restored.sessions, log=backup)
-    restored.record(Card.redeemed)
+    restored = Cards(app_db, log=backup)
+    restored.record(Redeemed)
     async with restored:
         await restored.do(redeem, "c", 3)
         assert await restored.work_until(3) == [f"record c {n}" for n in (1, 2, 3)]
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_events_of_a_recreated_aggregate_are_handled_as_new(app_db):
-    async with recording(app_db) as cards:
-        await cards.do(redeem, "c", 1)
-        await cards.work_until(1)
-    async with await connect(f"{app_db.url}-log") as log:
-        (entry,) = [
-            one for one in (await log.feed(FeedRead(0))).entries if not is_key_record(one.key)
-        ]
-        await log.delete(Delete(entry.batch.client_id, (DeletePart(entry.key, None, True, False),)))
-        part = Part(entry.key, entry.batch.events, None, True, False)
-        assert (await log.write(Write(entry.batch.client_id, (part,)))).versions == (1,)
-    async with recording(app_db) as cards:
-        assert await cards.work_until(2) == ["record c 1"] * 2
-
-
 async def test_startup_with_event_handlers_fails_if_the_event_log_was_replaced_by_another(app_db):
     async with recording(app_db) as cards:
         await cards.do(redeem, "c", 1)
-    cards.landed = Landed("tests", cards.sessions, log="memory:")
-    cards.record(Card.redeemed)
+    cards = Cards(app_db, log="memory:")
+    cards.record(Redeemed)
     with pytest.raises(ConfigurationError, match="this is another log"):
         await cards.landed.start()
     await cards.__aexit__()
 
 
-async def test_an_invalid_event_is_quarantined_and_other_aggregates_continue(app_db):
-    cards = Cards(app_db)
-
-    @cards.landed.on(Card.issued)
-    def issued(event: AggregateEvent[Issued], db: Session) -> None:
-        db.execute(note(event.aggregate_id))
-
-    async with cards:
-        await cards.do(issue, "invalid", 0)
-        await cards.do(issue, "valid", 1)
-        assert await cards.work_until(1) == ["valid"]
-        assert sorted(row.disposition for row in cards.rows(receipts)) == [
-            "accepted",
-            "quarantined",
-        ]
+async def test_an_undecodable_event_waits_for_a_release_that_can_read_it_and_others_continue(
+    app_db,
+):
+    async with recording(app_db, Issued) as cards:
+        ours, other = cards.store.encode(cards.cards["invalid"], Issued(1)), Issued(2)
+        await append(cards, ours.key, ours.type_major, ours.value.replace(b"cents", b"euros"))
+        await append(cards, *cards.store.encode(cards.cards["valid"], other))
+        assert await cards.work_until(1) == ["record valid 2"]
+        (waiting,) = cards.rows(task_rows)
+        assert "does not fit" in repr(waiting)
 
 
 async def test_posting_an_aggregate_event_to_the_webhook_endpoint_is_rejected(app_db):
@@ -442,12 +384,14 @@ async def test_posting_an_aggregate_event_to_the_webhook_endpoint_is_rejected(ap
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 def test_an_invalid_event_handler_is_rejected_at_registration(app_db):
     cards = Cards(app_db)
-    with pytest.raises(ConfigurationError, match=r"@landed\.on\(Card\.redeemed\)"):
-        cards.landed.on("redeemed")
+    with pytest.raises(ConfigurationError, match=r"on\(cards, Redeemed\)"):
+        cards.store.on(Redeemed)
+    with pytest.raises(ConfigurationError, match="Card is not an event of card"):
+        cards.store.on(cards.cards, Card)
     with pytest.raises(ConfigurationError, match="event: AggregateEvent"):
-        cards.landed.on(Card.issued)(lambda: None)
+        cards.store.on(cards.cards)(lambda: None)
     with pytest.raises(ConfigurationError, match="retries"):
-        cards.record(Card.issued, retries=-1)
+        cards.record(Issued, retries=-1)
 
 
 @pytest.mark.real_loop
@@ -457,7 +401,7 @@ async def test_a_handler_retried_after_a_deadlock_does_not_see_its_earlier_chang
 ):
     cards, seen = Cards(app_db), []
 
-    @cards.landed.on(Card.issued)
+    @cards.store.on(cards.cards, Issued)
     def record(event: AggregateEvent, db: Session) -> None:
         seen.append(event.object.pop("cents", None))
         if len(seen) == 1:
@@ -468,3 +412,54 @@ async def test_a_handler_retried_after_a_deadlock_does_not_see_its_earlier_chang
         await cards.do(issue, "a", 5)
         await cards.work_until(1)
     assert seen == [5, 5]
+
+
+# --- Erasure
+
+
+async def test_the_last_events_of_an_erased_aggregate_reach_their_handlers(app_db):
+    async with recording(app_db) as cards:
+        for cents in (1, 2):
+            await cards.do(redeem, "c", cents)
+        await cards.store.erase(cards.cards["c"])
+        assert await cards.work_until(2) == ["record c 1", "record c 2"]
+        cards.assert_consistent()
+
+
+@pytest.mark.parametrize(
+    ("app_db", "driver"),
+    [("sqlite", None), ("postgres", None), *ASYNC_DRIVERS],
+    indirect=["app_db"],
+)
+async def test_a_handler_can_erase_its_own_aggregate(app_db, driver):
+    cards = Cards(app_db, driver)
+
+    def forget(event: AggregateEvent, db: Session) -> None:
+        db.execute(note("forgotten"))
+        cards.store.erase_sync(cards.cards[event.aggregate_id])
+
+    async def forget_async(event: AggregateEvent, db: AsyncSession) -> None:
+        await db.execute(note("forgotten"))
+        await cards.store.erase(cards.cards[event.aggregate_id])
+
+    cards.store.on(cards.cards, Redeemed)(forget if driver is None else forget_async)
+    async with cards:
+        await cards.do(redeem, "c", 1)
+        assert await cards.work_until(1) == ["forgotten"]
+        with pytest.raises(Rejected, match="erased"):
+            await cards.store.load(cards.cards["c"])
+
+
+async def test_an_interrupted_erasure_closes_the_aggregate_and_can_be_repeated(app_db):
+    async with recording(app_db) as cards:
+        await cards.do(redeem, "c", 1)
+        cards.kill_at("crash-1")
+        with pytest.raises(Killed):
+            await cards.store.erase(cards.cards["c"])
+        cards.kill_at(None)
+        with pytest.raises(Rejected, match="erased"):
+            await cards.do(redeem, "c", 2)
+        assert await cards.store.erase(cards.cards["c"])
+        assert await cards.work_until(1) == ["record c 1"]
+        feed = await cards.store._log.run_on_log(lambda log: log.feed(FeedRead(0)))
+        assert "redeemed" not in repr(feed)

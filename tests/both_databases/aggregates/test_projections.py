@@ -8,17 +8,14 @@ import random
 import sys
 from collections.abc import Callable
 from contextlib import asynccontextmanager
+from functools import partial
 from types import SimpleNamespace
 from uuid import UUID, uuid4
 
 import httpx
 import pytest
 from sqlalchemy import (
-    Column,
     ForeignKey,
-    MetaData,
-    Table,
-    Text,
     delete,
     insert,
     select,
@@ -29,15 +26,17 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
-from landed import Aggregate, AggregateEvent, ConfigurationError, Rejected, connect, event
+from landed import ConfigurationError, Key, Problem, connect
+from landed import log as raw
 from landed._internal.errors import StorageError
-from landed.aggregates import projector
+from landed.aggregates import AggregateEvent, Event, Store, Value, projector
 from landed.cli.app import run
 from landed.db.tables import projection_cursors, projection_versions
-from landed.log import AggregateKey, Event, FeedEntry, Write
+from landed.log import AggregateKey, FeedEntry, Write
 from landed.ops.incidents import IncidentList
 from landed.testing import harness
 from landed.worker import projections
+from tests.both_databases.aggregates.shop import back_up
 from tests.both_databases.sample_app import SampleApp
 from tests.support import forked
 from tests.support.async_drivers import ASYNC_DRIVERS
@@ -51,37 +50,32 @@ on_all_drivers = pytest.mark.parametrize(
 )
 
 
-class Purse(Aggregate):
-    cents: int = 0
-
-    @event
-    def moved(self, cents: int) -> None:
-        self.cents += cents
-
-    @event
-    def frozen(self) -> None: ...
+class Purse(Value):
+    pass
 
 
-class Bystander(Aggregate):
-    @event
-    def seen(self) -> None: ...
+class Moved(Event, name="moved"):
+    cents: int
 
 
-def move(purse: Purse, cents: int) -> None:
-    purse.moved(cents)
+class Frozen(Event, name="frozen"):
+    pass
 
 
-def transfer(source: Purse, target: Purse, cents: int) -> None:
-    source.moved(-cents)
-    target.moved(cents)
+def evolve(purse: Purse, _event: Moved | Frozen) -> Purse:
+    return purse
 
 
-def freeze(purse: Purse) -> None:
-    purse.frozen()
+def move(_purse: Purse, cents: int) -> list[Moved]:
+    return [Moved(cents)]
 
 
-def see(bystander: Bystander) -> None:
-    bystander.seen()
+def transfer(_source: Purse, _target: Purse, cents: int) -> tuple[list[Moved], list[Moved]]:
+    return [Moved(-cents)], [Moved(cents)]
+
+
+def freeze(_purse: Purse) -> list[Frozen]:
+    return [Frozen()]
 
 
 class Base(DeclarativeBase):
@@ -101,21 +95,33 @@ class Line(Base):
     cents: Mapped[int]
 
 
-class Total(Base):
-    __tablename__ = "totals"
-    id: Mapped[int] = mapped_column(primary_key=True)
+def empty_tables(db: Session) -> None:
+    db.execute(delete(Line))
+    db.execute(delete(Balance))
 
 
 class Release(SampleApp):
-    """One release of an application with the projection ``balances``."""
+    """One release of an application with the projection ``balances``.
 
-    def __init__(self, db, driver=None, *, events=(Purse.moved,), name="balances", **options):
+    It applies ``Moved`` of purses, and ``Frozen`` of the aggregate whose name is ``frozen``.
+    """
+
+    def __init__(self, db, driver=None, *, frozen=None, version=1, reset=empty_tables):
         super().__init__(db, driver)
         self.sessions.configure(autoflush=False)
         with db.engine.begin() as conn:
             Base.metadata.create_all(conn)
         self.before: Callable[[AggregateEvent, Session], object] = lambda *_: None
-        self.projection = self.landed.projection(name, tables=[Balance, Line], **options)
+        self.store = Store(self.landed)
+        kinds = {name: self.store.aggregate(name, Purse(), evolve) for name in ("purse", "other")}
+        self.purses, self.others = kinds.values()
+
+        async def reset_async(db: AsyncSession) -> None:
+            await db.run_sync(reset)
+
+        self.projection = self.store.projection(
+            "balances", version=version, reset=reset if driver is None else reset_async
+        )
 
         def apply(event: AggregateEvent, db: Session) -> None:
             self.before(event, db)
@@ -129,16 +135,21 @@ class Release(SampleApp):
         async def apply_async(event: AggregateEvent, db: AsyncSession) -> None:
             await db.run_sync(lambda session: apply(event, session))
 
-        self.projection.on(*events)(apply if driver is None else apply_async)
+        self.projection.on(self.purses, Moved)(apply if driver is None else apply_async)
+        if frozen is not None:
+            self.projection.on(kinds[frozen], Frozen)(apply)
 
-    async def do(self, function, **arguments) -> None:
-        await self.landed.run(function, key=str(uuid4()), **arguments)
+    async def do(self, command, on, *arguments) -> None:
+        """Execute a command. Each letter of a string is the id of a purse."""
+        if isinstance(on, str):
+            on = self.purses[on] if len(on) == 1 else tuple(self.purses[id] for id in on)
+        await self.store.execute(on, command, *arguments, key=Key.shared(str(uuid4())))
 
     async def work(self) -> None:
         """Work until the projection is current or has stopped. PostgreSQL may hide events briefly."""
         async with asyncio.timeout(30):
             await self.landed.worker(queues=["projection"]).run_until_idle()
-            while await self.landed._projections.is_behind():
+            while await self.store._projections.is_behind():
                 await self.landed.worker(queues=["projection"]).run_until_idle()
 
     def lines(self) -> list[tuple[str, int]]:
@@ -175,33 +186,6 @@ async def with_worker(release: Release):
         await running
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-@pytest.mark.parametrize("is_listed", [False, True])
-async def test_a_projection_applies_each_event_of_an_aggregate_subclass_once(app_db, is_listed):
-    class Wallet(Aggregate):
-        @event
-        def moved(self, cents: int) -> None: ...
-
-    class Savings(Wallet): ...
-
-    release = Release(app_db, events=(Wallet.moved, *[Savings.moved] * is_listed))
-
-    class Pension(Savings): ...
-
-    def save(a: Wallet, b: Savings, c: Pension) -> None:
-        for cents, wallet in enumerate((a, b, c)):
-            wallet.moved(cents)
-
-    save.__annotations__.update(
-        a=Wallet, b=Savings, c=Pension
-    )  # a string cannot name a local class
-    async with release:
-        await release.do(save, a="a", b="b", c="c")
-        await release.work()
-        await release.projection.wait(Pension, "c")
-        assert release.lines() == [("a", 0), ("b", 1), ("c", 2)]
-
-
 @on_all_drivers
 async def test_projection_tables_match_the_events_after_random_errors_concurrent_workers_and_rebuilds(
     app_db, driver, monkeypatch
@@ -219,11 +203,11 @@ async def test_projection_tables_match_the_events_after_random_errors_concurrent
             monkeypatch.setattr(projector, "PAGE", rng.choice([1, 2, 5, 500]))
             for _ in range(rng.randint(1, 5)):
                 (source, target), cents = rng.sample("abcd", 2), rng.randint(1, 99)
-                await release.do(transfer, source=source, target=target, cents=cents)
+                await release.do(transfer, source + target, cents)
                 expected += [(source, -cents), (target, cents)]
                 if rng.random() < 0.3:
-                    await release.do(freeze, purse=source)
-                    await release.do(see, bystander=target)
+                    await release.do(freeze, source)
+                    await release.do(freeze, release.others[target])
             release.before = disturb
             workers = [release.landed.worker(queues=["projection"]) for _ in range(2)]
             for _ in range(3):
@@ -233,9 +217,9 @@ async def test_projection_tables_match_the_events_after_random_errors_concurrent
             release.before = lambda *_: None
             if rng.random() < 0.4:
                 await release.projection.rebuild()
-            await release.projection.wait(Purse, "never written")
+            await release.projection.wait(release.purses["never written"])
             async with with_worker(release):
-                await release.projection.wait(Purse, expected[-1][0], timeout=30)
+                await release.projection.wait(release.purses[expected[-1][0]], timeout=30)
             assert release.lines() == expected
         assert release.balances() == {
             purse: sum(cents for one, cents in expected if one == purse) for purse, _ in expected
@@ -257,20 +241,20 @@ async def test_a_failed_projection_stops_at_its_event_until_the_code_is_fixed(
     async with Release(app_db, driver) as release:
         release.before = fail
         for cents in range(1, 7):
-            await release.do(move, purse="a", cents=cents)
+            await release.do(move, "a", cents)
         await release.work()
         assert release.lines() == [("a", 1), ("a", 2), ("a", 3)]
         (incident,) = release.incidents()
         assert "projection:balances has stopped" in incident
-        assert "Purse.moved of Purse/a, version 4" in incident
-        await release.projection.wait(Purse, "a", 3, timeout=0)
-        with pytest.raises(Rejected, match="projection_behind"):
-            await release.projection.wait(Purse, "a", 4, timeout=0)
+        assert "purse.moved of purse/a, version 4" in incident
+        await release.projection.wait(release.purses["a"].at(3), timeout=0)
+        with pytest.raises(Problem, match="projection_behind"):
+            await release.projection.wait(release.purses["a"].at(4), timeout=0)
         with pytest.raises(StorageError, match="version 4"):
             await release.projection.rebuild()
         release.before = lambda *_: None
         async with with_worker(release):
-            await release.projection.wait(Purse, "a", timeout=30)
+            await release.projection.wait(release.purses["a"], timeout=30)
         assert (release.balances(), release.incidents()) == ({"a": 21}, [])
 
 
@@ -284,7 +268,7 @@ async def test_a_rollback_in_a_projection_function_discards_no_earlier_event(app
     async with Release(app_db) as release:
         release.before = insert_if_missing
         for cents in (1, 2, 4):
-            await release.do(move, purse="a", cents=cents)
+            await release.do(move, "a", cents)
         await release.work()
         assert (release.balances(), release.incidents()) == ({"a": 7}, [])
 
@@ -303,63 +287,33 @@ async def test_a_projection_function_cannot_enqueue_work(app_db, is_own_session)
 
     release.before = enqueue
     async with release:
-        await release.do(move, purse="a", cents=1)
+        await release.do(move, "a", 1)
         await release.work()
-        assert "Move the call to a @landed.on handler" in release.incidents()[0]
+        assert "Move the call to a @store.on handler" in release.incidents()[0]
 
 
 @on_sqlite
-async def test_a_projection_function_cannot_run_a_command(app_db):
+async def test_a_projection_function_cannot_execute_a_command(app_db):
     async with Release(app_db) as release:
-        release.before = lambda event, _: release.landed.run_sync(see, key=event.id, bystander="x")
-        await release.do(move, purse="a", cents=1)
+        execute, other = release.store.execute_sync, release.others["x"]
+        release.before = lambda event, _: execute(other, freeze, key=Key.shared(event.id))
+        await release.do(move, "a", 1)
         await release.work()
-        assert "cannot run a command" in release.incidents()[0]
+        assert "cannot execute a command" in release.incidents()[0]
+        assert (await release.store.load(other)).version == 0
 
 
-@on_sqlite
-@pytest.mark.parametrize(
-    "write",
-    [
-        lambda db: db.add(Total(id=1)),
-        lambda db: db.execute(update(Total).values(id=2)),
-        lambda db: db.execute(delete(Total)),
-        lambda db: db.execute(text('INSERT OR IGNORE INTO main."Totals" VALUES (1)')),
-    ],
-)
-async def test_a_projection_function_cannot_write_to_a_table_outside_its_projection(app_db, write):
+def count(*_purses: Purse) -> tuple[list[Moved], ...]:
+    return tuple([Moved(number), Moved(-number)] for number in range(3))
+
+
+async def test_a_projection_receives_a_commands_events_in_the_order_of_its_aggregates(app_db):
     async with Release(app_db) as release:
-        release.before = lambda _, db: write(db)
-        await release.do(move, purse="a", cents=1)
+        for ids in ("abc", "cba"):
+            await release.do(count, ids)
         await release.work()
-        assert "writes to the table totals" in release.incidents()[0]
-
-
-@on_sqlite
-@pytest.mark.parametrize("action", ["CASCADE", "set null"])
-async def test_a_projection_rebuild_is_rejected_if_a_foreign_key_would_change_other_tables(
-    app_db, action
-):
-    metadata, release = MetaData(), Release(app_db)
-    orders = Table("orders", metadata, Column("id", Text, primary_key=True))
-    Table("remarks", metadata, Column("order", ForeignKey(orders.c.id, ondelete=action)))
-    with pytest.raises(ConfigurationError, match="also change the rows of remarks"):
-        await release.landed.projection("orders", tables=[orders]).rebuild()
-    await release.__aexit__()
-
-
-async def test_a_projection_receives_a_commands_events_in_the_order_they_were_recorded(app_db):
-    expected = list(zip(random.Random(0).choices("abc", k=12), range(12), strict=True))
-
-    def shuffle(a: Purse, b: Purse) -> None:
-        purses = {"a": a, "b": b, "c": Purse("c")}
-        for id, cents in expected:
-            purses[id].moved(cents)
-
-    async with Release(app_db) as release:
-        await release.do(shuffle, a="a", b="b")
-        await release.work()
-        assert release.lines() == expected
+        numbered = [*enumerate("abc"), *enumerate("cba")]
+        assert release.lines() == [(id, sign * n) for n, id in numbered for sign in (1, -1)]
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
@@ -367,7 +321,7 @@ async def test_a_projection_worker_stops_with_an_incident_after_the_log_is_resto
     app_db,
 ):
     async with Release(app_db) as worker, Release(app_db) as web:
-        await web.do(move, purse="lost", cents=1)
+        await web.do(move, "l", 1)
         await worker.work()
         while not worker.lines():
             await worker.work()
@@ -375,24 +329,24 @@ async def test_a_projection_worker_stops_with_an_incident_after_the_log_is_resto
             conn.execute(text("DELETE FROM landed.landed_log_entries"))
             conn.execute(text("DELETE FROM landed.landed_log_heads"))
             conn.execute(text("UPDATE landed.landed_log SET restore_epoch = restore_epoch + 1"))
-        await web.do(move, purse="new", cents=2)
+        await web.do(move, "n", 2)
         await worker.landed.worker(queues=["projection"]).run_until_idle()
         worker.pass_a_minute()
         await worker.work()
-        assert worker.lines() == [("lost", 1)]
+        assert worker.lines() == [("l", 1)]
         assert "restored from a backup" in worker.incidents()[0]
 
 
 @on_sqlite
-@pytest.mark.parametrize("added", [Purse.frozen, Bystander.seen])
+@pytest.mark.parametrize("added", ["purse", "other"])
 async def test_a_new_projection_function_for_past_events_requires_a_rebuild(app_db, added):
     async with Release(app_db) as old:
-        await old.do(freeze, purse="a")
-        await old.do(see, bystander="a")
-        await old.do(move, purse="a", cents=1)
+        await old.do(freeze, "a")
+        await old.do(freeze, old.others["a"])
+        await old.do(move, "a", 1)
         await old.work()
-    async with Release(app_db, events=(Purse.moved, added)) as new:
-        await new.do(move, purse="a", cents=2)
+    async with Release(app_db, frozen=added) as new:
+        await new.do(move, "a", 2)
         await new.work()
         assert new.lines() == [("a", 1)]
         assert "landed projection rebuild balances" in new.incidents()[0]
@@ -401,14 +355,14 @@ async def test_a_new_projection_function_for_past_events_requires_a_rebuild(app_
 
 
 @on_sqlite
-@pytest.mark.parametrize("added", [Purse.frozen, Bystander.seen])
+@pytest.mark.parametrize("added", ["purse", "other"])
 async def test_an_old_releases_projection_stops_at_an_event_that_only_the_new_release_handles(
     app_db, added
 ):
-    new = Release(app_db, events=(Purse.moved, added))  # it writes without having started
-    await new.do(move, purse="a", cents=1)
-    await new.do(freeze, purse="a") if added.kind is Purse else await new.do(see, bystander="a")
-    await new.do(move, purse="a", cents=2)
+    new = Release(app_db, frozen=added)  # it writes without having started
+    await new.do(move, "a", 1)
+    await new.do(freeze, (new.purses if added == "purse" else new.others)["a"])
+    await new.do(move, "a", 2)
     await new.landed.close()
     async with Release(app_db) as old:
         await old.landed.worker().run_until_idle()
@@ -421,20 +375,67 @@ async def test_an_old_releases_projection_stops_at_an_event_that_only_the_new_re
         assert (new.lines(), new.incidents()) == ([("a", 1), ("a", 0), ("a", 2)], [])
 
 
-@on_sqlite
-async def test_a_new_projection_whose_tables_already_have_rows_requires_a_rebuild(app_db):
+async def test_a_new_version_of_a_projection_stops_until_it_is_rebuilt_and_the_old_one_then_waits(
+    app_db,
+):
     async with Release(app_db) as old:
-        await old.do(move, purse="a", cents=1)
+        await old.do(move, "a", 1)
         await old.work()
-    async with Release(app_db, name="renamed") as new:
+    async with Release(app_db, version=2) as new:
+        await new.do(move, "a", 2)
         await new.work()
-        assert "belongs to the projection balances" in new.incidents()[0]
+        assert new.lines() == [("a", 1)]
+        assert "built by version 1 of the projection" in new.incidents()[0]
+        assert await new.projection.rebuild() == 2
+        assert (new.lines(), new.incidents()) == ([("a", 1), ("a", 2)], [])
+    async with old:
+        await old.do(move, "a", 3)
+        await old.landed.worker().run_until_idle()
+        assert (len(old.lines()), old.incidents()) == (2, [])
+    async with new:
+        await new.work()
+        assert (new.balances(), new.incidents()) == ({"a": 6}, [])
+
+
+@on_all_drivers
+async def test_reset_runs_before_the_first_event_and_before_each_rebuild(app_db, driver):
+    resets = []
+    reset = lambda db: resets.append(empty_tables(db))  # noqa: E731  # without an annotation
+    async with Release(app_db, driver, reset=reset) as release:
+        app_db.transact(lambda conn: conn.execute(insert(Balance).values(purse="stale", cents=9)))
+        for _ in range(2):
+            await release.do(move, "a", 1)
+            await release.work()
+        assert (len(resets), release.balances()) == (1, {"a": 2})
+        await release.projection.rebuild()
+        assert (len(resets), release.balances()) == (2, {"a": 2})
+
+
+async def test_a_failing_reset_is_rolled_back_and_stops_the_projection(app_db):
+    def reset(db: Session) -> None:
+        empty_tables(db)
+        raise ValueError("no permission")
+
+    async with Release(app_db) as release:
+        await release.do(move, "a", 1)
+        await release.work()
+    async with Release(app_db, reset=reset) as broken:
+        with pytest.raises(StorageError, match="Its reset failed"):
+            await broken.projection.rebuild()
+        assert (broken.lines(), len(broken.incidents())) == ([("a", 1)], 1)
+    async with release:
+        await release.projection.rebuild()
+        assert (release.lines(), release.incidents()) == ([("a", 1)], [])
+
+
+@on_sqlite
+async def test_a_removed_projection_starts_again_at_the_beginning_of_the_log(app_db):
+    async with Release(app_db) as old:
+        await old.do(move, "a", 1)
+        await old.work()
     assert run(["projection", "remove", "balances", "--database", app_db.url, "--yes"]) == 0
-    assert run(["projection", "remove", "renamed", "--database", app_db.url, "--yes"]) == 0
-    async with Release(app_db, name="renamed") as new:
+    async with Release(app_db, version=2) as new:
         await new.work()
-        assert "has rows that this projection did not write" in new.incidents()[0]
-        await new.projection.rebuild()
         assert (new.lines(), new.incidents()) == ([("a", 1)], [])
 
 
@@ -464,15 +465,15 @@ async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transacti
         await release.work()
         with app_db.engine.begin() as conn:
             conn.exec_driver_sql("SELECT pg_current_xact_id()")
-            await other_process.do(move, purse="a", cents=1)
+            await other_process.do(move, "a", 1)
             await release.landed.worker(queues=["projection"]).run_until_idle()
             release.pass_a_minute()
             await release.work()
-            with pytest.raises(Rejected, match="projection_behind"):
-                await release.projection.wait(Purse, "a", timeout=0)
+            with pytest.raises(Problem, match="projection_behind"):
+                await release.projection.wait(release.purses["a"], timeout=0)
             assert "An open transaction" in release.incidents()[0]
         async with with_worker(release):
-            await release.projection.wait(Purse, "a", timeout=30)
+            await release.projection.wait(release.purses["a"], timeout=30)
         assert (release.lines(), release.incidents()) == ([("a", 1)], [])
 
 
@@ -483,15 +484,15 @@ async def test_a_projection_requires_a_rebuild_only_if_the_restored_log_lacks_an
 ):
     log, backup = f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup"
     async with Release(app_db) as release:
-        await release.do(move, purse="a", cents=1)
-    assert await asyncio.to_thread(run, ["log", "copy", log, backup]) == 0
+        await release.do(move, "a", 1)
+    back_up(log, backup)
     async with Release(app_db) as release:
-        await release.do(move, purse="b", cents=2) if is_event_lost else None
-        await release.do(see, bystander="x")
+        await release.do(move, "b", 2) if is_event_lost else None
+        await release.do(freeze, release.others["x"])
         await release.work()
     (tmp_path / "backup").replace(tmp_path / "app.db-log")
     async with Release(app_db) as release:
-        await release.do(move, purse="c", cents=3)
+        await release.do(move, "c", 3)
         await release.landed.worker().run_until_idle()
         if is_event_lost:
             assert "restored from a backup" in release.incidents()[0]
@@ -499,44 +500,34 @@ async def test_a_projection_requires_a_rebuild_only_if_the_restored_log_lacks_an
         assert (release.lines(), release.incidents()) == ([("a", 1), ("c", 3)], [])
 
 
-@on_sqlite
-async def test_a_projection_rebuild_fails_at_trimmed_events_unless_allow_trimmed_is_set(app_db):
-    async with Release(app_db) as release:
-        for cents in (0, 5):
-            await release.do(move, purse="a", cents=cents)
-        await release.work()
-        await release.landed.aggregates.trim(Purse, "a", keep_from=2)
-        await release.work()
-        assert (release.lines(), release.incidents()) == ([("a", 0), ("a", 5)], [])
-        with pytest.raises(StorageError, match="Versions 1 to 1 of Purse/a were trimmed"):
-            await release.projection.rebuild()
-    async with Release(app_db, allow_trimmed=True) as release:
-        await release.work()
-        assert (release.lines(), release.incidents()) == ([("a", 5)], [])
-
-
-async def test_erasing_an_aggregate_deletes_its_rows_from_the_projection_tables(app_db):
+@pytest.mark.parametrize("is_interrupted", [False, True])
+async def test_erasing_an_aggregate_deletes_its_rows_from_the_projection_tables(
+    app_db, is_interrupted
+):
     release = Release(app_db)
 
-    @release.projection.on_erased(Purse)
+    @release.projection.on_erased(release.purses)
     def erase(purse: str, db: Session) -> None:
         for model in (Line, Balance):
             db.execute(delete(model).where(model.purse == purse))
 
     async with release:
-        await release.do(transfer, source="ann", target="bob", cents=1)
+        await release.do(transfer, "ab", 1)
         await release.work()
-    log = app_db.url if app_db.is_postgres else f"{app_db.url}-log"
-    erase_ann = ["erase", "Purse/ann", "--log", log.replace("+psycopg", ""), "--app-name", "tests"]
-    assert await asyncio.to_thread(run, [*erase_ann, "--yes"]) == 0
-    async with release:
-        await release.do(move, purse="bob", cents=1)
+        if is_interrupted:  # the projection then reads the mark that closes the aggregate
+            key = release.store.encode(release.purses["a"], Frozen()).key
+            await release.store._log.run(lambda executor: executor.close_aggregate(key))
+            await release.work()
+            await release.projection.wait(release.purses["a"], timeout=0)
+            assert (release.balances(), release.incidents()) == ({"a": -1, "b": 1}, [])
+        await release.store.erase(release.purses["a"])
+        await release.do(move, "b", 1)
         await release.work()
-        assert release.balances() == {"bob": 2}
+        assert (release.balances(), release.incidents()) == ({"b": 2}, [])
         with app_db.engine.connect() as conn:
-            assert conn.scalars(select(projection_versions.c.aggregate_id)).all() == ["bob"]
+            assert conn.scalars(select(projection_versions.c.aggregate_id)).all() == ["b"]
         await release.projection.rebuild()
-        assert release.balances() == {"bob": 2}
+        assert release.balances() == {"b": 2}
 
 
 @on_sqlite
@@ -548,7 +539,7 @@ async def test_a_projection_applies_raw_log_events_that_have_no_aggregate_class(
         db.add(Balance(purse=entry.batch.events[0].value.decode(), cents=entry.version))
 
     async with await connect(f"{app_db.url}-log") as log:
-        tea = Event.new(1, b"tea", client_seq=1, event_id=None)
+        tea = raw.Event.new(1, b"tea", client_seq=1, event_id=None)
         await log.write(Write.to(key, [tea], client_id=UUID(int=4), expected_version=0))
     async with release:
         await release.work()
@@ -560,16 +551,17 @@ async def test_a_projection_keeps_the_event_order_if_a_browser_event_reuses_the_
     app_db,
 ):
     release = Release(app_db)
-    release.landed.browser_sync(key=lambda _user, name: Purse(name))
-    transport = httpx.ASGITransport(release.landed.asgi())
+    transport = httpx.ASGITransport(
+        release.store.browser_sync(key=lambda _, name: release.purses[name])
+    )
     async with release, httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
-        await release.do(move, purse="a", cents=1)
-        await release.do(transfer, source="a", target="b", cents=2)
-        (change,) = await release.landed.aggregates.history(Purse, "b")
-        id = change.correlation_id  # without one from the request, it is the event id
+        await release.do(move, "a", 1)
+        await release.do(transfer, "ab", 2)
+        feed = await release.store._log.run_on_log(lambda log: log.feed(raw.FeedRead(0)))
+        id = str(feed.entries[-1].batch.events[0].event_id)
         sent = {"seq": 1, "id": id, "type": "moved", "ms": 1, "data": {"cents": 3}}
         body = {"user": "anonymous", "device": str(uuid4()), "name": "b", "tried": 0}
-        response = await client.post("/offline/events", json={**body, "events": [sent]})
+        response = await client.post("/events", json={**body, "events": [sent]})
         assert response.json()["landed"] == 1
         await release.work()
     assert release.lines() == [("a", 1), ("a", -2), ("b", 2), ("b", 3)]
@@ -579,14 +571,14 @@ async def test_a_projection_keeps_the_event_order_if_a_browser_event_reuses_the_
 async def test_the_rebuild_command_shows_a_preview_and_progress(app_db, monkeypatch, capsys):
     release = Release(app_db)
     async with release:
-        await release.do(transfer, source="a", target="b", cents=1)
+        await release.do(transfer, "ab", 1)
         await release.work()
     with app_db.engine.begin() as conn:
         conn.execute(update(Balance).values(cents=99))
     monkeypatch.setitem(sys.modules, "purses", SimpleNamespace(landed=release.landed))
     rebuild = ["projection", "rebuild", "balances", "--app", "purses:landed"]
     assert await asyncio.to_thread(run, rebuild) == 0
-    assert "Would delete all rows of balances, lines" in capsys.readouterr().out
+    assert "Would call the reset function of balances" in capsys.readouterr().out
     assert release.balances() == {"a": 99, "b": 99}
     assert await asyncio.to_thread(run, [*rebuild, "--yes"]) == 0
     shown = capsys.readouterr()
@@ -603,8 +595,8 @@ async def test_in_the_test_harness_waiting_for_a_projection_applies_its_pending_
     release = Release(app_db)
     with release.sessions.kw["bind"].connect() as conn:
         async with harness(release.landed, conn):
-            await release.do(move, purse="a", cents=5)
-            await release.projection.wait(Purse, "a", timeout=0)
+            await release.do(move, "a", 5)
+            await release.projection.wait(release.purses["a"], timeout=0)
             with release.sessions() as db:
                 assert db.get(Balance, "a").cents == 5
     await release.__aexit__()
@@ -621,25 +613,25 @@ def test_django_and_flask_models_are_projected_and_rebuilt(app_db, framework):
 @on_sqlite
 async def test_misusing_the_projection_api_raises_a_configuration_error_that_shows_the_fix(app_db):
     release = Release(app_db)
-    landed, projection = release.landed, release.projection
+    projection, purses = release.projection, release.purses
+    create = partial(release.store.projection, version=1, reset=empty_tables)
 
     def without_session(event: AggregateEvent) -> None: ...
     async def asynchronous(event: AggregateEvent, db: AsyncSession) -> None: ...
 
     for mistake, fix in (
-        (lambda: landed.projection("", tables=[Line]), "1 to 100 characters"),
-        (lambda: landed.projection("other", tables=[]), r"tables=\[Balance\]"),
-        (lambda: landed.projection("other", tables=["lines"]), r"tables=\[Balance\]"),
-        (lambda: landed.projection("other", tables=Line), r"tables=\[Balance\]"),
-        (lambda: landed.projection("other", tables=[Line]), "same table lines"),
-        (lambda: projection.on(Purse), r"on\(Card.redeemed\)"),
-        (lambda: projection.on_erased(Purse.moved), r"on_erased\(Card\)"),
-        (lambda: projection.on(Purse.moved)(without_session), "db: Session"),
-        (lambda: projection.on(Purse.moved)(asynchronous), "Write `def asynchronous`"),
-        (lambda: projection.wait_sync(Purse, "a"), "await balances.wait"),
+        (lambda: create(""), "1 to 100 characters"),
+        (lambda: create("balances"), "Two projections"),
+        (lambda: create("other", version="1"), "must be an int"),
+        (lambda: create("other", reset=lambda: None), "db: Session"),
+        (lambda: projection.on(Moved), r"on\(cards, Redeemed\)"),
+        (lambda: projection.on_erased(Purse), "takes an aggregate"),
+        (lambda: projection.on(purses)(without_session), "db: Session"),
+        (lambda: projection.on(purses)(asynchronous), "Write `def asynchronous`"),
+        (lambda: projection.wait_sync(purses["a"]), "await balances.wait"),
     ):
         with pytest.raises(ConfigurationError, match=fix):
             mistake()
     with pytest.raises(ConfigurationError, match="no function for"):
-        await projection.wait(Bystander, "a")
+        await projection.wait(release.others["a"])
     await release.__aexit__()

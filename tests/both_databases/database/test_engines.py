@@ -29,11 +29,12 @@ from sqlalchemy.ext.asyncio import (
 )
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Aggregate, ConfigurationError, Landed
-from landed import event as aggregate_event
+from landed import ConfigurationError, Landed
 from landed._internal.errors import StorageError
+from landed.aggregates import Store
 from landed.providers.services import Stripe
 from landed.worker.registry import ReceivedEvent
+from tests.both_databases.aggregates.shop import Card, evolve_card
 from tests.support import postgres
 from tests.support.certificates import Authority
 from tests.support.transactions import read, transact
@@ -276,20 +277,13 @@ def test_a_worker_engine_that_cannot_be_used_is_rejected(worker_engine: Any, mes
         Landed("shop", engine_for("psycopg", "db/shop"), worker_engine=worker_engine)
 
 
-class Card(Aggregate):
-    cents: int = 0
-
-    @aggregate_event
-    def loaded(self, cents: int) -> None:
-        self.cents += cents
-
-
 async def test_the_event_log_connects_with_the_connect_args_of_the_applications_engine(
     hosted: Hosted,
 ) -> None:
     landed = Landed("shop", hosted_engine(hosted, "psycopg", "connect_args"))
     try:
-        assert (await landed.aggregates.get(Card, "1")).cents == 0
+        store = Store(landed)
+        assert (await store.load(store.aggregate("card", Card(), evolve_card)["1"])).version == 0
         assert {one[:2] for one in hosted.sessions()} == {(True, "/CN=shop")}
     finally:
         await landed.close()
@@ -303,8 +297,8 @@ async def test_the_event_log_raises_instead_of_connecting_if_it_cannot_reuse_the
     hosted: Hosted, driver: str, way: str
 ) -> None:
     landed = Landed("shop", hosted_engine(hosted, driver, way))
-    with pytest.raises(ConfigurationError, match='log="postgresql://'):
-        await landed.aggregates.get(Card, "1")
+    with pytest.raises(ConfigurationError, match=r'Store\(landed, "postgresql://'):
+        Store(landed)
     assert hosted.sessions() == []
 
 

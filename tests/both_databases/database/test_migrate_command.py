@@ -10,9 +10,11 @@ import pytest
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Aggregate, Landed, event
+from landed import Key, Landed
 from landed._internal.errors import IncompatibleStorageError
+from landed.aggregates import Store
 from landed.cli.app import run
+from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
@@ -49,19 +51,6 @@ def test_a_migrate_usage_error_prints_one_line_and_no_traceback(database, code, 
     assert error.count("\n") == 1
 
 
-class Card(Aggregate):
-    cents: int = 0
-
-    @event
-    def added(self, cents: int) -> None:
-        self.cents += cents
-
-
-def add(card: Card, cents: int) -> Card:
-    card.added(cents)
-    return card
-
-
 def count(db: Session) -> int:
     return db.execute(text("SELECT 7")).scalar_one()
 
@@ -72,7 +61,9 @@ def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
     shop = Landed("shop", sessionmaker(engine), caller="anonymous", auto_migrate=False)
     calls = [partial(shop.run_sync, count, key="1")]
     if url.startswith("postgres"):  # beside a file of SQLite the log is a file, not a table
-        calls.append(partial(shop.run_sync, add, key="2", card="x", cents=5))
+        store = Store(shop)
+        card = store.aggregate("card", Card(), evolve_card)["x"]
+        calls.append(partial(store.execute_sync, card, issue, 5, key=Key.shared("2")))
     for call in calls:
         with pytest.raises(IncompatibleStorageError, match="Run `landed migrate --database URL`"):
             call()

@@ -18,7 +18,7 @@ from landed.cli.app import run
 from landed.db.migrations import CORE
 from landed.log.connect import connect
 from landed.testing import deliver, invariants, settle
-from tests.both_databases.database.frozen.shop import Card, Shop
+from tests.both_databases.database.frozen.shop import Shop
 from tests.support import forked
 from tests.support.freeze_schema import ROWS, SQL, TABLE_SETS, states_of, use
 from tests.support.pages import Page
@@ -421,7 +421,8 @@ async def test_migrating_a_saved_database_finishes_its_pending_work_and_repeats_
         assert sorted(shop.calls) == ["charge waiting", "pack waiting", "shipped waiting"]
         invariants(shop.landed)
         if shop.has_log:
-            assert await shop.landed.run(shop.top_up, key="top-up", card="gift", cents=500) == 500
-            assert (await shop.landed.aggregates.get(Card, "gift")).cents == 500
+            for _ in ("before the retry", "after it"):
+                assert (await shop.store.load(shop.cards["gift"])).state.cents == 500
+                assert await shop.top_up("gift", 500) == 500
     finally:
         await shop.close()

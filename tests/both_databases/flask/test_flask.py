@@ -26,8 +26,7 @@ from sqlalchemy import create_engine, event, text
 from sqlalchemy.exc import OperationalError
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
-from landed import Aggregate, ConfigurationError, Landed, Rejected
-from landed import event as aggregate_event
+from landed import ConfigurationError, Landed, Rejected
 from landed._internal.keys import PayloadKeys
 from landed.providers import Stripe
 from landed.testing import harness
@@ -502,26 +501,6 @@ def test_a_scoped_session_without_flask_sqlalchemy_is_the_views_session(url):
     assert app.test_client().post("/", headers=KEY).json == {"is_same": True}
     assert app.test_client().get("/").json == {"is_same": True}
     engine.dispose()
-
-
-class Card(Aggregate):
-    cents: int = 0
-
-    @aggregate_event
-    def added(self, cents: int) -> None:
-        self.cents += cents
-
-
-async def test_aggregates_default_to_the_applications_database(shop):
-    @shop.blueprint.post("/cards/<card>")
-    @shop.landed.once
-    def add(card: Card) -> Card:
-        card.added(5)
-        return card
-
-    client = shop.create_app().test_client()
-    assert [client.post("/cards/x", headers=KEY).json["cents"] for _ in range(2)] == [5, 5]
-    await shop.landed.close()
 
 
 # --- Mistakes -----------------------------------------------------------------------------------

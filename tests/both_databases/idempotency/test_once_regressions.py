@@ -32,8 +32,7 @@ from sqlalchemy import create_engine, event, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
-from landed import Aggregate, ConfigurationError, Landed, Rejected
-from landed import event as aggregate_event
+from landed import ConfigurationError, Landed, Rejected
 from landed.idempotency.models import BodyDigest, request_fingerprint
 from tests.both_databases.conftest import DIGEST_KEY
 
@@ -401,18 +400,9 @@ async def test_an_idempotent_route_in_a_mounted_app_raises_until_landed_is_insta
 # --- Retries that a dependency or validator rejects ------------------------------------------------
 
 
-class Card(Aggregate):
-    cents: int = 100
-
-    @aggregate_event
-    def redeemed(self, cents: int) -> None:
-        self.cents -= cents
-
-
 @pytest.mark.parametrize("caller", ["anonymous", user])
-@pytest.mark.parametrize("target", ["rows", "events"])
 async def test_a_retry_rejected_by_a_dependency_or_validator_gets_the_stored_response_except_for_401_403_429(
-    make_shop, caller, target
+    make_shop, caller
 ):
     shop, rejection = make_shop(caller), []
 
@@ -431,11 +421,7 @@ async def test_a_retry_rejected_by_a_dependency_or_validator_gets_the_stored_res
 
     def rows(card: str, pickup: Pickup, db: shop.Db): ...
 
-    def events(card: Card, pickup: Pickup):
-        card.redeemed(1)
-
-    function = {"rows": rows, "events": events}[target]
-    shop.route("/{card}", status_code=201, dependencies=[Depends(check)])(shop.once(function))
+    shop.route("/{card}", status_code=201, dependencies=[Depends(check)])(shop.once(rows))
     statuses = []
     for rejection[:] in ([], [404], [409], [422], [401], [403], [429]):
         statuses.append(
@@ -647,21 +633,3 @@ async def test_repeating_landed_run_returns_the_stored_result_or_raises_the_stor
     with pytest.raises(ConfigurationError, match="cannot be read back"):
         await shop.landed.run(unreadable, key="c")
     assert shop.notes() == []
-
-
-@ON_SQLITE
-async def test_a_command_route_that_runs_again_gets_unmodified_arguments_and_runs_its_background_task_once(
-    shop,
-):
-    statuses, ran = [200, 503, 503], []
-
-    @shop.route("/{card}")
-    @shop.once
-    def redeem(card: Card, amounts: list[int], tasks: BackgroundTasks):
-        card.redeemed(amounts.pop())
-        tasks.add_task(ran.append, card.cents)
-        return Response(status_code=statuses.pop())
-
-    # A function that does not succeed on the cached state runs once more on the current one.
-    assert [(await shop.post("/c", json=[10])).status_code for _ in "abc"] == [503, 200, 200]
-    assert (ran, (await shop.landed.aggregates.get(Card, "c")).cents) == ([90], 90)

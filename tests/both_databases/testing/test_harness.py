@@ -16,10 +16,12 @@ from sqlalchemy import create_engine, inspect, select
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Aggregate, AggregateEvent, Landed, event
+from landed import Key, Landed
+from landed.aggregates import AggregateEvent, Store
 from landed.effects.effect import Result
 from landed.testing import harness
 from landed.worker.registry import ReceivedEvent
+from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note, notes
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
@@ -192,31 +194,21 @@ async def test_the_test_harness_blocks_an_effects_network_access_and_fails_the_t
     sample_app.sessions.kw["bind"].dispose()
 
 
-class Counter(Aggregate):
-    total: int = 0
-
-    @event
-    def added(self, amount: int) -> None:
-        self.total += amount
-
-
 @pytest.mark.real_loop
 async def test_the_harness_does_not_handle_aggregate_events_left_by_an_earlier_test(app_db):
     engine, seen = create_engine(app_db.url), []
-    landed = Landed("tests", sessionmaker(engine), caller="anonymous", log="memory:")
+    landed = Landed("tests", sessionmaker(engine), caller="anonymous")
+    store = Store(landed, "memory:")
+    cards = store.aggregate("card", Card(), evolve_card)
 
-    @landed.once
-    def add(counter: Counter, amount: int) -> None:
-        counter.added(amount)
-
-    @landed.on(Counter.added)
+    @store.on(cards)
     def record(event: AggregateEvent, db: Session) -> None:
         seen.append(event)
 
     for count in (1, 2):
         with engine.connect() as conn, conn.begin() as transaction:
             async with harness(landed, conn) as world:
-                await landed.run(add, key=count, counter="a", amount=1)
+                await store.execute(cards["a"], issue, 1, key=Key.shared(str(count)))
                 await world.settle()
             transaction.rollback()
         assert len(seen) == count

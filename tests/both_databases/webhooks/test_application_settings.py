@@ -134,16 +134,7 @@ async def test_retention_erases_finished_job_and_effect_arguments_in_an_app_with
         await landed.close()
 
 
-@pytest.mark.parametrize(
-    ("database", "retention"),
-    [
-        (create_engine("sqlite://"), 30),
-        (create_engine("sqlite://"), timedelta(hours=23)),
-        ("memory:", timedelta(1)),
-    ],
-)
-def test_an_invalid_retention_period_raises_a_configuration_error(
-    database: Any, retention: Any
-) -> None:
+@pytest.mark.parametrize("retention", [30, timedelta(hours=23)])
+def test_an_invalid_retention_period_raises_a_configuration_error(retention: Any) -> None:
     with pytest.raises(ConfigurationError, match="retention"):
-        Landed("shop", database, retention=retention)
+        Landed("shop", create_engine("sqlite://"), retention=retention)

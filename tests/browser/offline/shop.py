@@ -13,7 +13,8 @@ from fastapi import Cookie, FastAPI, Request, Response
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import HTMLResponse
 
-from landed import Aggregate, Landed, Rejected, event
+from landed import Landed, Rejected
+from landed.aggregates import Event, Ref, Store, Value
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Delete, DeletePart, Read
@@ -32,15 +33,16 @@ asked: list[str] = []
 """Names whose events were held up by a slow process."""
 
 
-class Stock(Aggregate):
-    """What pages may save if the application has an aggregate class."""
+class Stock(Value):
+    count: int = 0
 
-    count = 0
 
-    @event
-    def counted(self, count: int) -> None:
-        """What was on the shelf."""
-        self.count = count
+class Counted(Event, name="counted"):
+    count: int
+
+
+def evolve(_stock: Stock, event: Counted) -> Stock:
+    return Stock(event.count)
 
 
 def current_user(user: str = Cookie("ann")) -> str:
@@ -48,11 +50,11 @@ def current_user(user: str = Cookie("ann")) -> str:
     return user
 
 
-def key(_user: str, name: str) -> Aggregate | AggregateKey | None:
+def key(_user: str, name: str) -> Ref[Stock, Counted] | AggregateKey | None:
     """Which list a name means."""
     if name in rules["barred"]:
         return None
-    return Stock(name) if name.startswith("stock") else in_log(name)
+    return stocks[name] if name.startswith("stock") else in_log(name)
 
 
 async def check(_user: str, name: str, _event: str, data: Any) -> None:
@@ -67,12 +69,11 @@ async def check(_user: str, name: str, _event: str, data: Any) -> None:
         raise Rejected("not_sold", f"{data['what']} is not sold here")
 
 
-landed = Landed(
-    "shop", "sqlite:///lists.sqlite", caller=current_user, log=os.environ.get("SHOP_LOG")
-)
-landed.browser_sync(key=key, check=check)
+landed = Landed("shop", caller=current_user)
+store = Store(landed, os.environ.get("SHOP_LOG") or "sqlite:///lists.sqlite")
+stocks = store.aggregate("stock", Stock(), evolve)
 app = FastAPI()
-app.mount("/landed", landed.asgi())
+app.mount("/landed/offline", store.browser_sync(key=key, check=check))
 app.add_middleware(
     CORSMiddleware,
     allow_origin_regex=r"http://127\.0\.0\.1:\d+",
@@ -108,7 +109,7 @@ async def held_up() -> list[str]:
 
 @app.get("/stock")
 async def stock(name: str) -> int:
-    return (await landed.aggregates.get(Stock, name)).count
+    return (await store.load(stocks[name])).state.count
 
 
 def in_log(name: str) -> AggregateKey:
@@ -139,4 +140,4 @@ async def delete(name: str) -> None:
 
 
 async def ask(work: Callable[[Any], Any]) -> Any:
-    return await landed._aggregates().run_on_log(work)
+    return await store._log.run_on_log(work)

@@ -20,6 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, providers
 from landed._internal.config import mask_urls
+from landed.aggregates import Store
 from landed.effects.transport import BufferingTransport, ConnectionPools
 from landed.inbox import Message
 from landed.inbox.admission import read_provider_events
@@ -320,10 +321,9 @@ def test_the_cost_of_a_dashboard_request_is_linear_in_its_size(landed):
 
 def test_the_cost_of_a_browser_sync_request_is_linear_in_its_size():
     users = ["ann"]
-    landed = Landed("shop", "memory:", caller=lambda: users[-1])
-    landed.browser_sync(key=lambda *_: key(1), check=lambda *_: None)
+    store = Store(Landed("shop", caller=lambda: users[-1]), "memory:")
     app = FastAPI()
-    app.mount("/landed", landed.asgi())
+    app.mount("/landed/offline", store.browser_sync(key=lambda *_: key(1), check=lambda *_: None))
 
     def post(body: bytes, path: str = "events") -> int:
         headers = {"content-type": "application/json"}

@@ -89,13 +89,10 @@ def test_a_fastapi_security_scheme_subclass_that_overrides_call_is_accepted_as_a
 
 
 @pytest.mark.real_loop
-@pytest.mark.parametrize("has_browsers", [False, True])
-async def test_each_asgi_mount_applies_its_own_dashboard_access_rules(tmp_path, has_browsers):
+async def test_each_asgi_mount_applies_its_own_dashboard_access_rules(tmp_path):
     """Guards against a public port that serves the dashboard of an internal one."""
     engine = create_engine(f"sqlite:///{tmp_path}/shop.db")
     landed = Landed("shop", engine, caller="anonymous")
-    if has_browsers:
-        landed.browser_sync(key=lambda *_: None)
     mounts = [landed.asgi(only="webhooks"), landed.asgi(), landed.asgi(auth=lambda _: "ann")]
     statuses = []
     for mount in mounts:

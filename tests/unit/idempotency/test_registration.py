@@ -14,7 +14,7 @@ from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session
 
-from landed import Aggregate, Landed, event
+from landed import Landed
 from landed._internal.errors import ConfigurationError
 from landed.idempotency.key_store import KeyStore
 
@@ -64,21 +64,6 @@ async def generator(db: AsyncSession):
 async def unknown_type(new: "NewOrder", db: AsyncSession) -> None: ...  # noqa: F821
 
 
-class Card(Aggregate):
-    cents: int = 0
-
-    @event
-    def issued(self, cents: int) -> None:
-        self.cents = cents
-
-
-async def session_and_aggregate(card: Card, db: AsyncSession) -> None: ...
-
-
-async def aggregate_and_forgotten_return(card: Card) -> dict:
-    card.issued(1)
-
-
 @pytest.mark.parametrize(
     ("function", "message"),
     [
@@ -88,14 +73,12 @@ async def aggregate_and_forgotten_return(card: Card) -> dict:
         (another_engine, "sessionmaker"),
         (forgotten_return, "`return`"),
         (returns_nothing, "`return`"),
-        (aggregate_and_forgotten_return, "`return`"),
         (stream, "Return a value"),
         (stream_of_django, "Return a value"),
         (perhaps_a_stream, "Return a value"),
         (rows_one_by_one, "Return a value"),
         (generator, "Return a value"),
         (unknown_type, "outside of `if TYPE_CHECKING:`"),
-        (session_and_aggregate, "in a projection"),
     ],
 )
 def test_the_once_decorator_rejects_an_unsupported_function_at_startup(function, message):

@@ -1,8 +1,7 @@
-"""The ASGI application that serves the ``/offline`` routes."""
+"""The ASGI application that serves the routes of the browser's queue."""
 
 # No deferred annotations, because FastAPI could not resolve those of nested functions.
 
-import copy
 import functools
 import gzip
 import hashlib
@@ -13,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from importlib import resources
-from typing import Annotated, Any, Final, NamedTuple, Self, TypeVar
+from typing import Annotated, Any, Final, NamedTuple, TypeVar
 from uuid import UUID, uuid5
 
 import msgspec
@@ -21,17 +20,19 @@ from fastapi import Depends, FastAPI, Request, Response
 from starlette.exceptions import HTTPException
 from starlette.requests import ClientDisconnect
 from starlette.responses import PlainTextResponse
-from starlette.types import ASGIApp, Receive, Scope, Send
+from starlette.types import Receive, Scope, Send
 
 from landed._internal.asgi import with_full_path
-from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, LandedError, Rejected
+from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, LandedError, Problem, Rejected
 from landed._internal.fingerprint import NotExactError, parse_json
+from landed.aggregates.commands import Executor, unavailable
+from landed.aggregates.model import EVENT, Address, Names, Ref
+from landed.aggregates.shared_log import SharedLog
+from landed.aggregates.states import Folded
+from landed.aggregates.values import load_value
 from landed.idempotency.key_store import is_anonymous, name_of
-from landed.log.aggregates.base import Aggregate, add_metadata, fold, validate_arguments
-from landed.log.aggregates.records import Address, Names
-from landed.log.aggregates.store import AggregateStore, ApplicationLog
 from landed.log.client.base import Log
-from landed.log.errors import VersionConflictError
+from landed.log.errors import UndecodableEventError, VersionConflictError
 from landed.log.ids import AggregateKey, ClientId, EventId, UserId
 from landed.log.offline.models import (
     UNKNOWN_OUTCOME_REASON,
@@ -158,14 +159,13 @@ def _files() -> dict[str, _File]:
     return found
 
 
-# --- The ASGI application that serves the ``/offline`` routes.
+# --- The ASGI application that serves the routes of the browser's queue.
 
 # Annotations must not be deferred here, because FastAPI has to resolve a local dependency.
 
 
 WRITE_S: Final = 12.0
 """Shorter than the browser's timeout, so that the browser receives the outcome."""
-_EVENT_TYPE: Final = 1
 
 _CONFLICTS_MAX: Final = 5
 _LOGGER: Final = logging.getLogger("landed")
@@ -199,8 +199,9 @@ class Gateway:
     """An ASGI application that accepts the events that browsers have queued.
 
     Args:
-        application: Application name. It is part of every key in the log, so it must not change.
+        names: The application's keys in the log.
         log: The application's event log.
+        locate: Returns the address of a reference, for the current tenant.
         caller: A FastAPI dependency that returns the current user, or ``"anonymous"``.
         key: Called with the user and the name that the browser asked for. Returns the aggregate or
             its key in the log, or None to deny access.
@@ -209,66 +210,54 @@ class Gateway:
 
     def __init__(
         self,
-        application: str,
-        log: ApplicationLog,
+        names: Names,
+        log: SharedLog,
+        locate: Callable[[Ref[Any, Any]], Address],
         *,
         caller: Callable[..., Any] | str,
         key: KeyOf,
         check: Check | None,
     ) -> None:
-        self._names = Names(application)
+        self._names = names
+        self._locate = locate
         self._log = log
         self._run_on_log = log.run_on_log
         self._caller = caller
         self._key = key
         self._check = check
         self._app: FastAPI | None = None
-        self._fallback: ASGIApp | None = None
-
-    def with_fallback(self, fallback: ASGIApp) -> Self:
-        """Return a copy that passes requests outside ``/offline`` to ``fallback``.
-
-        Each mount needs its own, because it has its own ``auth`` and ``only``.
-        """
-        mounted = copy.copy(self)
-        mounted._fallback = fallback
-        return mounted
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Handle an ASGI request."""
         scope = with_full_path(scope)
-        path = scope.get("path", "").removeprefix(scope.get("root_path", ""))
-        if self._fallback is not None and not path.startswith("/offline/"):
-            await self._fallback(scope, receive, send)
-            return
         if self._app is None:
             self._app = self._build_app(scope.get("app"))
         await self._app(scope, receive, send)
 
     def _build_app(self, parent: Any) -> FastAPI:
-        """Build the FastAPI app that serves the ``/offline`` routes.
+        """Build the FastAPI app that serves the routes of the browser's queue.
 
         It uses the exception handlers and dependency overrides of the ``parent`` app.
         """
-        handlers = {**getattr(parent, "exception_handlers", {}), Rejected: _render_rejection}
+        handlers = {**getattr(parent, "exception_handlers", {}), Problem: _render_rejection}
         app = FastAPI(openapi_url=None, exception_handlers=handlers)
         app.dependency_overrides = getattr(parent, "dependency_overrides", {})
         who = self._caller if callable(self._caller) else lambda: self._caller
         Caller = Annotated[Any, Depends(who)]  # noqa: N806  # a type
 
-        @app.post("/offline/events")
+        @app.post("/events")
         async def write(request: Request, caller: Caller) -> Response:
             _identity(caller)  # before the body is read
             return await _translate_errors(self._write(caller, await _body(request, SentEvents)))
 
-        @app.post("/offline/recover")
+        @app.post("/recover")
         async def recover(request: Request, caller: Caller) -> Response:
             _identity(caller)
             return await _translate_errors(
                 self._recover(caller, await _body(request, QueuedNumbers))
             )
 
-        @app.get("/offline/{name}")
+        @app.get("/{name}")
         async def file(request: Request, name: str) -> Response:
             return serve_file(request, name)
 
@@ -289,14 +278,14 @@ class Gateway:
             return _write_response(body, 0, rejected)
         run = Run(0, named.key, entries, body.tried)
 
-        async def append(store: AggregateStore) -> AppendResult | EventRejection:
+        async def append(executor: Executor) -> AppendResult | EventRejection:
             user_id = UserId(self._id("user", user))
             send = partial(
-                append_run, store.log, client_id=client_id, user_id=user_id, timeout_s=WRITE_S
+                append_run, executor.log, client_id=client_id, user_id=user_id, timeout_s=WRITE_S
             )
             if named.address is None:
                 return await send(run)
-            return await _append_applicable(store, named.address, run, client_id, send)
+            return await _append_applicable(executor, named.address, run, client_id, send)
 
         match await self._log.run(append):
             case EventRejection() as inapplicable:
@@ -324,14 +313,12 @@ class Gateway:
         """
         entries: list[QueuedEvent] = []
         for sent in body.events:
-            build = partial(_entry, sent, named, _identity(caller), is_tried=sent.seq <= body.tried)
-            entry = build(bytes(sent.data))
+            build = partial(_entry, sent, is_tried=sent.seq <= body.tried)
+            entry = build(msgspec.json.encode({sent.type: sent.data}))
             try:
                 data = _data(sent)
                 if named.address is not None:
-                    entry = build(
-                        validate_arguments(named.address.kind, sent.type, bytes(sent.data))
-                    )
+                    entry = build(_encode(named.address, sent.type, data, _identity(caller)))
                 if self._check is not None:
                     await _value(self._check(caller, body.name, sent.type, data))
             except Rejected as error:
@@ -360,7 +347,7 @@ class Gateway:
             raise Rejected("not_allowed", f"This user may not access {body.name!r}.", status=404)
         key, client_id = named.key, self._client_id(caller, body.device)
         entries = tuple(
-            QueuedEvent(one.seq, EventId(one.id), 0, _EVENT_TYPE, 0, b"", None, one.isTried)
+            QueuedEvent(one.seq, EventId(one.id), 0, EVENT, 0, b"", None, one.isTried)
             for one in body.events
         )
 
@@ -393,14 +380,14 @@ class Gateway:
         found = await _value(self._key(caller, name))
         if found is None or found is False:
             return None
-        if isinstance(found, Aggregate):
-            address = self._log.locate(type(found), found.id)
-            return ResolvedName(self._names.key_of(address), address)
+        if isinstance(found, Ref):
+            address = self._locate(found)
+            return ResolvedName(address.key, address)
         if isinstance(found, AggregateKey):
             return ResolvedName(found, None)
         raise ConfigurationError(
-            f"The key function of landed.browser_sync() returned {found!r}. It must return "
-            "an aggregate, an AggregateKey, or None to deny access."
+            f"The key function of store.browser_sync() returned {found!r}. It must return "
+            "an aggregate such as lists[name], an AggregateKey, or None to deny access."
         )
 
     def _client_id(self, caller: Any, device: UUID) -> ClientId:
@@ -416,7 +403,7 @@ class Gateway:
 
 
 async def _append_applicable(
-    store: AggregateStore,
+    executor: Executor,
     address: Address,
     run: Run,
     client_id: ClientId,
@@ -424,44 +411,46 @@ async def _append_applicable(
 ) -> AppendResult | EventRejection:
     """Append a browser's uploaded events to the log, stopping at the first one that fails.
 
-    Each event is first tried on a copy of the aggregate. An event whose ``@event`` method raises is
-    not stored, because the aggregate could then no longer be loaded.
+    An event for which ``evolve`` raises is not stored, because the aggregate could then no longer be
+    loaded.
 
     Return the result of the write, or an ``EventRejection`` if the first event fails.
     """
-    kind = address.kind
-    for _ in range(_CONFLICTS_MAX):
-        async with store.lock(address) as state:
-            applicable, error = _try_events(state, run.entries)
-            if not applicable:
-                seq = run.first
-                if await owners_of(store.log, run.key, client_id=client_id, first=seq, last=seq):
-                    # The sequence is taken, so this write only determines which event holds it.
-                    return await send(run._replace(entries=run.entries[:1]))
-                _LOGGER.warning("Rejected a browser's event of %s", kind.__name__, exc_info=error)
-                detail = f"The event cannot be applied to the current state of {kind.__name__}."
-                return EventRejection(seq, "event_not_applicable", detail)
-            with suppress(VersionConflictError):
-                found = await send(run._replace(entries=applicable), expected_version=state.version)
-                await store.remember_kind(address)
-                return found
-    raise Rejected(
-        "temporarily_unavailable",
-        "The aggregate is being modified concurrently. Retry the request.",
-        status=503,
-        retryable=True,
-    )
+    if (held := await executor.locks.acquire([run.key], timeout_s=WRITE_S)) is None:
+        raise unavailable("Other browsers are writing to the aggregate.")
+    try:
+        for _ in range(_CONFLICTS_MAX):
+            latest = await executor.read_latest(run.key)
+            applicable, error = _try_events(executor, latest.state, run)
+            if applicable:
+                with suppress(VersionConflictError):
+                    return await send(
+                        run._replace(entries=applicable), expected_version=latest.version
+                    )
+                continue
+            seq, name = run.first, address.aggregate.name
+            if await owners_of(executor.log, run.key, client_id=client_id, first=seq, last=seq):
+                # The sequence is taken, so this write only determines which event holds it.
+                return await send(run._replace(entries=run.entries[:1]))
+            _LOGGER.warning("Rejected a browser's event of %s", name, exc_info=error)
+            detail = f"The event cannot be applied to the current state of the {name}."
+            return EventRejection(seq, "event_not_applicable", detail)
+    except Rejected as rejection:  # the aggregate was erased
+        return EventRejection(run.first, rejection.code, rejection.detail)
+    finally:
+        executor.locks.release(held)
+    raise unavailable("The aggregate is being modified concurrently.")
 
 
 def _try_events(
-    state: Aggregate, entries: tuple[QueuedEvent, ...]
+    executor: Executor, state: Folded, run: Run
 ) -> tuple[tuple[QueuedEvent, ...], Exception | None]:
-    for index, entry in enumerate(entries):
+    for index, entry in enumerate(run.entries):
         try:
-            fold(state, entry.event().value)
-        except Exception as error:  # noqa: BLE001  # the application's method may raise anything
-            return entries[:index], error
-    return entries, None
+            state = executor.folder.fold(state, entry.event(), run.key)
+        except (ConfigurationError, UndecodableEventError) as error:
+            return run.entries[:index], error
+    return run.entries, None
 
 
 def _identity(caller: Any) -> str:
@@ -470,15 +459,19 @@ def _identity(caller: Any) -> str:
     return name_of(caller)
 
 
-def _entry(
-    sent: SentEvent, named: ResolvedName, user: str, data: bytes, *, is_tried: bool
-) -> QueuedEvent:
-    value = msgspec.json.encode({sent.type: msgspec.Raw(data)})
-    if (address := named.address) is not None:
-        value = add_metadata(
-            value, address.id, address.tenant, None if user == "anonymous" else user
-        )
-    return QueuedEvent(sent.seq, EventId(sent.id), sent.ms, _EVENT_TYPE, 0, value, None, is_tried)
+def _entry(sent: SentEvent, value: bytes, *, is_tried: bool) -> QueuedEvent:
+    return QueuedEvent(sent.seq, EventId(sent.id), sent.ms, EVENT, 0, value, None, is_tried)
+
+
+def _encode(address: Address, name: str, data: Any, user: str) -> bytes:
+    """Return the bytes that a command would store for a browser's event."""
+    aggregate = address.aggregate
+    if (kind := aggregate._events.get(name)) is None:
+        raise Rejected("unknown_event", f"A {aggregate.name} has no event {name!r}.")
+    try:
+        return aggregate._encode(load_value(kind, data), address.id, address.tenant, user)
+    except (TypeError, ValueError, OverflowError) as error:
+        raise Rejected("invalid_event", str(error)) from None
 
 
 def _data(sent: SentEvent) -> Any:
@@ -526,14 +519,14 @@ def _bad_request(detail: str) -> Rejected:
 async def _translate_errors(pending_response: Awaitable[Response]) -> Response:
     try:
         return await pending_response
-    except (ConfigurationError, Rejected):
+    except (ConfigurationError, Problem):
         raise
     except LandedError as e:
-        raise Rejected("temporarily_unavailable", str(e), status=503, retryable=True) from e
+        raise unavailable(str(e)) from e
 
 
 async def _render_rejection(_request: Request, error: Exception) -> Response:
-    assert isinstance(error, Rejected)
+    assert isinstance(error, Problem)
     status = 503 if error.retryable else error.status
     return Response(error.document(), status, error.headers, PROBLEM_TYPE)
 

@@ -48,7 +48,7 @@ def keygen(
     Example: landed log keygen till-1 --app-name shop
     """
     from landed._internal.errors import ConfigurationError
-    from landed.log.aggregates.records import Names
+    from landed.aggregates.model import Names
     from landed.log.protocol.key_pair import KeyPair
     from landed.log.server.access import ANYBODY, KEY_BYTES, hashed
 

@@ -5,18 +5,12 @@ from __future__ import annotations
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Aggregate, Api, Landed, ReceivedEvent, Rejected, event
+from landed import Api, Key, Landed, ReceivedEvent, Rejected
+from landed.aggregates import Store
 from landed.providers import StandardWebhooks
+from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 
 SECRET = "whsec_" + "c2FtcGxl" * 4
-
-
-class Card(Aggregate):
-    cents: int = 0
-
-    @event
-    def added(self, cents: int) -> None:
-        self.cents += cents
 
 
 class Shop:
@@ -57,13 +51,13 @@ class Shop:
 
         self.place = place
         if self.has_log:
-            self.top_up = landed.once(name="top_up")(_top_up)
+            self.store = Store(landed)
+            self.cards = self.store.aggregate("card", Card(), evolve_card)
+
+    async def top_up(self, card: str, cents: int) -> int:
+        done = await self.store.execute(self.cards[card], issue, cents, key=Key.shared("top-up"))
+        return done.state.cents
 
     async def close(self) -> None:
         await self.landed.close()
         self.engine.dispose()
-
-
-def _top_up(card: Card, cents: int) -> int:
-    card.added(cents)
-    return card.cents

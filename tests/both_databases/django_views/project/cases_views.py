@@ -38,8 +38,7 @@ from store import access
 from store.effects import landed, restock
 from store.models import Row
 
-from landed import Aggregate, ConfigurationError, Landed, Rejected
-from landed import event as aggregate_event
+from landed import ConfigurationError, Landed, Rejected
 
 pytestmark = pytest.mark.usefixtures("committed")
 ANN = {"X-Session": "ann", "X-Token": "ann"}
@@ -132,38 +131,6 @@ def test_an_idempotent_view_may_have_annotations_that_are_undefined_at_runtime(r
 
     send = route(view)
     assert summary(send(), send()) == [(201, "false"), (201, "true")]
-
-
-def test_a_django_view_accepts_an_aggregate_argument(route):
-    if connection.Database.__name__ == "psycopg2":
-        pytest.skip("the event log needs psycopg 3")
-
-    class Card(Aggregate):
-        cents: int = 0
-
-        @aggregate_event
-        def added(self, cents: int) -> None:
-            self.cents += cents
-
-    cards = Landed("cards", caller="anonymous")
-
-    @cards.once
-    def view(request, card: Card):
-        card.added(5)
-        return JsonResponse({"cents": card.cents})
-
-    send = partial(route(view, "<card>"), url="/c1")
-    assert [each.json()["cents"] for each in (send(), send(), send(key="2"))] == [5, 5, 10]
-
-    @cards.once(key=lambda request: request.path)
-    def callback(request, card: Card):
-        card.added(5)
-        return HttpResponse()
-
-    with pytest.raises(ConfigurationError, match="writes during a GET"):
-        route(callback, "<card>")(url="/c1", method="get")
-    assert route(view, "<card>")(url="/c1").json()["cents"] == 15
-    asyncio.run(cards.close())
 
 
 def test_a_django_view_accepts_a_sqlalchemy_session_argument(route, tmp_path):

@@ -10,16 +10,16 @@ from fastapi import FastAPI
 from starlette.testclient import TestClient
 
 from landed import Landed
+from landed.aggregates import Store
 from landed.log import AggregateKey
 
 PARTS = ("queue.js", "store.js", "sync.js", "tabs.js")
 
 
 def client() -> TestClient:
-    landed = Landed("shop", "memory:", caller="anonymous")
-    landed.browser_sync(key=lambda *_: AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)))
-    app = FastAPI()
-    app.mount("/landed", landed.asgi())
+    store = Store(Landed("shop", caller="anonymous"), "memory:")
+    key, app = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), FastAPI()
+    app.mount("/landed/offline", store.browser_sync(key=lambda *_: key))
     return TestClient(app)
 
 

@@ -1,0 +1,525 @@
+"""Commands, reads and erasure on an open log. ``SafeLoop`` performs every write of a command.
+
+A command has one more target than its caller names: its *receipt*, an aggregate whose id is derived
+from the idempotency key. The receipt is the specification's index of requests, made permanent and
+committed in the same write as the events. It has version numbers instead of a response, and a retry
+replays each aggregate to its version.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from copy import deepcopy
+from dataclasses import dataclass
+from typing import Any, Final, NoReturn, TypeVar
+from uuid import UUID
+
+import msgspec
+
+from landed._internal.errors import (
+    ConfigurationError,
+    KeyProblem,
+    LandedError,
+    Problem,
+    Rejected,
+    StorageError,
+    is_final,
+)
+from landed.aggregates.model import (
+    ERASING,
+    EVENT,
+    INTERNAL,
+    RECEIPT,
+    UNCHANGED,
+    Address,
+    Aggregate,
+    Loaded,
+    Names,
+    Ref,
+    Target,
+    parse_ids,
+)
+from landed.aggregates.states import TIMEOUT_S, Folded, Folder, Receipt, States
+from landed.aggregates.values import Event
+from landed.log import commands as loop
+from landed.log import model
+from landed.log.client.base import Log, for_decisions
+from landed.log.commands.locks import AggregateLocks
+from landed.log.commands.transitions import StepResult, after_read
+from landed.log.errors import AggregateClosedError, AggregateMissingError, UndecodableEventError
+from landed.log.ids import AggregateKey
+
+T = TypeVar("T")
+U = TypeVar("U")
+
+AGGREGATES_MAX: Final = 2_000
+"""The number of aggregates in one command."""
+_POLICY: Final = loop.RetryPolicy(attempts_max=100, backoff_first_s=0.005, backoff_max_s=0.25)
+"""Short delays and many attempts, because processes that share an aggregate conflict often."""
+_CHOICES_MAX: Final = 20
+"""How often the related aggregates of one command may change before it gives up."""
+_READS_MAX: Final = 64
+"""The number of concurrent reads of one call."""
+_BEFORE, _AFTER = 0, 1
+"""Indexes into the versions of a receipt."""
+_NO_CHANGE: Final = (loop.NewEvent(UNCHANGED, b""),)
+
+AnyTarget = Target[Any, Any, Any, Any]
+Group = dict[Any, Address]
+"""The aggregates of one target, by their ids as the application gave them."""
+
+
+def shape(target: AnyTarget, values: dict[Any, Any]) -> Any:
+    """Return the one value of a single aggregate, and otherwise the values by id."""
+    return next(iter(values.values())) if isinstance(target, Ref) else values
+
+
+@dataclass(slots=True)
+class Call:
+    """One call of ``Store.execute``. Its methods are pure."""
+
+    names: Names
+    targets: Sequence[AnyTarget]
+    named: Sequence[Group]
+    """The aggregates of each target that are known without any state."""
+    is_tuple: bool
+    command: Callable[..., Any]
+    arguments: tuple[Any, ...]
+    tenant: str | None
+    caller: str | None
+    request_id: UUID
+    fingerprint: bytes
+
+    def choose(self, states: Mapping[AggregateKey, Folded]) -> Sequence[Group]:
+        """Return the aggregates of each target, given the states of the named ones.
+
+        Raises:
+            Rejected: An aggregate is not as its target requires, or is used twice.
+        """
+        groups = self.named
+        if any(target._choose for target in self.targets):
+            first = self._take(self.targets[0], self.named[0], states)
+            groups = [
+                group if target._choose is None else self._locate(target, target._choose(first))
+                for target, group in zip(self.targets, self.named, strict=True)
+            ]
+        check_count(count := sum(map(len, groups)))
+        if count > 1 and len(keys_of(groups)) < count:
+            detail = "The request names the same aggregate twice."
+            raise Rejected("duplicate_aggregate", detail, status=422)
+        return groups
+
+    def run(
+        self, groups: Sequence[Group], states: Mapping[AggregateKey, Folded]
+    ) -> dict[AggregateKey, tuple[loop.NewEvent, ...]]:
+        """Call the command, and return the encoded events of each aggregate that it changes."""
+        given = [self._take(*each, states) for each in zip(self.targets, groups, strict=True)]
+        # A copy, because a run that changes an argument must not affect the next run.
+        returned = self.command(*given, *deepcopy(self.arguments))
+        if inspect.iscoroutine(returned):
+            returned.close()
+            raise TypeError("A command is a `def` without I/O. Do that before the call of execute.")
+        if self.is_tuple and not (isinstance(returned, tuple) and len(returned) == len(groups)):
+            raise TypeError(
+                f"The command got {len(groups)} states, so it must return a tuple with the events of "
+                "each, such as `return [Debited(cents)], [Credited(cents)]`."
+            )
+        return {
+            address.key: tuple(self._encode(address, events))
+            for each in zip(
+                self.targets, groups, returned if self.is_tuple else [returned], strict=True
+            )
+            for address, events in _pair(*each)
+        }
+
+    def _locate(self, target: AnyTarget, ids: Iterable[Any]) -> Group:
+        return locate(self.names, target._aggregate, parse_ids(ids), self.tenant)
+
+    def _take(self, target: AnyTarget, group: Group, states: Mapping[AggregateKey, Folded]) -> Any:
+        for address in group.values():
+            if states[address.key].is_erased:
+                raise erased()
+            target._check(states[address.key].version)
+        return shape(target, {id: states[address.key].state for id, address in group.items()})
+
+    def _encode(self, address: Address, events: Any) -> Iterator[loop.NewEvent]:
+        if isinstance(events, Event | Mapping) or not isinstance(events, Iterable):
+            raise TypeError(
+                f"A command must return a list of events for the {address.aggregate.name}, not "
+                f"{type(events).__name__}. Write `return [event]`, or `return []` for no change."
+            )
+        for event in events:
+            stored = address.aggregate._encode(event, address.id, address.tenant, self.caller)
+            yield loop.NewEvent(EVENT, stored)
+
+
+def _pair(target: AnyTarget, group: Group, returned: Any) -> Iterator[tuple[Address, Any]]:
+    """Pair the aggregates of one target with what the command has returned for each."""
+    if isinstance(target, Ref):
+        yield shape(target, group), returned
+    elif isinstance(returned, Mapping) and returned.keys() <= group.keys():
+        yield from ((group[id], events) for id, events in returned.items())
+    else:
+        raise TypeError(
+            f"For several {target._aggregate.name} aggregates, a command must return a mapping such "
+            "as {id: [event]}, with only the ids that it has received."
+        )
+
+
+def locate(
+    names: Names, aggregate: Aggregate[Any, Any], ids: Mapping[Any, str], tenant: str | None
+) -> Group:
+    """Return the addresses for the result of ``parse_ids``."""
+    check_count(len(ids))
+    return {given: Address.of(names, aggregate, id, tenant) for given, id in ids.items()}
+
+
+def check_count(count: int) -> None:
+    """Raise ``Rejected`` if one call names too many aggregates."""
+    if count > AGGREGATES_MAX:
+        detail = f"A request can use at most {AGGREGATES_MAX:,} aggregates."
+        raise Rejected("too_many_aggregates", detail, status=422)
+
+
+def keys_of(groups: Sequence[Group]) -> list[AggregateKey]:
+    """Return the distinct keys of all aggregates, in order."""
+    return list(dict.fromkeys(address.key for group in groups for address in group.values()))
+
+
+def erased() -> Rejected:
+    """Build the error for the use of an erased aggregate."""
+    return Rejected(
+        "erased", "The aggregate was erased, and its id cannot be used again.", status=410
+    )
+
+
+def unavailable(reason: str, kind: type[Problem] = Problem) -> Problem:
+    """Build the error for a log that is busy or unreachable. ``reason`` is not sent to the client."""
+    advice = "Retry with the same idempotency key." if kind is KeyProblem else "Retry the request."
+    detail = f"The event log is busy or unavailable. {advice}"
+    problem = kind("temporarily_unavailable", detail, status=503, retryable=True)
+    problem.add_note(reason)
+    return problem
+
+
+@contextmanager
+def reading() -> Iterator[None]:
+    """Convert the log's errors in the block to those of the public API."""
+    try:
+        yield
+    except AggregateMissingError:
+        raise erased() from None
+    except Problem:
+        raise
+    except LandedError as error:
+        if after_read(error) is StepResult.READ_FAILED:
+            raise unavailable(str(error)) from error
+        raise
+
+
+class _Decider:
+    """The ``decide`` function of a call for one list of aggregates, and what its last run found."""
+
+    def __init__(self, call: Call, keys: Sequence[AggregateKey], cache: States) -> None:
+        self.keys = keys
+        self.groups: Sequence[Group] = ()
+        self.rejection: Rejected | None = None
+        self._call = call
+        self._cache = cache
+
+    def __call__(self, folded: tuple[Folded, ...]) -> loop.Decision:
+        states = dict(zip(self.keys, folded[1:], strict=True))
+        self.rejection, events = None, {}
+        try:
+            self.groups = self._call.choose(states)
+            if set(keys_of(self.groups)) != states.keys():
+                return loop.Reject("other_aggregates")
+            events = self._call.run(self.groups, states)
+        except Rejected as rejection:
+            self.rejection = rejection
+            if rejection.retryable or not is_final(rejection.status):
+                return loop.Reject(rejection.code)
+        versions = {
+            key.id: (one.version, one.version + len(events.get(key, ())))
+            for key, one in states.items()
+        }
+        unchanged = () if self._cache.epoch is not None else _NO_CHANGE
+        receipt = _encode_receipt(self._call, versions, self.rejection)
+        return loop.Accept((receipt, *(events.get(key) or unchanged for key in self.keys)))
+
+
+def _encode_receipt(
+    call: Call, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
+) -> tuple[loop.NewEvent]:
+    stored = None if rejection is None else (f"{rejection.code}", int(rejection.status))
+    receipt = Receipt(call.fingerprint, versions, stored)
+    return (loop.NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
+
+
+class Executor:
+    """The aggregates of one application on one open log. Use it from the log's event loop.
+
+    Args:
+        log: The open log.
+        names: The application's keys.
+        aggregates: The kinds of aggregates by the bytes of their type id. More may be added later.
+    """
+
+    def __init__(
+        self, log: Log, names: Names, aggregates: Mapping[bytes, Aggregate[Any, Any]]
+    ) -> None:
+        self.log = for_decisions(log)
+        self.folder = Folder(names, aggregates)
+        self.locks = AggregateLocks()
+        """For writers other than commands, which would otherwise conflict with each other."""
+        self._names = names
+        self._cache = States(self.log, names, self.folder)
+        self._loop = loop.SafeLoop(
+            self.log,
+            identity=loop.ServiceIdentity(names.client_id),
+            domain=self.folder,
+            projection=self._cache,
+            policy=_POLICY,
+        )
+
+    # --- Commands
+
+    async def execute(self, call: Call) -> Any:
+        """Decide a call at most once, and return or raise its decision. See ``Store.execute``."""
+        keys = keys_of(call.named)
+        for _ in range(_CHOICES_MAX):
+            decider = _Decider(call, keys, self._cache)
+            outcome = await self._write(call, keys, decider)
+            if isinstance(outcome, loop.Done) and outcome.source is loop.ResponseSource.FRESH:
+                if decider.rejection is not None:
+                    raise decider.rejection
+                return _build_result(
+                    call, decider.groups, dict(zip(keys, outcome.results[1:], strict=True))
+                )
+            if isinstance(outcome, loop.Fault) and outcome.kind is loop.FaultKind.CLOSED:
+                # The log accepts no write that names a deleted aggregate, so the receipt goes alone.
+                outcome = await self._write(
+                    call, (), lambda _: loop.Accept((_encode_receipt(call, {}, erased()),))
+                )
+            if not isinstance(outcome, loop.CommandRejected):
+                return await self._repeat(call, await self._find_receipt(call, outcome))
+            if decider.rejection is not None:
+                raise decider.rejection
+            keys = keys_of(decider.groups)
+        raise unavailable("The related aggregates keep changing.", KeyProblem)
+
+    def _write(
+        self, call: Call, keys: Sequence[AggregateKey], decide: Callable[[Any], loop.Decision]
+    ) -> Awaitable[loop.CommandOutcome[Folded, Folded]]:
+        command: loop.Command[Folded, Folded] = loop.Command(
+            event_id=call.request_id,
+            fingerprint=call.fingerprint,
+            targets=(self._receipt_key(call), *keys),
+            decide=decide,
+            respond=lambda _key, folded, _version: folded,
+            may_skip_targets=True,
+        )
+        return self._loop.execute(command)
+
+    def _receipt_key(self, call: Call) -> AggregateKey:
+        return AggregateKey(self._names.org, INTERNAL, call.request_id)
+
+    async def _find_receipt(
+        self, call: Call, outcome: loop.CommandOutcome[Folded, Folded]
+    ) -> Receipt:
+        """Return the receipt of a key that has been decided, or raise the reason why there is none."""
+        found: object = outcome
+        if outcome.applied is loop.Applied.APPLIED and not isinstance(outcome, loop.Done):
+            found = await self._loop.read_state(self._receipt_key(call))
+        match found:
+            case loop.Done((Folded(Receipt() as receipt), *_)) | loop.StateAt(
+                Folded(Receipt() as receipt)
+            ):
+                if receipt.fingerprint == call.fingerprint:
+                    return receipt
+            case loop.Fault(applied=loop.Applied.NOT_APPLIED) if found is outcome:
+                _raise_fault(found)
+            case loop.KeyReused():
+                pass
+            case _:
+                raise unavailable(repr(outcome), KeyProblem)
+        detail = "This idempotency key was already used for a different request."
+        raise KeyProblem("idempotency_key_reused", detail, status=422)
+
+    async def _repeat(self, call: Call, receipt: Receipt) -> Any:
+        """Return or raise a decision that is already committed."""
+        if receipt.rejection is not None:
+            raise await self._rebuild_rejection(call, receipt, *receipt.rejection)
+        try:
+            groups = call.named
+            if any(target._choose for target in call.targets):
+                groups = call.choose(await self._read_at(keys_of(groups), receipt, _BEFORE))
+            return _build_result(
+                call, groups, await self._read_at(keys_of(groups), receipt, _AFTER)
+            )
+        except Exception as error:  # the application's code may have changed in any way
+            _raise_if_transient(error)
+            detail = "This request was executed, but its result is no longer available."
+            # Not a 4xx, which a client would take as proof that nothing was executed.
+            raise KeyProblem("result_unavailable", detail, status=500) from error
+
+    async def _rebuild_rejection(
+        self, call: Call, receipt: Receipt, code: str, status: int
+    ) -> Rejected:
+        """Return a stored rejection with its details, which may be personal and are not stored.
+
+        The same states give them again, unless the command has changed or they were erased.
+        """
+        try:
+            states = await self._read_at(keys_of(call.named), receipt, _BEFORE)
+            groups = call.choose(states)
+            call.run(groups, await self._read_at(keys_of(groups), receipt, _BEFORE))
+        except Exception as error:  # noqa: BLE001  # the application's code may have changed in any way
+            _raise_if_transient(error)
+            if isinstance(error, Rejected) and (error.code, error.status, error.retryable) == (
+                code,
+                status,
+                False,
+            ):
+                return error
+        is_erased = (code, status) == (erased().code, erased().status)
+        return erased() if is_erased else Rejected(code, status=status)
+
+    async def _read_at(
+        self, keys: Sequence[AggregateKey], receipt: Receipt, when: int
+    ) -> dict[AggregateKey, Folded]:
+        """Return the states as they were before or after a decision."""
+        if any(key.id not in receipt.versions for key in keys):
+            raise ConfigurationError(
+                "The first call with this key named other aggregates. For the id of a new aggregate, "
+                "use store.new_id(key). To choose aggregates from a state, use related()."
+            )
+
+        async def read(key: AggregateKey) -> Folded:
+            version = receipt.versions[key.id][when]
+            if (
+                found := await self._rewind(key, await self._read(key), version)
+            ).version != version:
+                raise unavailable(f"Version {version} of {key} is not readable yet.")
+            return found
+
+        return dict(zip(keys, await _map_concurrently(read, keys), strict=True))
+
+    # --- Reads
+
+    async def load(self, target: AnyTarget, group: Group) -> Any:
+        """Return the states of a target's aggregates. See ``Store.load``."""
+
+        async def load_one(address: Address) -> Loaded[Any]:
+            folded = await self._read(address.key)
+            if isinstance(version := target._expected, int):
+                if not 0 <= version <= folded.version:
+                    detail = f"The {address.aggregate.name} has no version {version}."
+                    raise Rejected("not_found", detail, status=404)
+                folded = await self._rewind(address.key, folded, version)
+            target._check(folded.version)
+            return Loaded(address.id, folded.version, folded.state)
+
+        found = await _map_concurrently(load_one, list(group.values()))
+        return shape(target, dict(zip(group, found, strict=True)))
+
+    async def read_latest(self, key: AggregateKey) -> loop.StateAt[Folded]:
+        """Return an aggregate's current state, with the version that the log expects in a write.
+
+        Raises:
+            Problem: The aggregate was erased, or the log is unavailable.
+        """
+        found = await self._loop.read_state(key)
+        if isinstance(found, loop.Unavailable):
+            raise unavailable(found.detail)
+        if isinstance(found, loop.Fault):
+            _raise_fault(found)
+        if found.state.is_erased:
+            raise erased()
+        return found
+
+    async def _read(self, key: AggregateKey) -> Folded:
+        return (await self.read_latest(key)).state
+
+    async def _rewind(self, key: AggregateKey, latest: Folded, version: int) -> Folded:
+        if latest.version <= version:
+            return latest
+        with reading():
+            return await self._cache.replay(key, version)
+
+    async def read_history(self, key: AggregateKey) -> list[model.Batch]:
+        """Return all writes to an aggregate. Raise ``Rejected`` if they have been deleted."""
+        with reading():
+            with suppress(AggregateMissingError):
+                return [batch async for batch in self._cache.read_batches(key)]
+            details = await self._find_details(key)
+        if details is not None and details.is_deleted:
+            raise erased()
+        return []
+
+    async def _find_details(self, key: AggregateKey) -> model.Details | None:
+        with suppress(AggregateMissingError):
+            return await self.log.details(key, timeout_s=TIMEOUT_S)
+        return None
+
+    # --- Erasure
+
+    async def close_aggregate(self, key: AggregateKey) -> list[model.Batch]:
+        """Make every later command on an aggregate fail, and return the writes that it still has.
+
+        This also creates an aggregate that has no events, so that the log can delete it permanently.
+        """
+        event = model.Event.new(ERASING, b"", client_seq=0, event_id=None)
+        write = model.Write(self._names.client_id, (model.Part(key, (event,), None, True, False),))
+        with reading(), suppress(AggregateClosedError, AggregateMissingError):
+            await self.log.write(write, timeout_s=TIMEOUT_S)
+            return [batch async for batch in self._cache.read_batches(key)]
+        return []
+
+    async def delete_aggregate(self, key: AggregateKey) -> bool:
+        """Delete a closed aggregate and its snapshots. Return whether they have left the storage."""
+        with reading():
+            for each in (self._names.snapshots_of(key), key):
+                part = model.DeletePart(each, None, allow_recreate=False, allow_continuation=False)
+                with suppress(AggregateMissingError):
+                    delete = model.Delete(self._names.client_id, (part,))
+                    await self.log.delete(delete, timeout_s=TIMEOUT_S)
+            return await self.log.reclaim()
+
+
+def _build_result(
+    call: Call, groups: Sequence[Group], states: Mapping[AggregateKey, Folded]
+) -> Any:
+    def load(address: Address) -> Loaded[Any]:
+        return Loaded(address.id, states[address.key].version, states[address.key].state)
+
+    results = [
+        shape(target, {id: load(address) for id, address in group.items()})
+        for target, group in zip(call.targets, groups, strict=True)
+    ]
+    return tuple(results) if call.is_tuple else results[0]
+
+
+def _raise_if_transient(error: Exception) -> None:
+    if type(error) is Problem and error.retryable:
+        raise unavailable(str(error), KeyProblem) from error
+
+
+def _raise_fault(fault: loop.Fault) -> NoReturn:
+    if fault.kind is loop.FaultKind.CLOSED:
+        raise erased()
+    if fault.kind is loop.FaultKind.UNDECODABLE:
+        raise UndecodableEventError(fault.detail.partition(": ")[2])  # without the log's key
+    raise StorageError(fault.detail)
+
+
+async def _map_concurrently(read: Callable[[T], Awaitable[U]], items: Sequence[T]) -> list[U]:
+    if len(items) == 1:  # without the cost of a task
+        return [await read(items[0])]
+    found: list[U] = []
+    for at in range(0, len(items), _READS_MAX):
+        found += await asyncio.gather(*map(read, items[at : at + _READS_MAX]))
+    return found

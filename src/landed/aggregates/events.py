@@ -1,0 +1,171 @@
+"""``AggregateEvent``: a committed event, as handlers, projections and ``history`` see it."""
+
+from __future__ import annotations
+
+import typing
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Any, ClassVar, Final, NamedTuple
+from uuid import UUID, uuid5
+
+import msgspec
+
+from landed._internal.errors import ConfigurationError
+from landed.aggregates.model import ERASING, UNCHANGED, Aggregate, Envelope, Names
+from landed.aggregates.states import open_event
+from landed.aggregates.values import dump_value
+from landed.inbox.events import DeliveredEvent, IdentityRule
+from landed.log.ids import AggregateKey
+from landed.log.model import Batch
+from landed.worker.functions import FunctionSpec
+from landed.worker.registry import ReceivedEvent, T
+
+SOURCE: Final = "aggregates"
+"""The name of the handlers' source, of its cursor and of its worker queue."""
+_EPOCH: Final = datetime.fromtimestamp(0, UTC)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AggregateEvent(ReceivedEvent[T]):
+    """A committed event of an aggregate. Annotate a parameter as ``AggregateEvent[Redeemed]``.
+
+    Attributes:
+        data: The event, as an instance of its class, after any upcasts.
+        aggregate_id: The aggregate's id, as a string.
+        version: The aggregate's version after this event, starting at 1.
+        id: A UUID string that is unique to the event. Use it as the key of a job, an effect or a command.
+        type: The stored names of the aggregate and the event, such as ``card.redeemed``.
+        object: The event's fields as a dict of JSON values.
+        tenant: The aggregate's tenant, as which a handler runs. None for a shared aggregate.
+        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or a device.
+    """
+
+    is_unique_occurrence: ClassVar[bool] = True
+
+    aggregate_id: str
+    version: int
+    caller: str | None
+
+    @property
+    def at(self) -> datetime:
+        """The time at which the log stored the event, in UTC."""
+        return _EPOCH + timedelta(microseconds=self.occurred_us or 0)
+
+
+class StoredEvent(msgspec.Struct):
+    """An event with its fields still encoded. The inbox stores this as JSON for the handlers."""
+
+    event: Envelope
+    version: int
+
+    def convert(self, aggregate: Aggregate[Any, Any]) -> dict[str, Any]:
+        """Return the fields that an ``AggregateEvent`` takes from this event.
+
+        Raises:
+            UndecodableEventError: The event does not fit its class.
+        """
+        data = aggregate._decode(self.event, self.version)
+        document = dump_value(data)
+        return {
+            "aggregate_id": self.event.id,
+            "version": self.version,
+            "caller": self.event.caller,
+            "object": document,
+            "body": document,
+            "data": data,
+        }
+
+
+class LoggedEvent(NamedTuple):
+    """One event of a write, with its place in the log."""
+
+    id: UUID
+    event_type: str
+    subject: str
+    occurred_us: int
+    stored: StoredEvent
+
+    def as_delivered(self) -> DeliveredEvent:
+        """Return the event in the form that the inbox stores."""
+        return DeliveredEvent(
+            event_source=SOURCE,
+            id=str(self.id),
+            identity_rule=IdentityRule.FIELD,
+            type=self.event_type,
+            subject=self.subject,
+            occurred_us=self.occurred_us,
+            content_type="application/json",
+            data=msgspec.json.encode(self.stored),
+        )
+
+    def decode(self, aggregate: Aggregate[Any, Any]) -> AggregateEvent[Any]:
+        """Return the event as a projection receives it. No field depends on when it is applied.
+
+        Raises:
+            UndecodableEventError: The event does not fit its class.
+        """
+        return AggregateEvent(
+            source=SOURCE,
+            event_source=SOURCE,
+            id=str(self.id),
+            type=self.event_type,
+            schema_version=None,
+            subject=self.subject,
+            receipt_id=self.id,
+            received_us=self.occurred_us,
+            occurred_us=self.occurred_us,
+            origin="live",
+            tenant=self.stored.event.tenant,
+            **self.stored.convert(aggregate),
+        )
+
+
+def read_events(names: Names, name: str, key: AggregateKey, batch: Batch) -> Iterator[LoggedEvent]:
+    """Yield the events of one write to an aggregate of the kind ``name``.
+
+    Raises:
+        UndecodableEventError: Another writer has stored something that is not such an event.
+    """
+    for event in batch.events:
+        if event.type_major not in (ERASING, UNCHANGED):
+            stored = open_event(names, name, key, event)
+            yield LoggedEvent(
+                # A version recurs after a restore, but not with the same time and request.
+                uuid5(key.id, f"{event.event_seq}@{batch.server_ms}/{event.event_id}"),
+                f"{name}.{stored.name}",
+                f"{name}/{stored.id}",
+                batch.server_ms * 1000,
+                StoredEvent(stored, event.event_seq),
+            )
+
+
+def select_events(aggregate: object, kinds: Sequence[object]) -> list[str]:
+    """Return the stored names of the event classes that were passed to ``on``, or of all of them.
+
+    Raises:
+        ConfigurationError: There is no aggregate, or a class is not one of its events.
+    """
+    if not isinstance(aggregate, Aggregate):
+        raise ConfigurationError(
+            f"on() takes an aggregate and its event classes, not {aggregate!r}. Write "
+            "on(cards, Redeemed)."
+        )
+    known = aggregate._events
+    if others := [kind for kind in kinds if kind not in known.values()]:
+        raise ConfigurationError(
+            f"{getattr(others[0], '__name__', others[0])} is not an event of {aggregate.name}. Its "
+            f"events are {', '.join(kind.__name__ for kind in known.values())}."
+        )
+    return [name for name, kind in known.items() if kind in kinds or not kinds]
+
+
+def check_event_parameter(spec: FunctionSpec) -> None:
+    """Raise ``ConfigurationError`` unless a function takes one ``AggregateEvent``."""
+    annotation = spec.parameters[0].annotation if len(spec.parameters) == 1 else None
+    if (typing.get_origin(annotation) or annotation) not in (Any, AggregateEvent, ReceivedEvent):
+        raise ConfigurationError(
+            f"{spec.name} handles an aggregate's event, but its parameters do not match. Write "
+            f"`{spec.name}(event: AggregateEvent[...], db: "
+            f"{'AsyncSession' if spec.is_async else 'Session'})`, and read event.data."
+        )

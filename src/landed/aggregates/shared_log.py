@@ -1,0 +1,225 @@
+"""``SharedLog``, which lets all threads and event loops of a process use one open log.
+
+A log is bound to one event loop, but an application may have many (one per test) or none (Flask).
+All callers therefore submit their work to one loop in a background thread. A server's loop lasts as
+long as the application, so it can host the log instead and avoid the thread switches.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+import threading
+from collections.abc import AsyncIterator, Callable, Coroutine
+from concurrent.futures import Future
+from contextlib import asynccontextmanager
+from typing import Any, Final, TypeVar
+
+from landed._internal.errors import (
+    ConfigurationError,
+    IncompatibleStorageError,
+    LandedError,
+    Problem,
+    StorageDamagedError,
+    StorageInUseError,
+    StorageRejectedError,
+    import_optional,
+)
+from landed.aggregates.commands import Executor, unavailable
+from landed.log.client.base import Log
+from landed.log.commands.transitions import StepResult, after_read
+from landed.log.connect import connect
+from landed.log.postgres.dsn import require_driver
+
+T = TypeVar("T")
+Work = Callable[[Executor], Coroutine[Any, Any, T]]
+
+_LOOPS: Final = import_optional("uvloop") or asyncio
+"""Cross-thread wakeups are half the cost of a request, and uvloop needs fewer system calls for
+them.
+"""
+_NEEDS_OPERATOR: Final = (
+    IncompatibleStorageError,
+    StorageDamagedError,
+    StorageInUseError,
+    StorageRejectedError,
+)
+_LOG: Final = logging.getLogger("landed")
+
+
+class SharedLog:
+    """An application's event log, which is opened on first use.
+
+    Args:
+        url: A URL accepted by ``landed.connect``, or a function that returns one.
+        create_executor: Called with the log each time that it is opened.
+        auto_migrate: Whether to create missing tables on PostgreSQL.
+
+    Raises:
+        ConfigurationError: The URL is for PostgreSQL, and the driver is not installed.
+    """
+
+    def __init__(
+        self,
+        url: str | Callable[[], str],
+        create_executor: Callable[[Log], Executor],
+        *,
+        auto_migrate: bool,
+    ) -> None:
+        if isinstance(url, str) and url.startswith("postgres"):
+            require_driver()  # fail at startup instead of on the first request
+        self._url = url
+        self._create_executor = create_executor
+        self._auto_migrate = auto_migrate
+        self._starting = threading.Lock()
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._thread: threading.Thread | None = None
+        self._pid = 0
+        self._is_hosted = False
+        """True if the log runs on a server's event loop instead of its own."""
+        self.on_first_use: list[Callable[[Log], Coroutine[Any, Any, None]]] = []
+        """Each runs before any work, until it has succeeded once."""
+        self._tasks: set[asyncio.Future[Any]] = set()
+
+    @asynccontextmanager
+    async def host_on_current_loop(self) -> AsyncIterator[None]:
+        """Run the event log's I/O on the current asyncio loop during an ``async with`` block.
+
+        By default, that I/O runs in a background thread, which costs a thread switch per call. An
+        in-memory log is not moved, because reopening it would lose its events.
+        """
+        if self._is_hosted or self.resolve_url().startswith("memory"):
+            yield
+            return
+        await self.close()
+        with self._starting:
+            self._begin(asyncio.get_running_loop(), threading.current_thread())
+            self._is_hosted = True
+        try:
+            yield
+        finally:
+            await self.close()
+
+    async def run(self, work: Work[T], problem: type[Problem] | None = Problem) -> T:
+        """Call the async function ``work`` with the ``Executor``, and return its result.
+
+        It runs on the event loop that owns the log's connection. Cancelling the caller does not
+        cancel it.
+
+        Raises:
+            Problem: The log cannot be opened now, but a retry may succeed. Its class is ``problem``.
+            LandedError: The log cannot be opened for another reason, or ``problem`` is ``None``.
+            Exception: Any exception that ``work`` raises.
+        """
+        running: asyncio.Future[T]
+        if self._is_hosted and asyncio.get_running_loop() is self._loop:
+            running = asyncio.ensure_future(self._with_executor(work, problem))
+            self._tasks.add(running)  # the event loop holds only weak references to tasks
+            running.add_done_callback(self._tasks.discard)
+        else:
+            running = asyncio.wrap_future(self._submit(work, problem))
+        running.add_done_callback(_retrieve_exception)  # the caller may have been cancelled
+        return await asyncio.shield(running)
+
+    async def run_on_log(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> T:
+        """Call the async function ``work`` with the open ``Log``, and return its result."""
+        return await self.run(lambda executor: work(executor.log), None)
+
+    def run_sync(self, work: Work[T], problem: type[Problem] = Problem) -> T:
+        """Run the async function ``work`` from synchronous code, and return its result.
+
+        ``work`` receives the application's ``Executor``.
+        """
+        return self._submit(work, problem).result()
+
+    async def close(self) -> None:
+        """Close the log. The next operation reopens it."""
+        with self._starting:
+            loop, self._loop = self._loop, None
+            was_hosted, self._is_hosted = self._is_hosted, False
+        if loop is None or loop.is_closed() or self._pid != os.getpid():
+            return
+        if loop is asyncio.get_running_loop():
+            await self._close_log()
+        else:
+            await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self._close_log(), loop))
+        if not was_hosted:
+            loop.call_soon_threadsafe(loop.stop)
+
+    def _submit(self, work: Work[T], problem: type[Problem] | None) -> Future[T]:
+        if self._loop is not None and threading.current_thread() is self._thread:
+            raise ConfigurationError(
+                "A blocking call would stop the event loop that the log runs on. In an `async def`, "
+                "write `await store.execute(...)` or `await store.load(...)`. A command cannot use the "
+                "store, so pass it all of its aggregates."
+            )
+        with self._starting:
+            # The thread does not survive a fork, and a server's loop may close without notice.
+            is_there = self._loop is not None and not self._loop.is_closed()
+            if not is_there or self._pid != os.getpid():
+                loop, self._is_hosted = _LOOPS.new_event_loop(), False
+                thread = threading.Thread(
+                    target=_run_event_loop,
+                    args=(loop,),
+                    name="landed log",
+                    daemon=True,
+                )
+                self._begin(loop, thread)
+                thread.start()
+            assert self._loop is not None
+            return asyncio.run_coroutine_threadsafe(self._with_executor(work, problem), self._loop)
+
+    def _begin(self, loop: asyncio.AbstractEventLoop, thread: threading.Thread) -> None:
+        self._loop, self._thread, self._pid = loop, thread, os.getpid()
+        self._log: Log | None = None
+        self._opening = asyncio.Lock()
+
+    async def _with_executor(self, work: Work[T], problem: type[Problem] | None) -> T:
+        try:
+            await self._open()
+        except LandedError as error:
+            is_transient = after_read(error) is StepResult.READ_FAILED
+            if problem is None or not is_transient or isinstance(error, _NEEDS_OPERATOR):
+                raise
+            # The response does not have the reason, which may also be a wrong address.
+            _LOG.warning("The event log cannot be opened: %s", error)
+            raise unavailable(str(error), problem) from error
+        return await work(self._executor)
+
+    async def _open(self) -> None:
+        if self._log is None:
+            async with self._opening:
+                if self._log is None:
+                    log = await self._connect()
+                    self._executor = self._create_executor(log)
+                    self._log = log
+        if self.on_first_use:
+            for callback in self.on_first_use:
+                await callback(self._executor.log)
+            self.on_first_use = []
+
+    def resolve_url(self) -> str:
+        """Return the log's URL."""
+        return self._url if isinstance(self._url, str) else self._url()
+
+    async def _connect(self) -> Log:
+        url = self.resolve_url()
+        if url.startswith("postgres") and not self._auto_migrate:
+            return await connect(url, migrate="off")
+        return await connect(url)
+
+    async def _close_log(self) -> None:
+        async with self._opening:
+            if self._log is not None:
+                await self._log.close()
+
+
+def _retrieve_exception(ended: asyncio.Future[Any]) -> None:
+    if not ended.cancelled():
+        ended.exception()
+
+
+def _run_event_loop(loop: asyncio.AbstractEventLoop) -> None:
+    with asyncio.Runner(loop_factory=lambda: loop):  # cancels what is left, such as a watch
+        loop.run_forever()

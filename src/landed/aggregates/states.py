@@ -1,0 +1,272 @@
+"""How states are computed and cached: the ``Domain`` and the ``Projection`` of ``SafeLoop``."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+import msgspec
+
+from landed._internal.errors import ConfigurationError, LandedError
+from landed.aggregates.model import (
+    ERASING,
+    EVENT,
+    RECEIPT,
+    SNAPSHOT,
+    UNCHANGED,
+    Aggregate,
+    Envelope,
+    Names,
+    decode_envelope,
+)
+from landed.log.client.base import Log, batches_of
+from landed.log.errors import (
+    AggregateMissingError,
+    TrimmedError,
+    UndecodableEventError,
+    VersionConflictError,
+)
+from landed.log.ids import AggregateKey, EventId
+from landed.log.model import Batch, Event, Part, Read, ReadFilters, Trim, Write
+from landed.log.model.validation import build_epoch_guard
+from landed.log.projections import Advance, Domain, MemoryProjection, View
+
+TIMEOUT_S: Final = 5.0
+"""The time limit of one read or write."""
+STATES_MAX: Final = 10_000
+"""The number of cached states. An evicted one is loaded from the log again."""
+SNAPSHOT_EVERY: Final = 100
+"""The number of writes to an aggregate between two snapshots."""
+_SNAPSHOTS_KEPT: Final = 2
+"""The older one serves a retry from before the newer, and the other release during a deploy."""
+_LOG: Final = logging.getLogger("landed")
+
+
+class Receipt(msgspec.Struct, frozen=True, array_like=True):
+    """The one decision of an idempotency key. It has no personal data, so it is never erased."""
+
+    fingerprint: bytes
+    versions: dict[UUID, tuple[int, int]]
+    """The version of each aggregate before and after the decision, by the id of its key in the log."""
+    rejection: tuple[str, int] | None
+    """The code and the status."""
+
+
+_decode_receipt: Final = msgspec.msgpack.Decoder(Receipt).decode
+
+
+class Folded(NamedTuple):
+    """The state of an aggregate, or the receipt of a key."""
+
+    state: Any
+    version: int
+    """The number of events. The log's own version counts writes."""
+    is_erased: bool = False
+
+
+class _Snapshot(msgspec.Struct):
+    snapshot_version: int
+    state: Any
+    version: int
+    log_version: int
+    client_seq: int
+
+
+def open_event(names: Names, name: str, key: AggregateKey, event: Event) -> Envelope:
+    """Return the envelope of an event that is stored for the aggregate ``key`` of the kind ``name``.
+
+    Raises:
+        UndecodableEventError: Another writer has stored it, and it is not an event of that aggregate.
+    """
+    with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        stored = decode_envelope(event.value)
+        if event.type_major == EVENT and names.key_of(name, stored.id, stored.tenant) == key:
+            return stored
+    raise UndecodableEventError(
+        f"Version {event.event_seq} of the {name} with the key {key} is not one of its events. Write "
+        "to an aggregate only through the Store, and on a device with Store.encode.",
+        version=event.event_seq,
+    )
+
+
+class Folder:
+    """The ``Domain`` of all aggregates of one application. No other code computes a state."""
+
+    def __init__(self, names: Names, aggregates: Mapping[bytes, Aggregate[Any, Any]]) -> None:
+        self._names = names
+        self._aggregates = aggregates
+
+    def aggregate_of(self, key: AggregateKey) -> Aggregate[Any, Any] | None:
+        """Return the kind of aggregate that a key belongs to, or ``None`` for a receipt."""
+        return self._aggregates.get(key.packed[16:32])
+
+    def initial(self, key: AggregateKey, /) -> Folded:
+        """Return the state without any event."""
+        aggregate = self.aggregate_of(key)
+        return Folded(None if aggregate is None else aggregate._initial, 0)
+
+    def fold(self, before: Folded, event: Event, key: AggregateKey, /) -> Folded:
+        """Return the state after an event. A new event is decoded from its bytes too.
+
+        Raises:
+            UndecodableEventError: A stored event does not fit its class, or ``evolve`` fails for it.
+            ConfigurationError: ``evolve`` fails for a new event.
+        """
+        if (aggregate := self.aggregate_of(key)) is None:
+            return Folded(_decode_receipt(event.value), 1)
+        if before.is_erased or event.type_major == UNCHANGED:
+            return before
+        if event.type_major == ERASING:
+            return Folded(None, before.version, is_erased=True)
+        stored, version = open_event(self._names, aggregate.name, key, event), before.version + 1
+        decoded, is_stored = aggregate._decode(stored, version), event.event_seq > 0
+        try:
+            return Folded(aggregate._apply(before.state, decoded, is_stored=is_stored), version)
+        except Exception as error:  # even a Rejected, because a fact cannot be rejected
+            failure = (
+                f"evolve failed for version {version} of {aggregate.name}/{stored.id}, the event "
+                f"{stored.name!r}: {type(error).__name__}: {str(error).rstrip('.')}."
+            )
+            if is_stored:
+                message = f"{failure} It must accept every stored event."
+                raise UndecodableEventError(message, version=version) from error
+            raise ConfigurationError(f"{failure} Check rules in the command.") from error
+
+    def fingerprint_of(self, event: Event, key: AggregateKey, /) -> bytes | None:
+        """Return the hash of the call that wrote a receipt. Other events do not have it."""
+        if event.type_major != RECEIPT or self.aggregate_of(key) is not None:
+            return None
+        return _decode_receipt(event.value).fingerprint
+
+
+class States(MemoryProjection[Folded]):
+    """The cache of states, which starts from snapshots.
+
+    It has no results of requests, because a receipt in the log recognizes a retry permanently.
+
+    Attributes:
+        epoch: The log's id and restore epoch. ``None`` for a server that has only Celeriant's protocol.
+    """
+
+    def __init__(self, log: Log, names: Names, folder: Folder) -> None:
+        super().__init__(aggregates_max=STATES_MAX)
+        self.epoch: tuple[UUID, int] | None = None
+        self._event_log = log
+        self._names = names
+        self._folder = folder
+
+    async def load(
+        self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[Folded], /
+    ) -> tuple[View[Folded], ...]:
+        """Return the cached states, and take those that are missing from their snapshots."""
+        del event_id
+        views, epoch = await super().load(keys, None, domain), self.epoch
+        if not (
+            missing := [
+                one.key for one in views if not one.version and self._has_snapshots(one.key)
+            ]
+        ):
+            return views
+        for key in missing:
+            if (snapshot := await self._find_snapshot(key, None)) and self.epoch == epoch:
+                await super().advance(snapshot)
+        return await super().load(keys, None, domain)
+
+    async def advance(self, step: Advance[Folded], /) -> bool:
+        """Cache a state that was read from the log. After a long replay, store a snapshot."""
+        if self._folder.aggregate_of(step.key) is None:
+            return True
+        is_cached = await super().advance(step._replace(entries=()))
+        if is_cached and step.version - step.base >= SNAPSHOT_EVERY:
+            await self._save_snapshot(step)
+        return is_cached
+
+    async def record(self, steps: Sequence[Advance[Folded]], /) -> None:
+        """Cache the states that a command has written, and store the snapshots that are due."""
+        steps = [one._replace(entries=()) for one in steps if self._folder.aggregate_of(one.key)]
+        await super().record(steps)
+        for step in steps:
+            if step.version % SNAPSHOT_EVERY == 0:
+                await self._save_snapshot(step)
+
+    async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
+        """Drop all states if the log was restored or replaced."""
+        await super().bind_log(log_id=log_id, restore_epoch=restore_epoch)
+        self.epoch = log_id, restore_epoch
+
+    def read_batches(self, key: AggregateKey, first_version: int = 1) -> AsyncIterator[Batch]:
+        """Yield an aggregate's writes from a version of the log on."""
+        read = partial(self._event_log.read, timeout_s=TIMEOUT_S)
+        return batches_of(Read(key, ReadFilters(first_version)), read)
+
+    async def replay(self, key: AggregateKey, version: int) -> Folded:
+        """Return the state after ``version`` events, or after all if the log has fewer."""
+        folded, first_version = self._folder.initial(key), 1
+        if not version:
+            return folded
+        if self._has_snapshots(key) and (snapshot := await self._find_snapshot(key, version)):
+            folded, first_version = snapshot.state, snapshot.version + 1
+        async for batch in self.read_batches(key, first_version):
+            for event in batch.events:
+                if folded.version == version:
+                    return folded
+                folded = self._folder.fold(folded, event, key)
+        return folded
+
+    # --- Snapshots
+
+    def _has_snapshots(self, key: AggregateKey) -> bool:
+        aggregate = self._folder.aggregate_of(key)
+        return aggregate is not None and aggregate._snapshot_version is not None
+
+    async def _find_snapshot(
+        self, key: AggregateKey, version_max: int | None
+    ) -> Advance[Folded] | None:
+        """Return the newest snapshot that has this release's version and fields, and is not too new."""
+        aggregate, place = self._folder.aggregate_of(key), self._names.snapshots_of(key)
+        assert aggregate is not None
+        try:
+            details = await self._event_log.details(place, timeout_s=TIMEOUT_S)
+            batches = [one async for one in self.read_batches(place, details.first_version)]
+        except (AggregateMissingError, TrimmedError):
+            return None
+        for batch in reversed(batches):
+            with suppress(TypeError, ValueError, AttributeError):  # the state's fields have changed
+                found = msgspec.json.decode(batch.events[0].value, type=_Snapshot)
+                is_usable = version_max is None or found.version <= version_max
+                if is_usable and found.snapshot_version == aggregate._snapshot_version:
+                    state = aggregate._codec.freeze(aggregate._codec.load(found.state))
+                    folded = Folded(state, found.version)
+                    return Advance(key, 0, folded, found.log_version, found.client_seq, 0, ())
+        return None
+
+    async def _save_snapshot(self, step: Advance[Folded]) -> None:
+        """Store a snapshot. A failure is only logged, because a command may already be committed."""
+        aggregate, log = self._folder.aggregate_of(step.key), self._event_log
+        if aggregate is None or aggregate._snapshot_version is None or step.state.is_erased:
+            return
+        place, client_id = self._names.snapshots_of(step.key), self._names.client_id
+        guards: tuple[Part, ...] = ()
+        if self.epoch is not None:  # so that no snapshot follows an erasure or a restore
+            unchanged = Part(step.key, (), step.version, False, False)
+            guards = unchanged, build_epoch_guard(self._names.org, *self.epoch)
+        try:
+            state, version = aggregate._codec.dump(step.state.state), step.state.version
+            snapshot = _Snapshot(
+                aggregate._snapshot_version, state, version, step.version, step.client_seq
+            )
+            event = Event.new(SNAPSHOT, msgspec.json.encode(snapshot), client_seq=0, event_id=None)
+            write = Write(client_id, (Part(place, (event,), None, True, False), *guards))
+            await log.write(write, timeout_s=TIMEOUT_S)
+            newest = (await log.details(place, timeout_s=TIMEOUT_S)).version
+            if newest > _SNAPSHOTS_KEPT:
+                keep_from = newest - _SNAPSHOTS_KEPT + 1
+                await log.trim(Trim(place, keep_from, client_id), timeout_s=TIMEOUT_S)
+        except VersionConflictError:
+            pass  # the aggregate has moved on, and a later snapshot will follow
+        except (LandedError, TypeError, ValueError, AttributeError, RecursionError) as error:
+            _LOG.warning("A snapshot of a %s was not stored: %s", aggregate.name, error)

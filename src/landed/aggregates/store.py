@@ -1,0 +1,520 @@
+"""``Store``: the aggregates of one application, with their commands, handlers and projections."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from datetime import timedelta
+from functools import cached_property, partial
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Final,
+    NamedTuple,
+    TypeVar,
+    TypeVarTuple,
+    Unpack,
+    cast,
+    overload,
+)
+from uuid import UUID
+
+from landed._internal.config import is_django_project
+from landed._internal.errors import ConfigurationError, KeyProblem, Rejected
+from landed._internal.fingerprint import digest_parts
+from landed._internal.process import run_coroutine
+from landed.aggregates.commands import AnyTarget, Call, Executor, Group, erased, locate
+from landed.aggregates.events import AggregateEvent, read_events
+from landed.aggregates.handlers import AggregateHandlers
+from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
+from landed.aggregates.projections import Projections, TableProjection, reject_running_loop
+from landed.aggregates.shared_log import SharedLog, Work
+from landed.aggregates.urls import NO_LOG, default_django_log_url, default_log_url
+from landed.aggregates.values import Event
+from landed.app import Extension, Landed, engine_of
+from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
+from landed.log.ids import AggregateKey
+from landed.worker.functions import LimitOptions
+from landed.worker.transactions import check_outside_projection
+
+if TYPE_CHECKING:
+    from starlette.types import ASGIApp
+
+F = TypeVar("F", bound=Callable[..., Any])
+Args = TypeVarTuple("Args")
+# What a command receives (I) and returns (O) for each target, and the result of each (R).
+I1 = TypeVar("I1")
+I2 = TypeVar("I2")
+I3 = TypeVar("I3")
+O1 = TypeVar("O1")
+O2 = TypeVar("O2")
+O3 = TypeVar("O3")
+R1 = TypeVar("R1")
+R2 = TypeVar("R2")
+R3 = TypeVar("R3")
+
+EXTENSION: Final = "aggregates"
+
+
+class EncodedEvent(NamedTuple):
+    """An event of an aggregate, as the first arguments of a device queue's ``enqueue``."""
+
+    key: AggregateKey
+    type_major: int
+    value: bytes
+
+
+class Store:
+    """The aggregates of an application, which are stored in an event log. See docs/guides/aggregates.md.
+
+    Create one at import time. It opens the log on first use, and ``landed`` closes it. It works from any
+    thread and event loop, and each method that does I/O has a blocking form whose name ends in ``_sync``.
+    With ``Landed(tenants=...)``, each call addresses the aggregates of the current tenant.
+
+    Args:
+        landed: The application. Its name is part of every key in the log.
+        log: The log's URL: ``memory:`` or ``sqlite:///file`` for one process, and ``postgresql://…`` or
+            ``landed://host`` for several. Defaults to the schema ``landed`` of the application's
+            PostgreSQL database, or to a second file next to its SQLite file.
+
+    Raises:
+        ConfigurationError: There is no URL and no database, or the application already has a store.
+    """
+
+    def __init__(self, landed: Landed, log: str | None = None) -> None:
+        if not isinstance(landed, Landed):
+            raise ConfigurationError(
+                f'Store takes the application, not {landed!r}. Write Store(Landed("shop", ...)).'
+            )
+        if find_store(landed) is not None:
+            raise ConfigurationError(f"{landed.name} already has a Store. Import that one.")
+        self._landed = landed
+        self._has_own_url = bool(log)
+        self._names = Names(landed.name)
+        self._aggregates: dict[bytes, Aggregate[Any, Any]] = {}
+        self._log = SharedLog(
+            log or _find_default_url(landed),
+            partial(Executor, names=self._names, aggregates=self._aggregates),
+            auto_migrate=landed._auto_migrate,
+        )
+        landed.extensions[EXTENSION] = Extension(
+            self, self._log.host_on_current_loop, self._log.close
+        )
+
+    def aggregate(
+        self,
+        name: str,
+        initial: object,  # with S, mypy would infer one member of a union
+        evolve: Callable[[S, E], S],
+        *,
+        snapshot_version: int | None = None,
+        shared: bool = False,
+    ) -> Aggregate[S, E]:
+        """Define a kind of aggregate, such as ``store.aggregate("card", Card(), evolve)``.
+
+        Args:
+            name: 1 to 63 letters, digits, ``_`` and ``-``. Its events are stored under this name, so it
+                must not change.
+            initial: The state before the first event.
+            evolve: A pure function that takes a state and an event, and returns the next state. Its
+                annotations name the state's type and the union of all event classes. It must accept
+                every stored event.
+            snapshot_version: Store a snapshot after every 100 writes, so that a load replays only the
+                later ones. Raise this number whenever the state, ``evolve`` or an upcast changes.
+            shared: Whether all tenants use the same aggregates. It must not change.
+
+        Raises:
+            ConfigurationError: An argument is invalid, or the name is in use.
+        """
+        added = Aggregate(name, initial, evolve, snapshot_version=snapshot_version, shared=shared)
+        if self._aggregates.setdefault(self._names.type_of(name).bytes, added) is not added:
+            raise ConfigurationError(f"Two aggregates have the name {name}. Rename the new one.")
+        return added
+
+    # --- Commands
+
+    @overload
+    async def execute(
+        self,
+        on: Target[object, I1, O1, R1],
+        command: Callable[[I1, *Args], O1],
+        /,
+        *args: *Args,
+        key: Key,
+    ) -> R1: ...
+    @overload
+    async def execute(
+        self,
+        on: tuple[Target[object, I1, O1, R1], Target[I1, I2, O2, R2]],
+        command: Callable[[I1, I2, *Args], tuple[O1, O2]],
+        /,
+        *args: *Args,
+        key: Key,
+    ) -> tuple[R1, R2]: ...
+    @overload
+    async def execute(
+        self,
+        on: tuple[Target[object, I1, O1, R1], Target[I1, I2, O2, R2], Target[I1, I3, O3, R3]],
+        command: Callable[[I1, I2, I3, *Args], tuple[O1, O2, O3]],
+        /,
+        *args: *Args,
+        key: Key,
+    ) -> tuple[R1, R2, R3]: ...
+    async def execute(self, on: Any, command: Callable[..., Any], /, *args: *Args, key: Key) -> Any:
+        """Decide a command on the current states, and commit its events atomically.
+
+        A key gets one decision, permanently. A retry, in any process, returns the states as of that
+        decision or raises its rejection. The events commit only if no aggregate of the command has
+        changed since it was read. Otherwise the command runs again. Cancelling the call leaves the
+        outcome unknown.
+
+        Args:
+            on: ``cards[id]``, ``cards.many(ids)``, or a tuple of those and of ``stocks.related(...)``.
+                There are at most 2,000 aggregates in all.
+            command: A function without side effects. It takes one parameter for each member of ``on``,
+                and then ``args``. It returns a list of events, or for a tuple, the events of each member.
+            args: Plain data, such as numbers, strings, collections, dataclasses and Pydantic models.
+                Each run of the command gets a copy.
+            key: The result of ``Landed.idempotency_key`` in a route, or of ``Key.shared``.
+
+        Returns:
+            A ``Loaded`` for each aggregate, in the shape of ``on``.
+
+        Raises:
+            Rejected: The command raised it, now or for this key's first call, and no event was appended.
+                It is not stored if it is ``retryable``, or if its status is 401, 403, 408, 425, 429 or
+                5xx. Landed's own codes are ``not_found``, ``already_exists``, ``version_conflict``,
+                ``duplicate_aggregate``, ``too_many_aggregates`` and ``erased``.
+            KeyProblem: ``temporarily_unavailable`` (503) if the outcome is unknown or the log is busy, so
+                retry with the same key. ``idempotency_key_reused`` (422) if the key belongs to another
+                call. ``result_unavailable`` (500) if the key's events are committed, but the retry names
+                other aggregates or one of them was erased.
+            UndecodableEventError: A stored event does not fit its class or ``evolve``.
+            Exception: Any other exception of the command. This run has stored nothing.
+        """
+        return await self._log.run(self._prepare(on, command, args, key), KeyProblem)
+
+    @overload
+    def execute_sync(
+        self,
+        on: Target[object, I1, O1, R1],
+        command: Callable[[I1, *Args], O1],
+        /,
+        *args: *Args,
+        key: Key,
+    ) -> R1: ...
+    @overload
+    def execute_sync(
+        self,
+        on: tuple[Target[object, I1, O1, R1], Target[I1, I2, O2, R2]],
+        command: Callable[[I1, I2, *Args], tuple[O1, O2]],
+        /,
+        *args: *Args,
+        key: Key,
+    ) -> tuple[R1, R2]: ...
+    @overload
+    def execute_sync(
+        self,
+        on: tuple[Target[object, I1, O1, R1], Target[I1, I2, O2, R2], Target[I1, I3, O3, R3]],
+        command: Callable[[I1, I2, I3, *Args], tuple[O1, O2, O3]],
+        /,
+        *args: *Args,
+        key: Key,
+    ) -> tuple[R1, R2, R3]: ...
+    def execute_sync(self, on: Any, command: Callable[..., Any], /, *args: *Args, key: Key) -> Any:
+        """Decide a command and commit its events. This is the blocking form of ``execute``."""
+        return self._log.run_sync(self._prepare(on, command, args, key), KeyProblem)
+
+    def new_id(self, key: Key, name: str = "") -> UUID:
+        """Return an id for a new aggregate. Every retry of the key gets the same one, unlike ``uuid4()``.
+
+        Pass a different ``name`` for each aggregate that one command creates.
+        """
+        request_id = self._identify(check_key(key), self._find_tenant())
+        return self._names.derive("new", str(request_id), name)
+
+    def _prepare(
+        self, on: Any, command: Callable[..., Any], args: tuple[Any, ...], key: Key
+    ) -> Work[Any]:
+        """Check a call on its caller's thread, and return the work that executes it."""
+        check_outside_projection("execute a command")
+        check_key(key)
+        targets: Sequence[AnyTarget] = on if isinstance(on, tuple) and on else (on,)
+        tenant = self._find_tenant(targets, key)
+        named = [self._locate(target, tenant) for target in targets]
+        if targets[0]._choose is not None:
+            raise TypeError(
+                "related() chooses from the first state: (carts[id], stocks.related(...))."
+            )
+        described = [
+            f"{target._aggregate.name} {target._expected} {sorted(one.id for one in group.values())!a}"
+            for target, group in zip(targets, named, strict=True)
+        ]
+        fingerprint = bind_call(key, command, (described, args))
+        call = Call(
+            self._names,
+            targets,
+            named,
+            isinstance(on, tuple),
+            command,
+            args,
+            tenant,
+            key.caller,
+            self._identify(key, tenant),
+            # The key is part of the hash, so that equal requests cannot be recognized in the log.
+            self._landed._key_store.protect(digest_parts(ascii(key.value).encode(), fingerprint))[
+                :16
+            ],
+        )
+
+        async def execute(executor: Executor) -> Any:
+            result = await executor.execute(call)
+            mark_decided(key)
+            return result
+
+        return execute
+
+    def _identify(self, key: Key, tenant: str | None) -> UUID:
+        """Return the id of a key's receipt."""
+        return self._names.derive("receipt", key.value, key.caller, key.caller and tenant)
+
+    # --- Reads
+
+    async def load(self, on: Target[object, Any, Any, R1], /) -> R1:
+        """Return the current state of ``cards[id]``, or with ``cards[id].at(version)`` an earlier one.
+
+        For ``cards.many(ids)``, the result is a dict by id, and is not one consistent snapshot. Never
+        decide on a loaded state, because it can change before the command runs.
+
+        Raises:
+            Rejected: ``not_found`` (404) for a version that the aggregate has not reached, or
+                ``erased`` (410).
+            Problem: ``temporarily_unavailable`` (503) if the log cannot be read.
+            UndecodableEventError: A stored event does not fit its class or ``evolve``.
+        """
+        loaded: R1 = await self._log.run(self._prepare_load(on))
+        return loaded
+
+    def load_sync(self, on: Target[object, Any, Any, R1], /) -> R1:
+        """Return the state of an aggregate. This is the blocking form of ``load``."""
+        loaded: R1 = self._log.run_sync(self._prepare_load(on))
+        return loaded
+
+    def _prepare_load(self, target: AnyTarget) -> Work[Any]:
+        group = self._locate(target, self._find_tenant([target]))
+        if target._choose is not None:
+            raise TypeError(
+                "related() is for a command. To load several aggregates, use many(ids)."
+            )
+        return lambda executor: executor.load(target, group)
+
+    async def history(self, ref: Ref[Any, E], /) -> list[AggregateEvent[E]]:
+        """Return an aggregate's events, oldest first, each with its version, time and caller.
+
+        With ``cards[id].at(version)``, the list ends at that version. It raises like ``load``.
+        """
+        return await self._log.run(partial(self._read_history, ref, self._address(ref)))
+
+    def history_sync(self, ref: Ref[Any, E], /) -> list[AggregateEvent[E]]:
+        """Return an aggregate's events. This is the blocking form of ``history``."""
+        return self._log.run_sync(partial(self._read_history, ref, self._address(ref)))
+
+    async def _read_history(
+        self, ref: Ref[Any, E], address: Address, executor: Executor
+    ) -> list[AggregateEvent[E]]:
+        key, aggregate = address.key, address.aggregate
+        batches = await executor.read_history(key)
+        if any(batch.events[0].type_major == ERASING for batch in batches):
+            raise erased()
+        logged = [
+            one for each in batches for one in read_events(self._names, aggregate.name, key, each)
+        ]
+        if isinstance(version := ref._expected, int):
+            if not 0 <= version <= len(logged):
+                raise Rejected(
+                    "not_found", f"The {aggregate.name} has no version {version}.", status=404
+                )
+            del logged[version:]
+        ref._check(len(logged))
+        # The log also numbers the marks that stand for "no event" on a Celeriant server.
+        return [replace(one.decode(aggregate), version=at) for at, one in enumerate(logged, 1)]
+
+    # --- Erasure
+
+    async def erase(self, ref: Ref[Any, Any], /) -> bool:
+        """Delete an aggregate's events and snapshots permanently. If the call fails, repeat it.
+
+        Every later use of the id is rejected with ``erased`` (410). The handlers of ``on`` still get its
+        last events, and projections get ``on_erased``. Idempotency keys stay used.
+
+        Returns:
+            Whether the data has left the storage. A log server removes it later, on its own schedule.
+
+        Raises:
+            Problem: ``temporarily_unavailable`` (503). The aggregate may be closed, but is not deleted.
+        """
+        check_outside_projection("erase an aggregate")
+        address = self._address(ref)
+        if ref._expected is not None:
+            raise TypeError("An erasure has no condition. Write store.erase(cards[id]).")
+        batches = await self._log.run(lambda executor: executor.close_aggregate(address.key))
+        if "_handlers" in vars(self):
+            await self._handlers.queue_last_events(address, batches)
+        return await self._log.run(lambda executor: executor.delete_aggregate(address.key))
+
+    def erase_sync(self, ref: Ref[Any, Any], /) -> bool:
+        """Delete an aggregate permanently. This is the blocking form of ``erase``."""
+        reject_running_loop("store.erase")
+        return run_coroutine(self.erase(ref))
+
+    # --- Handlers and projections
+
+    def on(
+        self,
+        aggregate: Aggregate[Any, Any],
+        /,
+        *events: type[Event],
+        name: str | None = None,
+        aliases: Iterable[str] = (),
+        **limits: Unpack[LimitOptions],
+    ) -> Callable[[F], F]:
+        """Register a handler ``(event: AggregateEvent, db)``, as in ``@store.on(cards, Redeemed)``.
+
+        A worker runs it once per event, in one transaction. The events of one aggregate are handled in
+        order, across all handlers. If the handler raises, it is rolled back and retried.
+
+        Args:
+            aggregate: The kind of aggregate.
+            events: Its event classes. By default, all of them.
+            name: The name under which its work is stored. Defaults to the function's name.
+            aliases: Former names of the handler. Work that is stored under them is handled too.
+            limits: ``retries``, ``backoff``, ``timeout`` and ``concurrency``. See :class:`landed.worker.LimitOptions`.
+
+        Raises:
+            ConfigurationError: An event, an option or the function's signature is invalid.
+        """
+        return self._handlers.on(aggregate, events, name=name, aliases=aliases, limits=limits)
+
+    def projection(
+        self,
+        name: str,
+        *,
+        version: int,
+        reset: Callable[..., Any],
+        timeout: timedelta | float | None = None,
+    ) -> TableProjection:
+        """Create a read model, which a worker fills from the log. See docs/guides/projections.md.
+
+        Args:
+            name: Identifies its cursor, so it must not change. 1 to 100 characters.
+            version: Raise it whenever a function changes what it writes. The new release then stops
+                the projection and opens an incident, until you rebuild it.
+            reset: A function ``(db)`` that deletes everything that the projection has written. It runs
+                before the first event, and at the beginning of each rebuild.
+            timeout: The time limit of one transaction, 30 seconds by default.
+
+        Raises:
+            ConfigurationError: An argument is invalid, or another projection has the name.
+        """
+        return self._projections.add(name, version=version, reset=reset, timeout=timeout)
+
+    @cached_property
+    def _handlers(self) -> AggregateHandlers:
+        return AggregateHandlers(self._landed.runtime, self._log, self._names)
+
+    @cached_property
+    def _projections(self) -> Projections:
+        return Projections(self._landed.runtime, self._log, self._names, self._address)
+
+    # --- Offline writers
+
+    def encode(self, ref: Ref[Any, E], event: E, /) -> EncodedEvent:
+        """Encode an event for a device queue: ``queue.enqueue(*store.encode(meters[id], Used(3)))``.
+
+        This does no I/O. The event is appended without a command or a version check, so ``evolve`` must
+        accept it in every state.
+
+        Raises:
+            TypeError: The event is not one of the aggregate's.
+        """
+        key, aggregate, id, tenant = self._address(ref)
+        return EncodedEvent(key, EVENT, aggregate._encode(event, id, tenant, None))
+
+    def browser_sync(
+        self,
+        *,
+        key: Callable[[Any, str], Ref[Any, Any] | AggregateKey | None],
+        check: Callable[[Any, str, str, Any], Any] | None = None,
+    ) -> ASGIApp:
+        """Create the ASGI application through which web pages send the events that they queued offline.
+
+        Experimental: this may change in any release.
+
+        Mount it in FastAPI, as in ``app.mount("/offline", store.browser_sync(...))``. It serves its script
+        at ``/offline/queue.js``. Pages read through your own routes. See docs/guides/browser.md.
+
+        Args:
+            key: Maps ``(user, name)``, where the page chooses ``name``, to the aggregate that stores the
+                events. With a reference such as ``lists[name]``, the page can append any of its events
+                that ``evolve`` accepts, and no command runs. Return an ``AggregateKey`` to accept any
+                JSON, or ``None`` to deny access.
+            check: Validates ``(user, name, event, data)``, and raises ``Rejected`` to reject the
+                event. It runs again when a page resends an event, so it must have no side effects.
+
+        Raises:
+            ConfigurationError: The application has no ``caller``.
+        """
+        from landed.aggregates.browser import Gateway  # noqa: PLC0415  # needs FastAPI
+
+        if (caller := self._landed._caller) is None:
+            raise ConfigurationError(
+                "browser_sync must know the caller, so that one user's events are never saved as "
+                'another\'s. Write Landed(..., caller=current_user), or caller="anonymous".'
+            )
+        return Gateway(self._names, self._log, self._address, caller=caller, key=key, check=check)
+
+    # --- Addresses
+
+    def _find_tenant(
+        self, targets: Sequence[object] = (None,), key: Key | None = None
+    ) -> str | None:
+        """Return the current tenant. Shared aggregates need none, except with a request's key."""
+        is_shared = all(isinstance(one, Target) and one._aggregate._is_shared for one in targets)
+        if is_shared and (key is None or key.caller is None):
+            return None
+        return self._landed._key_store.find_tenant("An aggregate")
+
+    def _locate(self, target: object, tenant: str | None) -> Group:
+        if not isinstance(target, Target):
+            raise TypeError(
+                "Expected aggregates such as cards[id] or cards.many(ids), or for a command a tuple of "
+                f"them, but got {type(target).__name__}."
+            )
+        aggregate = target._aggregate
+        if aggregate not in self._aggregates.values():
+            raise ConfigurationError(f"The aggregate {aggregate.name} belongs to another Store.")
+        return locate(self._names, aggregate, target._ids, tenant)
+
+    def _address(self, ref: object) -> Address:
+        if not isinstance(ref, Ref):
+            raise TypeError(f"Expected one aggregate, such as cards[id], not {type(ref).__name__}.")
+        (address,) = self._locate(ref, self._find_tenant([ref])).values()
+        return address
+
+
+def find_store(landed: Landed) -> Store | None:
+    """Return an application's store, if it has one."""
+    extension = landed.extensions.get(EXTENSION)
+    return None if extension is None else cast("Store", extension.owner)
+
+
+def _find_default_url(landed: Landed) -> str | Callable[[], str]:
+    """Return the URL of the log in the application's database, or a function that finds it later."""
+    engine, sessions = landed._worker_engine, landed._key_store.sessions
+    if (flask_database := landed._flask_database) is not None:
+        return lambda: default_log_url(engine or flask_database.engine) or ""
+    if sessions is None and is_django_project():
+        return partial(default_django_log_url, landed._using, landed.close_sync)
+    if (url := default_log_url(engine or engine_of(sessions))) is None:
+        raise ConfigurationError(NO_LOG)
+    return url

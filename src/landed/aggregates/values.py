@@ -1,0 +1,473 @@
+"""``Value`` and ``Event``: deeply immutable records with a closed set of field types, and their JSON."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+import math
+import re
+import sys
+import typing
+from collections import abc
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextvars import ContextVar
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from enum import Enum
+from functools import partial
+from types import NoneType, UnionType
+from typing import Any, ClassVar, Final, NamedTuple, NoReturn, Self, dataclass_transform
+from uuid import UUID
+
+import msgspec
+
+Upcast = Callable[[dict[str, Any]], dict[str, Any]]
+Convert = Callable[[Any], Any]
+
+IS_REPLAYING: Final = ContextVar("landed_replaying", default=False)
+"""True while ``evolve`` applies a stored event. It then skips the type check of each member of a
+collection, which would make a replay quadratic. That check changes no value, and ran when the
+event was new."""
+
+NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,63}")
+"""The stored name of an event, a value or an aggregate."""
+_TAG: Final = "_type"
+"""The JSON member that names the class of a union's value. No field starts with an underscore."""
+_SUPPORTED: Final = (
+    "Use str, int, bool, float, bytes, Decimal, UUID, date, time, datetime, timedelta, an Enum, a "
+    "Literal, a Value, a union of Values, X | None, tuple[X, ...], frozenset[X] or Mapping[K, X]."
+)
+_INSTEAD: Final = {list: "tuple[X, ...]", set: "frozenset[X]", dict: "Mapping[K, X]"}
+_EMPTY_FACTORIES: Final = (dict, list, set, tuple, frozenset)
+_RESERVED: Final = ("__init__", "__new__", "__post_init__", "__eq__", "__slots__")
+
+
+class FrozenMap(dict[Any, Any]):
+    """The value of a ``Mapping`` field. It is a ``dict``, so that every JSON encoder accepts it."""
+
+    __slots__ = ()
+
+    def _reject(self, *_: object, **__: object) -> NoReturn:
+        raise TypeError("This mapping is read-only. Build a new one: {**old, key: value}.")
+
+    __setitem__ = __delitem__ = __ior__ = _reject
+    clear = pop = popitem = setdefault = update = _reject
+
+    def __hash__(self) -> int:  # type: ignore[override]
+        return hash(frozenset(self.items()))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return FrozenMap, (dict(self),)
+
+
+def _same(value: Any) -> Any:
+    return value
+
+
+class Codec(NamedTuple):
+    """The check and the JSON form of one annotation."""
+
+    freeze: Convert
+    """Returns a value in its immutable form, or raises ``TypeError``."""
+    dump: Convert = _same
+    """Converts a frozen value to JSON data."""
+    load: Convert = _same
+    """Converts JSON data to a value that ``freeze`` can check."""
+    only_checks: bool = True
+    """Whether ``freeze`` always returns its argument."""
+    valid_types: frozenset[type] = frozenset()
+    """The classes whose instances need no other check."""
+
+
+class _ValueType(type):
+    """The metaclass that makes each subclass of ``Value`` a frozen dataclass with slots.
+
+    ``__init_subclass__`` cannot add slots. Without them, ``vars(state)`` would expose a cached state.
+    """
+
+    def __new__(
+        cls,
+        title: str,
+        bases: tuple[type, ...],
+        namespace: dict[str, Any],
+        *,
+        name: str | None = None,
+        upcasts: Sequence[Upcast] = (),
+        kw_only: bool = False,
+    ) -> Any:
+        if namespace.get("__module__") == __name__ or "__dataclass_fields__" in namespace:
+            return super().__new__(cls, title, bases, namespace)  # the latter is dataclass's copy
+        _check_definition(title, bases, namespace, name, upcasts)
+        plain: Any = super().__new__(cls, title, bases, namespace)
+        for field, annotation in inspect.get_annotations(plain).items():
+            default = namespace.get(field)
+            if type(default) in _INSTEAD and "ClassVar" not in str(annotation):
+                # A dataclass rejects a mutable default, although each instance would freeze a copy.
+                factory: Any = _Constant(default)
+                setattr(plain, field, dataclasses.field(default_factory=factory))
+        made = dataclasses.dataclass(frozen=True, slots=True, kw_only=kw_only)(plain)
+        made.__landed_name__, made.__landed_upcasts__ = name, tuple(upcasts)
+        made.__landed_fields__ = _compile_fields(made, sys._getframe(1).f_locals)
+        return made
+
+
+@dataclass_transform(frozen_default=True, field_specifiers=(dataclasses.field,))
+class Value(metaclass=_ValueType):
+    """The base class of an aggregate's state, and of the records inside states and events.
+
+    A subclass is a frozen dataclass, so ``dataclasses.replace`` and ``asdict`` work. Each field is
+    checked whenever an instance is built. A list becomes a tuple, a dict becomes read-only, and a
+    ``datetime`` keeps its UTC offset but not its time zone.
+
+    A field is a ``str``, ``int``, ``bool``, ``float``, ``bytes``, ``Decimal``, ``UUID``, ``date``,
+    ``time``, ``datetime`` or ``timedelta``, an ``Enum`` of strings or integers, a ``Literal``, another
+    ``Value``, a union of them, ``X | None``, a ``tuple``, a ``frozenset`` or a ``Mapping``. In a union,
+    a ``Value`` is stored with the name of its class, or with ``name`` in ``class Cash(Value, name="cash")``.
+
+    Raises:
+        TypeError: At import, a field has another type. Later, a value does not fit its field.
+    """
+
+    __slots__ = ()
+    __landed_fields__: ClassVar[Mapping[str, Codec]] = {}
+    __landed_name__: ClassVar[str | None] = None
+    __landed_upcasts__: ClassVar[tuple[Upcast, ...]] = ()
+
+    def __post_init__(self) -> None:
+        for name, codec in self.__landed_fields__.items():
+            value = getattr(self, name)
+            try:
+                frozen = codec.freeze(value)
+            except TypeError as error:
+                raise TypeError(f"{type(self).__name__}.{name}: {error}") from None
+            if frozen is not value:
+                object.__setattr__(self, name, frozen)
+
+    def __deepcopy__(self, memo: object) -> Self:
+        return self
+
+
+class Event(Value):
+    """The base class of an event, such as ``class Redeemed(Event, name="redeemed")``.
+
+    ``name`` is stored, so the class can be renamed or moved. It has 1 to 63 letters, digits, ``_`` and ``-``.
+
+    A field that is ``None`` is not stored, so a new ``X | None`` field needs nothing else. For any other
+    change of the fields, append a function to ``upcasts=[...]``. It takes the JSON of an event that was
+    written before that function was added, as a dict, and returns the new JSON.
+    """
+
+    __slots__ = ()
+
+
+class _Constant(NamedTuple):
+    """The factory of a default that was written as a list, a set or a dict."""
+
+    value: object
+
+    def __call__(self) -> Any:
+        return self.value
+
+
+def _check_definition(
+    title: str,
+    bases: tuple[type, ...],
+    namespace: Mapping[str, Any],
+    name: str | None,
+    upcasts: Sequence[Upcast],
+) -> None:
+    if other := [base for base in bases if not isinstance(base, _ValueType)]:
+        raise TypeError(f"{title} can inherit only from Value classes, not {other[0].__name__}.")
+    if reserved := [member for member in _RESERVED if member in namespace]:
+        raise TypeError(
+            f"{title} cannot define {reserved[0]}, because a replay builds it again from stored "
+            "fields. Check rules in a command, and build instances in a classmethod."
+        )
+    if name is not None and not NAME.fullmatch(name):
+        raise TypeError(
+            f"The name of {title} has 1 to 63 letters, digits, _ and -, unlike {name!r}."
+        )
+    if upcasts and not any(issubclass(base, Event) for base in bases):
+        raise TypeError(f"{title} is not an Event. Add the upcast to each event that contains it.")
+    if callable(upcasts) or not all(map(callable, upcasts)):
+        raise TypeError(f"The upcasts of {title} must be a list of functions: upcasts=[add_till].")
+
+
+def _compile_fields(kind: Any, scope: Mapping[str, Any]) -> dict[str, Codec]:
+    try:
+        hints = typing.get_type_hints(kind, localns={**scope, kind.__name__: kind})
+    except NameError as error:
+        raise TypeError(f"{kind.__name__}: {error}. Define that class first.") from None
+    codecs = {}
+    for field in dataclasses.fields(kind):
+        try:
+            if field.name.startswith("_") or not (field.init and field.compare):
+                raise TypeError("Every field is stored and compared, so it cannot be private.")  # noqa: TRY301
+            factory: Any = field.default_factory
+            if not (
+                isinstance(factory, _Constant)
+                or factory in (dataclasses.MISSING, *_EMPTY_FACTORIES)
+            ):
+                raise TypeError("A default must be a constant. Create this value in a command.")  # noqa: TRY301
+            codecs[field.name] = codec = compile_codec(hints[field.name])
+            if field.default is not dataclasses.MISSING:
+                codec.freeze(field.default)
+            elif factory is not dataclasses.MISSING:
+                codec.freeze(factory())
+        except TypeError as error:
+            raise TypeError(f"{kind.__name__}.{field.name}: {error}") from None
+    return codecs
+
+
+# --- The JSON of a ``Value``
+
+
+def dump_value(value: Value) -> dict[str, Any]:
+    """Return a value's fields as JSON data, without those that are ``None``."""
+    return {
+        name: codec.dump(member)
+        for name, codec in value.__landed_fields__.items()
+        if (member := getattr(value, name)) is not None
+    }
+
+
+def load_value(kind: type[Value], data: Any) -> Any:
+    """Build a value from JSON data. An absent field is ``None``, and never gets its default.
+
+    Raises:
+        TypeError: A field is unknown, missing or invalid.
+    """
+    fields, members = kind.__landed_fields__, {}
+    if type(data) is not dict:
+        raise TypeError(f"{kind.__name__} is stored as an object, not as {type(data).__name__}.")
+    for name, member in data.items():
+        if member is None:
+            continue
+        if name not in fields:
+            raise TypeError(f"{kind.__name__} has no field {name!r}.")
+        try:
+            members[name] = fields[name].load(member)
+        except (TypeError, ValueError, AttributeError) as error:
+            raise TypeError(f"{kind.__name__}.{name}: {error}") from None
+    if len(members) < len(fields):
+        members = dict.fromkeys(fields) | members
+    return kind(**members)
+
+
+# --- The codec of each annotation
+
+
+def members_of(hint: Any) -> tuple[Any, ...]:
+    """Return the members of a union, or any other annotation alone, without aliases."""
+    while hasattr(hint, "__supertype__") or type(hint).__name__ == "TypeAliasType":
+        hint = getattr(hint, "__supertype__", None) or hint.__value__  # NewType, or `type X = ...`
+    if typing.get_origin(hint) not in (typing.Union, UnionType):
+        return (NoneType if hint is None else hint,)
+    return tuple(member for one in typing.get_args(hint) for member in members_of(one))
+
+
+def compile_codec(annotation: Any) -> Codec:
+    """Return the codec of an annotation. Raise ``TypeError`` if it is not supported."""
+    members = members_of(annotation)
+    if len(members) > 1:
+        some = [member for member in members if member is not NoneType]
+        codec = compile_codec(some[0]) if len(some) == 1 else _union(some)
+        return codec if len(some) == len(members) else _optional(codec)
+    (hint,) = members
+    origin, arguments = typing.get_origin(hint), typing.get_args(hint)
+    if origin is typing.Literal:
+        return _literal(arguments)
+    if origin in (abc.Sequence, frozenset, abc.Set) or (
+        origin is tuple and arguments[1:] == (...,)
+    ):
+        is_set = origin in (frozenset, abc.Set)
+        return _collection(frozenset if is_set else tuple, compile_codec(arguments[0]))
+    if origin is tuple and arguments:
+        return _fixed_tuple([compile_codec(argument) for argument in arguments])
+    if origin is abc.Mapping and arguments:
+        return _mapping(arguments[0], compile_codec(arguments[1]))
+    if isinstance(hint, _ValueType):
+        return _of_types([hint], dump_value, partial(load_value, hint))  # type: ignore[arg-type]
+    if isinstance(hint, type) and issubclass(hint, Enum):
+        if not all(type(member.value) in (str, int) for member in hint):
+            raise TypeError(f"The values of the Enum {hint.__name__} must be strings or integers.")
+        return _of_types([hint], lambda member: member.value, hint)
+    if isinstance(hint, type) and hint in _SCALARS:
+        return _SCALARS[hint]
+    name = hint.__name__ if isinstance(hint, type) else hint
+    instead = _INSTEAD.get(origin or hint)
+    raise TypeError(
+        f"{name} is not supported. {f'Write {instead}. ' if instead else ''}{_SUPPORTED}"
+    )
+
+
+def _wrong(expected: str, value: object) -> NoReturn:
+    # The value is left out, because it may be personal.
+    raise TypeError(
+        f"Expected {expected}, but got {'None' if value is None else type(value).__name__}."
+    )
+
+
+def _exactly(*kinds: type) -> Convert:
+    expected = " or ".join(kind.__name__ for kind in kinds)
+    return lambda value: value if type(value) in kinds else _wrong(expected, value)
+
+
+def _of_types(kinds: Sequence[type], dump: Convert = _same, load: Convert = _same) -> Codec:
+    return Codec(_exactly(*kinds), dump, load, valid_types=frozenset(kinds))
+
+
+def _optional(some: Codec) -> Codec:
+    def or_none(convert: Convert) -> Convert:
+        return lambda value: None if value is None else convert(value)
+
+    converters = or_none(some.freeze), or_none(some.dump), or_none(some.load)
+    return Codec(*converters, some.only_checks, some.valid_types | {NoneType})
+
+
+def _union(kinds: Sequence[Any]) -> Codec:
+    if not all(isinstance(kind, _ValueType) for kind in kinds):
+        raise TypeError("A union can contain only Value classes and None. Wrap each member in one.")
+    tags = {kind: kind.__landed_name__ or kind.__name__ for kind in kinds}
+    by_tag = {tag: kind for kind, tag in tags.items()}
+    if len(by_tag) < len(tags):
+        raise TypeError("Two classes of this union have the same name. Give one of them name=.")
+
+    def load(data: dict[str, Any]) -> Any:
+        fields = {**data}
+        if (kind := by_tag.get(fields.pop(_TAG, None))) is None:
+            raise TypeError(f"Its {_TAG!r} is {data.get(_TAG)!r}, and not one of {list(by_tag)}.")
+        return load_value(kind, fields)
+
+    return _of_types(kinds, lambda one: {_TAG: tags[type(one)], **dump_value(one)}, load)
+
+
+def _literal(options: Sequence[Any]) -> Codec:
+    if not all(type(one) in (str, int, bool, NoneType) for one in options):
+        raise TypeError("A Literal can contain only strings, integers, booleans and None.")
+    allowed = [(type(one), one) for one in options]
+    expected = f"one of {list(options)}"
+    return Codec(
+        lambda value: value if (type(value), value) in allowed else _wrong(expected, value)
+    )
+
+
+def _freeze_all(item: Codec, values: Iterable[Any]) -> Iterable[Any]:
+    """Return the frozen members of a collection. That is ``values`` itself if none can change."""
+    if not item.only_checks:
+        return map(item.freeze, values)
+    if not (IS_REPLAYING.get() or item.valid_types.issuperset(map(type, values))):
+        for value in values:
+            item.freeze(value)
+    return values
+
+
+def _collection(kind: Any, item: Codec) -> Codec:
+    check = _exactly(*((tuple, list) if kind is tuple else (frozenset, set)))
+    check_stored = _exactly(list)
+
+    def dump(values: Iterable[Any]) -> list[Any]:
+        dumped = list(map(item.dump, values))
+        return dumped if kind is tuple else sorted(dumped, key=msgspec.json.encode)
+
+    return Codec(
+        lambda values: kind(_freeze_all(item, check(values))),
+        dump,
+        lambda data: kind(map(item.load, check_stored(data))),
+        only_checks=False,
+    )
+
+
+def _fixed_tuple(items: Sequence[Codec]) -> Codec:
+    check = _exactly(tuple, list)
+
+    def each(converters: Sequence[Convert], values: Any) -> tuple[Any, ...]:
+        if len(check(values)) != len(converters):
+            raise TypeError(f"Expected {len(converters)} members, but got {len(values)}.")
+        return tuple([convert(value) for convert, value in zip(converters, values, strict=True)])
+
+    freezers, dumpers, loaders, *_ = zip(*items, strict=True)
+    return Codec(partial(each, freezers), partial(each, dumpers), partial(each, loaders), False)
+
+
+def _mapping(key_hint: Any, item: Codec) -> Codec:
+    key, (kind, *others) = compile_codec(key_hint), members_of(key_hint)
+    options = [one.value for one in kind] if isinstance(kind, type(Enum)) else typing.get_args(kind)
+    stored = {type(one) for one in options} or {kind}
+    if others or not (stored in ({str}, {int}) or kind in (UUID, _CLOCK[0])):
+        raise TypeError("The key of a Mapping must be a str, an int, a UUID, a date or an Enum.")
+    parse: Convert = int if stored == {int} else _same
+
+    def freeze(members: Any) -> FrozenMap:
+        if not isinstance(members, Mapping):
+            _wrong("a mapping", members)
+        keys, values = members.keys(), members.values()
+        frozen = _freeze_all(key, keys), _freeze_all(item, values)
+        if frozen[0] is not keys or frozen[1] is not values:
+            return FrozenMap(zip(*frozen, strict=True))
+        return members if type(members) is FrozenMap else FrozenMap(members)
+
+    return Codec(
+        freeze,
+        lambda members: {str(key.dump(k)): item.dump(v) for k, v in members.items()},
+        lambda data: {key.load(parse(k)): item.load(v) for k, v in data.items()},
+        only_checks=False,
+    )
+
+
+# A tuple, because a frozen clock replaces the names of these classes in every module.
+_CLOCK: Final = (date, datetime)
+
+
+def _freeze_float(value: Any) -> float:
+    is_number = isinstance(value, float) or type(value) is int
+    return float(value) if is_number and math.isfinite(value) else _wrong("a finite float", value)
+
+
+def _freeze_decimal(value: Any) -> Any:
+    is_valid = type(value) is Decimal and value.is_finite()
+    return value if is_valid else _wrong("a finite Decimal", value)
+
+
+def _freeze_date(value: Any) -> Any:
+    is_valid = isinstance(value, _CLOCK[0]) and not isinstance(value, _CLOCK[1])
+    return value if is_valid else _wrong("date", value)
+
+
+def _freeze_datetime(value: Any) -> Any:
+    if not isinstance(value, _CLOCK[1]):
+        _wrong("datetime", value)
+    if not value.fold and (value.tzinfo is None or type(value.tzinfo) is timezone):
+        return value
+    offset = value.utcoffset()  # JSON has an offset, and no zone
+    return value.replace(tzinfo=None if offset is None else timezone(offset), fold=0)
+
+
+def _freeze_time(value: Any) -> Any:
+    is_valid = type(value) is time and value.tzinfo is None
+    return value if is_valid else _wrong("a time without a time zone", value)
+
+
+def _freeze_uuid(value: Any) -> Any:
+    return value if isinstance(value, UUID) else _wrong("UUID", value)  # drivers have subclasses
+
+
+def _format_iso(value: Any) -> Any:
+    return value.isoformat()
+
+
+def _in_msgspec(kind: type, freeze: Convert) -> Codec:
+    return Codec(freeze, msgspec.to_builtins, partial(msgspec.convert, type=kind))
+
+
+_SCALARS: Final[dict[type, Codec]] = {
+    **{kind: _of_types([kind]) for kind in (str, int, bool, NoneType)},
+    float: Codec(_freeze_float, only_checks=False),
+    bytes: _in_msgspec(bytes, _exactly(bytes)),
+    timedelta: _in_msgspec(timedelta, _exactly(timedelta)),
+    Decimal: _in_msgspec(Decimal, _freeze_decimal),
+    UUID: Codec(_freeze_uuid, str, UUID, valid_types=frozenset({UUID})),
+    date: Codec(_freeze_date, _format_iso, date.fromisoformat),
+    time: Codec(_freeze_time, _format_iso, time.fromisoformat),
+    datetime: Codec(_freeze_datetime, _format_iso, datetime.fromisoformat, only_checks=False),
+}

@@ -1,0 +1,144 @@
+"""Events of devices and browsers reach the same ``evolve``, handlers and projections as commands."""
+
+from __future__ import annotations
+
+import asyncio
+from uuid import uuid4
+
+import httpx
+import pytest
+from sqlalchemy.orm import Session
+
+from landed.aggregates import AggregateEvent, Event, Store, Value
+from landed.log.errors import UndecodableEventError
+from landed.log.offline import AsyncQueue
+from tests.both_databases.aggregates.shop import Card, Issued, issue
+from tests.both_databases.aggregates.test_commands import started
+from tests.both_databases.aggregates.test_event_handlers import Cards
+from tests.both_databases.sample_app import note
+
+pytestmark = pytest.mark.usefixtures("digest_key")
+
+
+class Browser:
+    """A page that sends its saved events as the JavaScript queue does."""
+
+    def __init__(self, store: Store, aggregate, *names: str, **data: object) -> None:
+        self.app = store.browser_sync(key=lambda _user, name: aggregate[name])
+        self.device, self.tried = str(uuid4()), 0
+        self.events = [
+            {"seq": seq, "id": str(uuid4()), "type": name, "ms": 1, "data": data}
+            for seq, name in enumerate(names, 1)
+        ]
+
+    async def send(self, first_seq: int = 1) -> tuple[int, str | None]:
+        body = {"user": "anonymous", "device": self.device, "name": "ours"}
+        body["tried"], self.tried = self.tried, len(self.events)
+        transport = httpx.ASGITransport(self.app)
+        async with httpx.AsyncClient(transport=transport, base_url="http://tests") as http:
+            body["events"] = self.events[first_seq - 1 :]
+            response = (await http.post("/events", json=body)).raise_for_status()
+        return response.json()["landed"], response.json().get("rejected", {}).get("code")
+
+
+async def send_from_device(store: Store, path, *encoded) -> None:
+    async def send(log) -> None:
+        async with await AsyncQueue.open(path) as queue:
+            await queue.enqueue(*encoded)
+            await queue.sync(log, timeout_s=30)
+
+    await store._log.run_on_log(send)
+
+
+def projected(app_db) -> Cards:
+    cards = Cards(app_db)
+    cards.record(Issued, name="handled")
+    cards.projection = cards.store.projection("notes", version=1, reset=lambda _db: None)
+
+    @cards.projection.on(cards.cards)
+    def project(event: AggregateEvent[Issued], db: Session) -> None:
+        db.execute(note(f"projected {event.aggregate_id} {event.data.cents}"))
+
+    return cards
+
+
+async def test_events_of_commands_devices_and_browsers_reach_evolve_handlers_and_projections(
+    app_db, tmp_path
+):
+    async with projected(app_db) as cards:
+        store, card = cards.store, cards.cards["ours"]
+        await cards.do(issue, "ours", 1)
+        await send_from_device(store, tmp_path / "queue", *store.encode(card, Issued(2)))
+        assert await Browser(store, cards.cards, "issued", cents=4).send() == (1, None)
+        await cards.do(issue, "ours", 8)
+        assert (await store.load(card)).state == Card(15)
+        assert [one.caller for one in await store.history(card)] == [None, None, "anonymous", None]
+        assert sorted(await cards.work_until(8)) == [
+            f"{by} ours {cents}" for by in ("handled", "projected") for cents in (1, 2, 4, 8)
+        ]
+
+
+async def test_a_devices_event_that_names_another_aggregate_is_not_applied(app_db, tmp_path):
+    async with projected(app_db) as cards:
+        store, (own, other) = cards.store, (cards.cards["own"], cards.cards["other"])
+        forged = store.encode(other, Issued(9))._replace(key=store.encode(own, Issued(9)).key)
+        await send_from_device(store, tmp_path / "queue", *forged)
+        await cards.do(issue, "other", 1)
+        assert await cards.work_until(1) == ["handled other 1"]
+        assert (await store.load(other)).state == Card(1)
+        with pytest.raises(UndecodableEventError, match="is not one of its events"):
+            await store.load(own)
+
+
+class Shopping(Value):
+    items: tuple[str, ...] = ()
+
+
+class Added(Event, name="added"):
+    item: str
+
+
+class Removed(Event, name="removed"):
+    item: str
+
+
+def evolve(shopping: Shopping, event: Added | Removed) -> Shopping:
+    items = list(shopping.items)
+    (items.append if isinstance(event, Added) else items.remove)(event.item)
+    return Shopping(tuple(items))
+
+
+async def test_a_browsers_event_is_rejected_if_evolve_raises():
+    async with started("memory:", caller="anonymous") as shop:
+        lists = shop.store.aggregate("list", Shopping(), evolve)
+        browser = Browser(shop.store, lists, "added", "removed", "removed", item="milk")
+        assert await browser.send() == (2, None)
+        assert await browser.send() == (2, None), "a retry after a lost response"
+        assert await browser.send(2) == (2, None), "a stored event is never rejected"
+        assert await browser.send(3) == (0, "event_not_applicable")
+        assert (await shop.store.load(lists["ours"])).version == 2
+
+
+async def test_a_browsers_event_is_rejected_if_it_does_not_fit_a_class_or_its_aggregate_is_erased():
+    async with started("memory:", caller="anonymous") as shop:
+        store, cards = shop.store, shop.cards
+        assert await Browser(store, cards, "unknown").send() == (0, "unknown_event")
+        for data in {"cents": "5"}, {"cents": 5, "other": 1}:
+            assert await Browser(store, cards, "issued", **data).send() == (0, "invalid_event")
+        await store.erase(cards["ours"])
+        assert await Browser(store, cards, "issued", cents=5).send() == (0, "erased")
+
+
+async def test_only_one_of_several_concurrent_browser_events_removing_the_same_item_is_accepted(
+    postgres_url,
+):
+    options = {"caller": "anonymous"}
+    async with started(postgres_url, **options) as one, started(postgres_url, **options) as other:
+        replicas = [(s.store, s.store.aggregate("list", Shopping(), evolve)) for s in (one, other)]
+        for store, lists in replicas:
+            await store.load(lists["ours"])
+        await Browser(*replicas[0], "added", item="milk").send()
+        browsers = [Browser(*replica, "removed", item="milk") for replica in replicas * 3]
+        results = await asyncio.gather(*[browser.send() for browser in browsers])
+        assert sorted(results) == [(0, "event_not_applicable")] * 5 + [(1, None)]
+        assert (await store.load(lists["ours"])).state == Shopping()

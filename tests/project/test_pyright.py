@@ -1,0 +1,15 @@
+"""pyright agrees with mypy about the calls of commands."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+
+def test_pyright_rejects_exactly_the_marked_calls_of_commands() -> None:
+    pytest.importorskip("pyright", reason="`make test-slow` installs it")
+    checked = Path(__file__).with_name("typed_aggregates.py")
+    command = [sys.executable, "-m", "pyright", "--pythonpath", sys.executable, str(checked)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=600)
+    assert done.returncode == 0, done.stdout + done.stderr
