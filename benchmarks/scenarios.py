@@ -19,7 +19,16 @@ from uuid import uuid4
 import httpx
 import psutil
 from benchmarks.bulk import TEMPLATE_KEYS, copy_tasks
-from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Deployment, Request, Server, wait_until
+from benchmarks.harness import (
+    WEBHOOK_SECRET,
+    App,
+    Bench,
+    Deployment,
+    Request,
+    Server,
+    cpu_time,
+    wait_until,
+)
 from benchmarks.report import Row, Sample
 from benchmarks.storage import KINDS
 from benchmarks.storage import measure as measure_storage
@@ -471,6 +480,46 @@ def log(bench: Bench) -> Iterator[Row]:
         yield Row(f"Event log appends, {title}", "per s", samples, "hand-written")
         samples = {**samples, "Landed": samples["SQLite"]}
         yield Row(f"Event log appends on SQLite, {title}", "per s", samples, "hand-written")
+
+
+@scenario
+def aggregates(bench: Bench) -> Iterator[Row]:
+    """The application's CPU per command, rebuilt event and load of a state with 4,000 members."""
+
+    def call(app: App, method: str, tasks: int = 1, **arguments: object) -> Sample:
+        with app.deployment.meter(tasks) as meter:
+            before = cpu_time(app.process.pid)
+            app.call(method, **arguments)
+            own_s = cpu_time(app.process.pid) - before
+        return Sample(1000 * own_s / tasks, meter.cpu().value)
+
+    def rebuild(app: App) -> Sample:
+        sample = call(app, "rebuild", events)
+        assert app.deployment.db.execute("SELECT sum(key) FROM results").fetchone() == (events,)
+        return sample
+
+    def load(app: App, **group: object) -> Sample:
+        app.call("forget")
+        return call(app, "load_group", **group)
+
+    other, count = "eventsourcing", bench.size(900, 300)
+    apps = {
+        library: bench.deploy(library).start_app(f"accounts:{library.capitalize()}Accounts")
+        for library in ("Landed", other)
+    }
+    for app in apps.values():
+        app.call("deposit", count=count)
+    samples = bench.interleave(apps, partial(call, method="deposit", tasks=count, count=count))
+    yield Row("A command on an aggregate", "ms CPU", samples, other, at_most=0.9)
+    events = count * (bench.rounds + 1)
+    yield Row(
+        "An event of a rebuild", "ms CPU", bench.interleave(apps, rebuild), other, at_most=1.03
+    )
+    for title, has_snapshot in (("without", False), ("with", True)):
+        for app in apps.values():
+            app.call("fill_group", members=4000, has_snapshot=has_snapshot)
+        samples = bench.interleave(apps, partial(load, members=4000, has_snapshot=has_snapshot))
+        yield Row(f"Loading 4,000 members {title} a snapshot", "ms CPU", samples, other)
 
 
 # --- Storage --------------------------------------------------------------------------------------
