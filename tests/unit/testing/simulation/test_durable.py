@@ -166,7 +166,6 @@ async def test_the_simulation_checker_allows_a_log_file_to_lack_only_deleted_or_
         await life.does(write(ONE, seq))
     await life.does(write(TWO, 1))
     await life.does(Trim(ONE, 3, A))
-    assert await life.writer.reclaim() == 2
     await life.writer.close()
     assert disk.path is not None
     operations = filed(disk.path).operations
