@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from contextvars import Context
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
@@ -14,7 +15,7 @@ from uuid import UUID
 from landed._internal.errors import ConfigurationError, Problem, StorageError, StorageInUseError
 from landed._internal.process import run_coroutine, running_loop
 from landed.aggregates.events import check_event_parameter, select_events
-from landed.aggregates.model import Address, Aggregate, Names, Ref
+from landed.aggregates.model import ERASING, Address, Aggregate, Names, Ref
 from landed.aggregates.projector import ERASED, Definition, Projector
 from landed.aggregates.shared_log import SharedLog
 from landed.aggregates.values import Event
@@ -23,6 +24,7 @@ from landed.db.database import Database
 from landed.log.client.base import Log
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
+from landed.log.model import Read, ReadFilters
 from landed.worker import projections
 from landed.worker.functions import FunctionSpec, Limits, inspect_function
 from landed.worker.registry import Registry
@@ -125,6 +127,7 @@ class TableProjection:
 
         Args:
             ref: The aggregate, such as ``cards[id]`` for its current version or ``cards[id].at(7)``.
+                After an erasure, ``cards[id]`` waits for ``on_erased``.
             timeout: The maximum wait in seconds.
 
         Raises:
@@ -166,11 +169,13 @@ class TableProjection:
             await asyncio.sleep(min(pause_s, left_s))
             pause_s = min(_POLL_MAX_S, pause_s * 1.25)
 
-    def _has_applied(self, key: AggregateKey, version: int, db: AppConnection) -> bool:
+    def _has_applied(self, key: AggregateKey, version: int | None, db: AppConnection) -> bool:
         # A rebuild empties the tables before it has deleted the versions of every tenant.
         if any(one.state.log is None for one in projections.load_cursors(db, self.name)):
             return False
         applied = projections.load_versions(db, self.name, [key.packed]).get(key.packed)
+        if version is None:  # erased
+            return applied is None
         return version <= (0 if applied is None else applied.version)
 
     # --- Rebuilding
@@ -187,6 +192,10 @@ class TableProjection:
         Raises:
             StorageError: The projection has stopped at an event, or made no progress for a minute.
         """
+        # As in a worker, the functions must not see the caller's tenant or its other context variables.
+        return await asyncio.create_task(self._rebuild(progress), context=Context())
+
+    async def _rebuild(self, progress: Callable[[RebuildProgress], object] | None) -> int:
         runtime, definition = self._runtime, self._definition
         await runtime.off_loop(runtime.prepare)
         database = runtime.database.for_worker()
@@ -297,12 +306,18 @@ class Projections:
             await asyncio.to_thread(self.runtime.prepare)
 
 
-async def _current_version(key: AggregateKey, timeout_s: float, log: Log) -> int:
+async def _current_version(key: AggregateKey, timeout_s: float, log: Log) -> int | None:
+    """Return the number of an aggregate's last event, or ``None`` if it is erased."""
+    timeout_s = max(timeout_s, WAIT_S)
     try:
-        details = await log.details(key, timeout_s=max(timeout_s, WAIT_S))
+        details = await log.details(key, timeout_s=timeout_s)
     except AggregateMissingError:
         return 0
-    return 0 if details.is_deleted else details.event_seq
+    with suppress(AggregateMissingError):
+        last = await log.read(Read(key, ReadFilters(details.version)), timeout_s=timeout_s)
+        if not any(one.events[0].type_major == ERASING for one in last.batches):
+            return details.event_seq
+    return None
 
 
 def _inspect(runtime: Runtime, function: Callable[..., Any], before: list[str]) -> FunctionSpec:

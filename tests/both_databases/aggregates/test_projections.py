@@ -518,11 +518,15 @@ async def test_erasing_an_aggregate_deletes_its_rows_from_the_projection_tables(
             key = release.store.encode(release.purses["a"], Frozen()).key
             await release.store._log.run(lambda executor: executor.close_aggregate(key))
             await release.work()
-            await release.projection.wait(release.purses["a"], timeout=0)
+            with pytest.raises(Problem, match="projection_behind"):
+                await release.projection.wait(release.purses["a"], timeout=0)
             assert (release.balances(), release.incidents()) == ({"a": -1, "b": 1}, [])
         await release.store.erase(release.purses["a"])
+        with pytest.raises(Problem, match="projection_behind"):
+            await release.projection.wait(release.purses["a"], timeout=0)
         await release.do(move, "b", 1)
         await release.work()
+        await release.projection.wait(release.purses["a"], timeout=0)
         assert (release.balances(), release.incidents()) == ({"b": 2}, [])
         with app_db.engine.connect() as conn:
             assert conn.scalars(select(projection_versions.c.aggregate_id)).all() == ["b"]

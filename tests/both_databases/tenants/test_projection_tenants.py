@@ -89,6 +89,7 @@ async def test_a_projection_rebuild_skips_a_tenant_that_was_erased_and_dropped(e
     @projection.on(carts)
     @projection.on(totals)
     def add_note(event: AggregateEvent, db: Session) -> None:
+        assert shop.tenant.get(None) == event.tenant
         if event.tenant is not None:
             db.execute(insert(notes).values(text=event.data.product))
 
@@ -97,7 +98,9 @@ async def test_a_projection_rebuild_skips_a_tenant_that_was_erased_and_dropped(e
     for tenant in ("acme", "7"):
         with landed.for_tenant(tenant):
             await store.execute((carts["a"], totals["all"]), add_twice, key=Key.shared(tenant))
+    caller = shop.tenant.set("acme")  # as in an operator's route
     assert await projection.rebuild() == 4
+    shop.tenant.reset(caller)
     await erase(landed, store, "7", carts["a"])
     execute(empty_postgres, "DROP SCHEMA tenant_7 CASCADE")
     assert await projection.rebuild() == 3
