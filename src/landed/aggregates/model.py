@@ -232,7 +232,8 @@ class Aggregate(Generic[S, E]):
         except Exception as error:  # an upcast may raise anything
             reason = str(error) if type(error) is TypeError else f"{error!r}."
             raise UndecodableEventError(
-                f"{about} does not fit its class. {reason} Append an upcast to {kind.__name__}: "
+                f"{about} does not fit its class. {reason} If a newer release wrote it, deploy that "
+                f"release. Otherwise append an upcast to {kind.__name__}: "
                 f"upcasts=[{'..., ' * bool(upcasts)}{_suggest_upcast(kind, data)}].",
                 version=version,
             ) from error
