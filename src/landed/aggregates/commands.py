@@ -467,8 +467,8 @@ class Executor:
 
     # --- Erasure
 
-    async def close_aggregate(self, key: AggregateKey) -> list[model.Batch]:
-        """Make every later command on an aggregate fail, and return the writes that it still has.
+    async def close_aggregate(self, key: AggregateKey) -> bool:
+        """Make every later command on an aggregate fail. Return ``False`` if it is already deleted.
 
         This also creates an aggregate that has no events, so that the log can delete it permanently.
         """
@@ -476,8 +476,8 @@ class Executor:
         write = model.Write(self._names.client_id, (model.Part(key, (event,), None, True, False),))
         with reading(), suppress(AggregateClosedError, AggregateMissingError):
             await self.log.write(write, timeout_s=TIMEOUT_S)
-            return [batch async for batch in self._cache.read_batches(key)]
-        return []
+            return True
+        return False
 
     async def delete_aggregate(self, key: AggregateKey) -> bool:
         """Delete a closed aggregate and its snapshots. Return whether they have left the storage."""

@@ -6,9 +6,7 @@ The cursor moves in the transaction that stores the receipts, so any number of w
 
 from __future__ import annotations
 
-import asyncio
 import logging
-import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from functools import partial
@@ -16,12 +14,12 @@ from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
 import msgspec
-from sqlalchemy import Connection, select
+from sqlalchemy import Connection
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback
-from landed.aggregates.commands import unavailable
+from landed.aggregates.commands import Executor
 from landed.aggregates.events import (
     SOURCE,
     AggregateEvent,
@@ -31,7 +29,7 @@ from landed.aggregates.events import (
     read_events,
     select_events,
 )
-from landed.aggregates.model import Address, Aggregate, Names
+from landed.aggregates.model import ERASING, Aggregate, Names
 from landed.aggregates.shared_log import SharedLog
 from landed.db import tables
 from landed.db.connection import AppConnection
@@ -54,8 +52,6 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 PAGE: Final = 200
 """Feed entries per transaction."""
-_ERASURE_WAIT_S: Final = 10.0
-_POLL_S: Final = 0.02
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -218,35 +214,16 @@ class AggregateHandlers:
         if cursor.log is None:
             await runtime.database.transact(partial(_start_cursor, info))
 
-    async def queue_last_events(self, address: Address, batches: Sequence[Batch]) -> None:
-        """Return once the events of an aggregate that is being erased are queued for their handlers.
+    def handles(self, aggregate: Aggregate[Any, Any]) -> bool:
+        """Return whether any handler takes events of this kind of aggregate."""
+        return any(one.aggregate is aggregate for one in self._handlers)
 
-        Raises:
-            Problem: They are not visible in the feed yet. Repeat the erasure.
-        """
-        runtime, name = self._runtime, address.aggregate.name
-        types = await runtime.database.read(lambda db: handlers_by_type(db.conn, SOURCE))
-        events = (one for each in batches for one in _read(self._names, name, address.key, each))
-        if not (handled := [one for one in events if one.event_type in types]):
-            return
-        end = (await self._log.run_on_log(lambda log: log.info())).position
-
-        def is_queued(db: AppConnection) -> bool:
-            # The receipt is proof enough for a handler that erases its own aggregate. The end of the
-            # feed is hidden from it, by its own open transaction.
-            tenant = () if address.tenant is None else (address.tenant,)
-            identity = db.context.identity_digest(SOURCE, SOURCE, str(handled[-1].id), *tenant)
-            receipt = select(tables.receipts.c.receipt_id).filter_by(identity_digest=identity)
-            has_receipt = db.conn.scalar(receipt) is not None
-            return has_receipt or _decode_cursor(receipts.load(db.conn, SOURCE)).after >= end
-
+    async def follow(self) -> None:
+        """Queue all visible events and finish their erasures, as a worker would."""
+        runtime = self._runtime
         follower = self._create_follower(runtime.registry, runtime.database, runtime.on_event)
-        deadline_s = time.monotonic() + _ERASURE_WAIT_S
-        while not await runtime.database.read(is_queued):
-            if time.monotonic() > deadline_s:
-                raise unavailable(f"The last events of the {name} have not reached their handlers.")
-            if not await follower.run_once():
-                await asyncio.sleep(_POLL_S)
+        while await follower.run_once():
+            pass
 
     def _create_follower(
         self, registry: Registry, database: Database, on_event: EventCallback
@@ -289,7 +266,7 @@ class _FeedFollower:
             page = await self._read_page(cursor.after)
             if page.next_after <= cursor.after or await is_restored(self._log, info):
                 return 0
-            entries, cursor.after = page.entries, page.next_after
+            entries, cursor.after = await self._finish_erasure(page)
             times = [one.batch.server_ms for one in entries if one.batch is not None]
             cursor.newest_ms = max([cursor.newest_ms, *times])
         cursor.log = (info.log_id, info.restore_epoch)
@@ -302,6 +279,23 @@ class _FeedFollower:
 
         await self._database.transact(store)
         return max(1, len(entries))
+
+    async def _finish_erasure(self, page: FeedPage) -> tuple[Sequence[FeedEntry], int]:
+        """Delete the aggregate whose erasure begins the page, and end the page before the next one.
+
+        An aggregate is therefore deleted after its events are queued, and before the cursor passes it.
+        Return the entries to queue, and the position after them.
+        """
+        for at, entry in enumerate(page.entries):
+            if (
+                entry.batch is not None
+                and entry.batch.events[0].type_major == ERASING
+                and entry.batch.client_id == self._names.client_id
+            ):
+                if at:
+                    return page.entries[:at], page.entries[at - 1].position
+                await self._log.run(partial(Executor.delete_aggregate, key=entry.key))
+        return page.entries, page.next_after
 
     async def _read_page(self, after: int) -> FeedPage:
         return await self._log.run_on_log(lambda log: log.feed(FeedRead(after, PAGE)))

@@ -164,7 +164,7 @@ class Store:
         """Decide a command on the current states, and commit its events atomically.
 
         A key gets one decision, permanently. A retry, in any process, returns the states as of that
-        decision or raises its rejection. The events commit only if no aggregate of the command has
+        decision, or raises a ``Rejected`` with the same code and status. The events commit only if no aggregate of the command has
         changed since it was read. Otherwise the command runs again. Cancelling the call leaves the
         outcome unknown.
 
@@ -276,7 +276,7 @@ class Store:
 
     def _identify(self, key: Key, tenant: str | None) -> UUID:
         """Return the id of a key's receipt."""
-        return self._names.derive("receipt", key.value, key.caller, key.caller and tenant)
+        return self._names.derive("receipt", key.value, key.caller, tenant)
 
     # --- Reads
 
@@ -344,11 +344,13 @@ class Store:
     async def erase(self, ref: Ref[Any, Any], /) -> bool:
         """Delete an aggregate's events and snapshots permanently. If the call fails, repeat it.
 
-        Every later use of the id is rejected with ``erased`` (410). The handlers of ``on`` still get its
-        last events, and projections get ``on_erased``. Idempotency keys stay used.
+        Every later use of the id is rejected with ``erased`` (410), and projections get ``on_erased``.
+        Idempotency keys stay used. If ``on`` has a handler for this kind of aggregate, a worker deletes
+        the events, after it has queued them for their handlers.
 
         Returns:
-            Whether the data has left the storage. A log server removes it later, on its own schedule.
+            Whether the data has left the storage. It is ``False`` until a worker has deleted it, and on
+            a log server, which removes it on its own schedule.
 
         Raises:
             Problem: ``temporarily_unavailable`` (503). The aggregate may be closed, but is not deleted.
@@ -357,9 +359,11 @@ class Store:
         address = self._address(ref)
         if ref._expected is not None:
             raise TypeError("An erasure has no condition. Write store.erase(cards[id]).")
-        batches = await self._log.run(lambda executor: executor.close_aggregate(address.key))
-        if "_handlers" in vars(self):
-            await self._handlers.queue_last_events(address, batches)
+        has_events = await self._log.run(lambda executor: executor.close_aggregate(address.key))
+        if has_events and self._has_handler(address.aggregate):
+            # This call cannot queue them, because its caller may have an open transaction. That holds
+            # SQLite's write lock, and on PostgreSQL it hides the end of the feed.
+            return False
         return await self._log.run(lambda executor: executor.delete_aggregate(address.key))
 
     def erase_sync(self, ref: Ref[Any, Any], /) -> bool:
@@ -417,6 +421,9 @@ class Store:
             ConfigurationError: An argument is invalid, or another projection has the name.
         """
         return self._projections.add(name, version=version, reset=reset, timeout=timeout)
+
+    def _has_handler(self, aggregate: Aggregate[Any, Any]) -> bool:
+        return "_handlers" in vars(self) and self._handlers.handles(aggregate)
 
     @cached_property
     def _handlers(self) -> AggregateHandlers:

@@ -9,9 +9,11 @@ from uuid import uuid5
 
 import typer
 
+from landed._internal.process import run_coroutine
 from landed.cli.operator import CommandResult, with_options
 
 if TYPE_CHECKING:
+    from landed.aggregates import Ref, Store
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppConnection
@@ -24,9 +26,9 @@ STILL_IN_FILE: Final = (
     "The old data is still in SQLite's -wal file, because another process is reading. Run this "
     "command again."
 )
-_STILL_ON_SERVER: Final = (
-    "The aggregate can no longer be read, but its data stays in the log server's storage for up to "
-    "reclaim_after_s (60 seconds by default)"
+_STILL_IN_LOG: Final = (
+    "The aggregate can no longer be read, but its data has not left the log's storage. A log server "
+    "removes it after reclaim_after_s (60 seconds by default). With any other log, repeat this command"
 )
 _WORDS: Final = {
     "receipts": "event",
@@ -277,11 +279,20 @@ def _in_log(
             except Rejected:  # an earlier run may have ended before the data left the storage
                 batches, is_deleted = [], True
             # An id without events is probably mistyped, and an erasure would close it permanently.
-            if is_confirmed and (batches or is_deleted) and not store.erase_sync(ref):
-                remarks.append(_STILL_ON_SERVER)
+            if is_confirmed and (batches or is_deleted) and not run_coroutine(_delete(store, ref)):
+                remarks.append(_STILL_IN_LOG)
     finally:
         app.close_sync()
     if batches:
         events = sum(one.type_major == EVENT for batch in batches for one in batch.events)
         lines.append(f"  aggregate {what} with {events:,} event{'s' * (events != 1)}")
     return int(bool(batches))
+
+
+async def _delete(store: Store, ref: Ref[Any, Any]) -> bool:
+    """Erase an aggregate without waiting for a worker, and return whether it has left the storage."""
+    is_gone = await store.erase(ref)
+    if store._has_handler(ref._aggregate):
+        await store._handlers.follow()
+        return await store.erase(ref)
+    return is_gone

@@ -50,8 +50,8 @@ class Key:
     def shared(cls, name: str) -> Key:
         """Create the key of an operation that the application itself names, such as ``"import-7/3"``.
 
-        It is the same for all callers and tenants, so never pass a string that a client chose. A retry
-        is a call of the same function with equal arguments.
+        It is the same for all callers of a tenant, so never pass a string that a client chose. A retry
+        is a call of the same function with equal arguments. A method's ``self`` is not compared.
 
         Raises:
             ConfigurationError: ``name`` is not a string, or is blank.

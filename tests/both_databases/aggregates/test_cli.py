@@ -15,7 +15,7 @@ from landed.aggregates import Store
 from landed.cli.app import run
 from landed.db.tables import receipts
 from tests.both_databases.aggregates.shop import Card, Shop, add, evolve_card
-from tests.both_databases.aggregates.test_event_handlers import Killed, recording, redeem
+from tests.both_databases.aggregates.test_event_handlers import recording, redeem
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 SECRET = "a private product"
@@ -66,7 +66,9 @@ def test_erase_previews_and_deletes_an_aggregate_whose_events_cannot_be_decoded(
     shop.landed.close_sync()
 
 
-async def test_erase_finishes_an_interrupted_erasure_and_erases_the_copies_of_handlers(app_db, cli):
+async def test_erase_finishes_an_erasure_without_a_worker_and_erases_the_copies_of_handlers(
+    app_db, cli
+):
     async def erase() -> tuple[int, str]:
         async with recording(app_db) as cards:
             return await asyncio.to_thread(cli, cards.landed, "erase card/7 --aggregate --yes")
@@ -75,9 +77,7 @@ async def test_erase_finishes_an_interrupted_erasure_and_erases_the_copies_of_ha
         await cards.do(redeem, "7", 1)
         await cards.work_until(1)
         await cards.do(redeem, "7", 2)
-        cards.kill_at("crash-1")
-        with pytest.raises(Killed):
-            await cards.store.erase(cards.cards["7"])
+        await cards.store.erase(cards.cards["7"])
     code, output = await erase()
     assert (code, "card/7 with 2 events" in output, "Unfinished: 1" in output) == (1, True, True)
     async with recording(app_db) as cards:

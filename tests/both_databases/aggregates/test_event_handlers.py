@@ -450,16 +450,40 @@ async def test_a_handler_can_erase_its_own_aggregate(app_db, driver):
             await cards.store.load(cards.cards["c"])
 
 
-async def test_an_interrupted_erasure_closes_the_aggregate_and_can_be_repeated(app_db):
+@pytest.mark.real_loop
+@pytest.mark.parametrize("is_older_than_the_handler", [False, True])
+async def test_a_worker_finishes_an_erasure_that_was_called_in_an_open_transaction(
+    app_db, is_older_than_the_handler
+):
+    async with Cards(app_db) if is_older_than_the_handler else recording(app_db) as cards:
+        await cards.do(redeem, "c", 1)
+    async with recording(app_db) as cards:
+        await cards.do(redeem, "other", 2)
+        with app_db.engine.begin() as conn:
+            conn.execute(note("request"))
+            await cards.do(issue, "c", 2)
+            assert not await cards.store.erase(cards.cards["c"])
+            await cards.do(redeem, "other", 3)
+        handled = ["record other 2", "record other 3", "request"]
+        handled[:0] = [] if is_older_than_the_handler else ["record c 1"]
+        assert sorted(await cards.work_until(len(handled))) == handled
+        feed = await cards.store._log.run_on_log(lambda log: log.feed(FeedRead(0)))
+        assert '"id":"c"' not in repr(feed)
+        assert '"id":"other"' in repr(feed)
+        assert await cards.store.erase(cards.cards["c"])
+
+
+async def test_an_erasure_survives_the_crash_of_the_worker_that_finishes_it(app_db):
     async with recording(app_db) as cards:
         await cards.do(redeem, "c", 1)
-        cards.kill_at("crash-1")
-        with pytest.raises(Killed):
-            await cards.store.erase(cards.cards["c"])
-        cards.kill_at(None)
+        await cards.store.erase(cards.cards["c"])
         with pytest.raises(Rejected, match="erased"):
             await cards.do(redeem, "c", 2)
-        assert await cards.store.erase(cards.cards["c"])
-        assert await cards.work_until(1) == ["record c 1"]
+        await cards.do(redeem, "d", 1)
+        cards.kill_at("crash-1")
+        with pytest.raises(Killed):
+            await cards.work_until(1)
+    async with recording(app_db) as cards:
+        assert await cards.work_until(2) == ["record c 1", "record d 1"]
         feed = await cards.store._log.run_on_log(lambda log: log.feed(FeedRead(0)))
-        assert "redeemed" not in repr(feed)
+        assert '"id":"c"' not in repr(feed)
