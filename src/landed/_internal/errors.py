@@ -200,7 +200,7 @@ class Problem(LandedError):  # noqa: N818  # the term of RFC 9457
         document = {
             "title": self.code.replace("_", " "),
             "status": self.status,
-            "detail": self.detail,
+            "detail": str(self.detail),  # it may be a lazy translation
             "code": self.code,
         }
         return msgspec.json.encode({**self.extensions, **document})

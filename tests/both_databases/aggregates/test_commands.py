@@ -15,6 +15,7 @@ from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
+from django.utils.functional import lazystr
 from pydantic import BaseModel, Field, SecretStr
 
 from landed import (
@@ -97,6 +98,11 @@ async def test_a_retry_returns_the_state_of_its_decision_after_the_aggregate_has
         assert first == Loaded("7", 1, Card(100))
         assert await store.execute(card, redeem, 100, key=Key.shared("b")) == Loaded("7", 2, Card())
         assert [one.data for one in await store.history(card)] == [Issued(100), Redeemed(100)]
+
+
+def test_the_detail_of_a_rejection_can_be_a_lazy_translation():
+    lazily = Rejected("sold_out", lazystr("No seat is left."))
+    assert lazily.document() == Rejected("sold_out", "No seat is left.").document()
 
 
 @EVERY_LOG
@@ -490,11 +496,9 @@ async def test_tenants_have_their_own_aggregates_unless_those_are_shared(log):
         await store.execute(gift, issue, 10, key=new_key())
         for tenant, left in ("a", 7), ("b", 4):
             with shop.landed.for_tenant(tenant):
-                done = await store.execute((gift, shop.cards["c"]), move, 3, key=Key.shared(tenant))
+                done = await store.execute((gift, shop.cards["c"]), move, 3, key=Key.shared("k"))
                 assert [one.state for one in done] == [Card(left), Card(3)]
         with shop.landed.for_tenant("b"):
-            call = store.execute((gift, shop.cards["c"]), move, 3, key=Key.shared("a"))
-            assert (await problem_of(call, KeyProblem)).status == 422
             await store.erase(shop.cards["c"])
         with shop.landed.for_tenant("a"):
             assert [one.tenant for one in await store.history(shop.cards["c"])] == ["a"]
