@@ -19,6 +19,7 @@ from landed.aggregates import AggregateEvent, Event, Store, Value
 
 ACCOUNTS = 60
 ONE = Decimal("1.00")
+INSERT = text("INSERT INTO results VALUES (:amount)")
 
 
 class Balance(Value):
@@ -87,7 +88,7 @@ class LandedAccounts:
 
     @staticmethod
     def insert_row(event: AggregateEvent[Deposited], db: Session) -> None:
-        db.execute(text("INSERT INTO results VALUES (:amount)"), {"amount": event.data.amount})
+        db.execute(INSERT, {"amount": event.data.amount})
 
     async def deposit(self, count: int) -> None:
         for n in range(count):
