@@ -86,8 +86,8 @@ def resolve_name(
     if len(found) == 1 and suffix[1].isupper():
         source = node.get("refdoc", env.docname)
         return domain.resolve_xref(env, source, app.builder, "obj", found[0], node, text)
-    is_type_variable = len(suffix) == 2
-    return text if "refwarn" not in node or is_type_variable else None
+    is_type_argument = len(suffix) == 2 or name.startswith("collections.abc.")  # of a base class
+    return text if "refwarn" not in node or is_type_argument else None
 
 
 def setup(app: Sphinx) -> None:
