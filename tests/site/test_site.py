@@ -56,7 +56,10 @@ def test_the_docs_site_documents_every_public_python_name_and_cli_command() -> N
         line.partition("(")[0] for line in snapshot("Python names") if " = landed." not in line
     ]
     # The snapshot repeats a dataclass's inherited fields, which are documented with its base class.
-    documented |= {name.replace(".ReceivedEvent.", ".AggregateEvent.") for name in documented}
+    documented |= {
+        re.sub(r".*\.ReceivedEvent\.", "landed.aggregates.AggregateEvent.", name)
+        for name in documented
+    }
     assert [] == [name for name in names if name.split()[0] not in documented]
     commands = [re.match(r"landed(?: [a-z][a-z-]*)*", line)[0] for line in snapshot("Commands")[1:]]
     cli = anchors(SITE / "reference/cli.html")
