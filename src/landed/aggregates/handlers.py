@@ -7,6 +7,7 @@ The cursor moves in the transaction that stores the receipts, so any number of w
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from functools import partial
@@ -218,11 +219,15 @@ class AggregateHandlers:
         """Return whether any handler takes events of this kind of aggregate."""
         return any(one.aggregate is aggregate for one in self._handlers)
 
-    async def follow(self) -> None:
-        """Queue all visible events and finish their erasures, as a worker would."""
+    async def follow(self, *, within_s: float) -> None:
+        """Queue the visible events and finish their erasures, as a worker would.
+
+        It begins no page after ``within_s`` seconds, because a busy log's feed never ends.
+        """
         runtime = self._runtime
         follower = self._create_follower(runtime.registry, runtime.database, runtime.on_event)
-        while await follower.run_once():
+        deadline_s = time.monotonic() + within_s
+        while await follower.run_once() and time.monotonic() < deadline_s:
             pass
 
     def _create_follower(

@@ -293,6 +293,6 @@ async def _delete(store: Store, ref: Ref[Any, Any]) -> bool:
     """Erase an aggregate without waiting for a worker, and return whether it has left the storage."""
     is_gone = await store.erase(ref)
     if store._has_handler(ref._aggregate):
-        await store._handlers.follow()
+        await store._handlers.follow(within_s=10)
         return await store.erase(ref)
     return is_gone
