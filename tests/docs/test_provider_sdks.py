@@ -16,7 +16,7 @@ import httpx
 import pytest
 
 from landed import ReceivedEvent
-from landed.inbox import Batch, Message
+from landed.inbox import Message, MessageBatch
 from landed.inbox.events import QUERY, Verified
 from landed.providers import Adyen, Braintree, Mollie, Paddle, PayPal, paypal
 from tests.docs.shop import AsyncSession, Item
@@ -129,9 +129,9 @@ async def receive_twice(shop, inbox, model, body):
         seen.append((event.id, event.data))
 
     async def read(group):
-        yield Batch([Message(body, position="t/0@1"), Message(body, position="t/0@2")])
+        yield MessageBatch([Message(body, position="t/0@1"), Message(body, position="t/0@2")])
         while True:
-            yield Batch([])
+            yield MessageBatch([])
             await asyncio.sleep(0.01)
 
     inbox._reader = SimpleNamespace(read=read)

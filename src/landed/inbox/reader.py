@@ -65,7 +65,7 @@ class Message:
     data: Any = None
 
 
-class Batch(NamedTuple):
+class MessageBatch(NamedTuple):
     """Messages that are acknowledged together.
 
     Attributes:
@@ -84,7 +84,7 @@ class Reader(Protocol):
     then reads at a time.
     """
 
-    def read(self, group: str, /) -> AsyncGenerator[Batch, None]:
+    def read(self, group: str, /) -> AsyncGenerator[MessageBatch, None]:
         """Connect, and yield batches until the generator is closed.
 
         Acknowledge a batch in the statement after its ``yield``, and never in a ``finally`` block. Landed resumes

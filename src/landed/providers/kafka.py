@@ -12,7 +12,7 @@ from typing import Any, Final
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPartition, errors
 
 from landed._internal.config import prepare_error
-from landed.inbox.reader import TOMBSTONE, Batch, Message
+from landed.inbox.reader import TOMBSTONE, Message, MessageBatch
 from landed.outbox.sinks import CLOUDEVENT, Delivered, OutgoingMessage, SendResult, Undeliverable
 from landed.providers.brokers import (
     BATCH_SIZE,
@@ -59,7 +59,7 @@ class KafkaReader:
             "isolation_level": "read_committed",  # the default delivers aborted transactions
         }
 
-    async def read(self, group: str) -> AsyncGenerator[Batch, None]:
+    async def read(self, group: str) -> AsyncGenerator[MessageBatch, None]:
         """Yield batches of messages from the Kafka topic.
 
         A batch's offsets are committed when the caller requests the next batch.
@@ -82,7 +82,9 @@ class KafkaReader:
                     with suppress(errors.KafkaError, TimeoutError) if found else nullcontext():
                         lag = await self._measure_lag(consumer)
                     measured_at = loop.time()
-                yield Batch([_to_message(one) for each in found.values() for one in each], lag)
+                yield MessageBatch(
+                    [_to_message(one) for each in found.values() for one in each], lag
+                )
                 if found:
                     # After a rebalance, the partition's new owner receives these messages again.
                     with suppress(errors.CommitFailedError, errors.IllegalStateError):

@@ -15,7 +15,7 @@ from nats.aio.msg import Msg
 from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NotFoundError
 
-from landed.inbox.reader import Batch, Message
+from landed.inbox.reader import Message, MessageBatch
 from landed.outbox.sinks import CLOUDEVENT, Delivered, OutgoingMessage, SendResult, Undeliverable
 from landed.providers.brokers import (
     BATCH_SIZE,
@@ -55,7 +55,7 @@ class NatsReader:
             )
         self._connect = _connector(address)
 
-    async def read(self, group: str) -> AsyncGenerator[Batch, None]:
+    async def read(self, group: str) -> AsyncGenerator[MessageBatch, None]:
         """Yield batches of messages from the NATS subject.
 
         A batch is acknowledged when the caller requests the next batch.
@@ -79,14 +79,14 @@ class NatsReader:
                 if missing > 0:
                     for one in held.values():
                         await one.in_progress()
-                    yield Batch([], lag + missing + len(held))
+                    yield MessageBatch([], lag + missing + len(held))
                     # Redeliveries come first. Until they are due, each fetch adds a new message to memory.
                     is_due = any(one.metadata.num_delivered > 1 for one in found)
                     size = BATCH_SIZE if is_due else 1
                     await asyncio.sleep(IDLE_S if found and not is_due else 0)
                     continue
                 batch, held, size = [held[seq] for seq in sorted(held)], {}, BATCH_SIZE
-                yield Batch([_to_message(one) for one in batch], lag)
+                yield MessageBatch([_to_message(one) for one in batch], lag)
                 if batch:
                     for one in () if state.config.ack_policy == api.AckPolicy.ALL else batch[:-1]:
                         await one.ack()

@@ -16,7 +16,7 @@ from aio_pika.exceptions import ChannelPreconditionFailed, PublishError
 from aiormq import Channel
 from aiormq.abc import DeliveredMessage
 
-from landed.inbox.reader import Batch, Message
+from landed.inbox.reader import Message, MessageBatch
 from landed.outbox.sinks import (
     CLOUDEVENT,
     Delivered,
@@ -54,7 +54,7 @@ class RabbitMqReader:
         address.check_query("cafile", *_CLIENT_PARAMETERS)
         self._queue, self._connect = address.name, _connector(address)
 
-    async def read(self, group: str) -> AsyncGenerator[Batch, None]:
+    async def read(self, group: str) -> AsyncGenerator[MessageBatch, None]:
         """Yield batches of messages from the RabbitMQ queue.
 
         A batch is acknowledged when the caller requests the next batch.
@@ -82,7 +82,7 @@ class RabbitMqReader:
                         f"The broker closed the consumer of {self._queue}. Check that the queue "
                         "still exists."
                     )
-                yield Batch([_to_message(one) for one in batch], lag)
+                yield MessageBatch([_to_message(one) for one in batch], lag)
                 if batch:
                     await channel.basic_ack(batch[-1].delivery_tag or 0, multiple=True)
                 if loop.time() - measured_at >= LAG_EVERY_S:

@@ -9,7 +9,7 @@ from contextlib import aclosing
 from itertools import count
 from uuid import uuid4
 
-from landed.inbox.reader import SILENCE_S, Batch, Message, Reader
+from landed.inbox.reader import SILENCE_S, Message, MessageBatch, Reader
 from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, Unavailable
 
 
@@ -103,7 +103,7 @@ def _example(number: int) -> OutgoingMessage:
 
 
 async def _read(
-    batches: AsyncGenerator[Batch, None],
+    batches: AsyncGenerator[MessageBatch, None],
     expected: Sequence[OutgoingMessage],
     timeout: float,
     problem: str,
@@ -128,7 +128,9 @@ async def _read(
     return received
 
 
-async def _read_until_idle(batches: AsyncGenerator[Batch, None], timeout: float) -> list[Message]:
+async def _read_until_idle(
+    batches: AsyncGenerator[MessageBatch, None], timeout: float
+) -> list[Message]:
     received: list[Message] = []
     try:
         async with asyncio.timeout(min(timeout, SILENCE_S)):

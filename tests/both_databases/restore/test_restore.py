@@ -16,7 +16,7 @@ from landed import Api, Contract, Fence, NotFound, Operator, ReceivedEvent
 from landed._internal.task_errors import EffectInProgressError, RetryTransactionError
 from landed.cli.app import run
 from landed.db import tables
-from landed.inbox import Batch, Message
+from landed.inbox import Message, MessageBatch
 from landed.ops import restores
 from landed.outbox import Delivered
 from landed.providers import GitHub, StandardWebhooks
@@ -117,8 +117,8 @@ async def test_a_broker_message_redelivered_after_a_restore_does_not_repeat_its_
 ):
     class Topic:
         async def read(self, _group):
-            yield Batch(messages, 0)
-            yield Batch([], 0)
+            yield MessageBatch(messages, 0)
+            yield MessageBatch([], 0)
             await asyncio.Event().wait()
 
     def publish(sale):

@@ -22,7 +22,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ConfigurationError, Contract, Fence, Landed, TenantError, Tenants
 from landed.cli.app import run
 from landed.db import tables
-from landed.inbox import Batch, Message
+from landed.inbox import Message, MessageBatch
 from landed.ops.audit import Action
 from landed.ops.replays import gaps
 from landed.ops.replays.dry_run import DryRun
@@ -206,9 +206,9 @@ async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
             messages.put_nowait(Message(message.cloudevent()))
             return Delivered()
 
-        async def read(self, _group: str) -> AsyncIterator[Batch]:
+        async def read(self, _group: str) -> AsyncIterator[MessageBatch]:
             while True:
-                yield Batch([await messages.get()])
+                yield MessageBatch([await messages.get()])
 
     topic, loop = app.landed.outbox("out", Broker()), asyncio.get_running_loop()
     inbox = app.landed.inbox("orders", Broker(), tenant=lambda event: event.headers["ce-tenant"])

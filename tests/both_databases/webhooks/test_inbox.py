@@ -20,7 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import ConfigurationError, Landed, Operator, ReceivedEvent
 from landed._internal.errors import StorageError
 from landed.db.tables import quarantine, queues, receipts, tasks
-from landed.inbox import Batch, Message
+from landed.inbox import Message, MessageBatch
 from landed.inbox import reader as reader_module
 from landed.outbox import Delivered, Unavailable
 from landed.testing import Published, check_broker, check_broker_outage, harness, settle
@@ -62,7 +62,7 @@ class Memory:
             self.open -= 1
 
     async def deliver(self, batch):
-        yield Batch(batch, self.lag)
+        yield MessageBatch(batch, self.lag)
         self.acknowledged += len(batch)
 
     async def send(self, message):
@@ -561,14 +561,14 @@ async def test_an_invalid_inbox_or_outbox_option_raises_by_startup_without_revea
 class AcknowledgesFirst(Memory):
     async def deliver(self, batch):
         self.acknowledged += len(batch)
-        yield Batch(batch)
+        yield MessageBatch(batch)
 
 
 class NeverAcknowledges(Memory):
     async def read(self, group):
-        yield Batch(self.messages)
+        yield MessageBatch(self.messages)
         while True:
-            yield Batch([])
+            yield MessageBatch([])
             await asyncio.sleep(0)
 
 
@@ -580,7 +580,7 @@ class Reverses(Memory):
 class SilentWhenIdle(Memory):
     async def deliver(self, batch):
         if batch:
-            yield Batch(batch)
+            yield MessageBatch(batch)
             self.acknowledged += len(batch)
 
 

@@ -17,7 +17,7 @@ from typing import Any, Final
 import httpx
 
 from landed import Landed, ReceivedEvent
-from landed.inbox import Batch, Message
+from landed.inbox import Message, MessageBatch
 from landed.providers import StandardWebhooks, Stripe, Webhook
 from tests.simulation.shop.history import Fact, History, Work
 from tests.simulation.shop.machine import Host, Machine
@@ -235,11 +235,11 @@ class Senders:
         )
         self.unread.append((work, flaw, message))
 
-    async def _read(self, app: App) -> AsyncGenerator[Batch, None]:
+    async def _read(self, app: App) -> AsyncGenerator[MessageBatch, None]:
         host = self._machine.host
         try:
             while True:
-                yield Batch([])
+                yield MessageBatch([])
                 for _ in range(40):
                     if self.unread and (self._reading is None or self._reading.is_dead):
                         break
@@ -250,7 +250,7 @@ class Senders:
                 self._reading, (work, flaw, message) = host, self.unread[0]
                 verb = "garbled" if flaw == "garbled" else "delivered"
                 delivered = self._history.record_stored(verb, work, flaw=flaw or None)
-                yield Batch([message])
+                yield MessageBatch([message])
                 self._machine.check_alive()
                 self._reading = None
                 del self.unread[0]
