@@ -645,7 +645,7 @@ class Landed:
                 ``"block"`` holds them until an operator resolves the incident. ``"skip"`` discards the
                 message, opens an incident, and continues.
             options: Keyword arguments for the broker's client, such as ``ssl_context``. For HTTP,
-                ``verify``, ``proxy``, ``trust_env`` and ``transport``, as for :class:`landed.Api`.
+                ``verify``, ``proxy``, ``trust_env``, ``transport`` and ``http``, as for :class:`landed.Api`.
             limits: ``retries`` (39), ``backoff`` (about 1 second), ``timeout`` (20 seconds) and
                 ``concurrency`` (across all workers. Without it, each runs 16, or 1 for a synchronous sink).
 

@@ -63,7 +63,7 @@ NOT_GENERATED = {
     "outbox.options": "It needs a broker or an HTTP sink",
     "api.headers": _HTTP,
     **dict.fromkeys(
-        ("api.verify", "api.proxy", "api.trust_env", "api.transport"),
+        ("api.verify", "api.proxy", "api.trust_env", "api.transport", "api.http"),
         "It affects only the connection, and the model has no network",
     ),
     "api.read_only": _HTTP,

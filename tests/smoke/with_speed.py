@@ -1,4 +1,4 @@
-"""Serve a request with the event loop and the HTTP parser of the speed extra."""
+"""Serve a request with the event loop and the HTTP parser of the speed extra, and send it with aiohttp."""
 
 import asyncio
 import socket
@@ -7,6 +7,7 @@ import httpx
 import uvicorn
 from starlette.responses import PlainTextResponse
 
+from landed import Api
 from landed.cli.log.serve import LoopChoice, run_on
 
 
@@ -17,7 +18,9 @@ async def main():
     listening = socket.create_server(("127.0.0.1", 0))
     url = f"http://127.0.0.1:{listening.getsockname()[1]}"
     serving = asyncio.create_task(server.serve([listening]))
-    async with httpx.AsyncClient(trust_env=False, timeout=60) as client:
+    pools = Api("smoke", http="aiohttp", trust_env=False).pools
+    transport = pools.get(httpx.URL(url), is_async=True, reuse=True)
+    async with httpx.AsyncClient(transport=transport, timeout=60) as client:
         assert (await client.get(url)).text == "ok"
     server.should_exit = True
     await serving

@@ -250,6 +250,7 @@ def is_final(status: int) -> bool:
 
 EXTRA_OF: Final = {
     "aio_pika": ("rabbitmq", "aio-pika"),
+    "aiohttp": ("speed", "aiohttp"),
     "aiokafka": ("kafka", "aiokafka[lz4,snappy,zstd]"),
     "django": ("django", "django"),
     "fastapi": ("fastapi", "fastapi"),

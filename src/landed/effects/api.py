@@ -11,7 +11,7 @@ from dataclasses import fields, replace
 from datetime import timedelta
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, Literal, TypeVar
 
 import httpx
 
@@ -70,11 +70,17 @@ class Api:
         trust_env: Whether to read the proxy variables.
         transport: An httpx transport that replaces the three options above. It must not resend.
             Unless it is httpx's own, only ``NotSentError`` shows that it has sent nothing.
+        http: ``"aiohttp"`` needs less CPU time, and requires the ``speed`` extra. It sends the
+            requests of ``api`` in ``async def`` functions, and ``api`` keeps httpx's interface and
+            errors. It never repeats a request. A ``def`` effect, ``transport`` and a ``proxy`` other
+            than an ``http://`` string are rejected. httpx still sends for ``def`` lookups, through
+            other proxies from the environment, and requests whose headers are not ASCII. Recorded
+            clients send their own requests.
         contract: Adjusts the default contract. Fields that you leave out keep their defaults, and
             status codes that you do not list keep their meaning.
 
     Raises:
-        ConfigurationError: An option is out of range or contradicts ``contract``.
+        ConfigurationError: An option is out of range, contradicts another, or needs a missing package.
     """
 
     def __init__(
@@ -93,6 +99,7 @@ class Api:
         proxy: str | httpx.Proxy | None = None,
         trust_env: bool = True,
         transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None,
+        http: Literal["httpx", "aiohttp"] = "httpx",
         contract: Contract | None = None,
     ) -> None:
         if public_only and proxy is not None:
@@ -128,7 +135,12 @@ class Api:
         self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
         """Replaces the network in tests and in development."""
         self.pools = ConnectionPools(
-            f"Api {name}", verify=verify, proxy=proxy, trust_env=trust_env, transport=transport
+            f"Api {name}",
+            verify=verify,
+            proxy=proxy,
+            trust_env=trust_env,
+            transport=transport,
+            http=http,
         )
         self._recorded: list[tuple[object, Observer]] = []
 
@@ -252,11 +264,17 @@ class Api:
             self.serves(url) and url.scheme in ("https", parse_url(self.url).scheme)
         )
 
-    def check_function(self, name: str, function: Callable[..., Any]) -> None:
+    def check_function(self, name: str, function: Callable[..., Any], *, is_async: bool) -> None:
         """Raise ``ConfigurationError`` at startup if an effect function cannot work with this API.
 
         :meta private:
         """
+        del function
+        if self.pools.uses_aiohttp and not is_async:
+            raise ConfigurationError(
+                f'effect {name} is synchronous, but Api {self.name} has http="aiohttp". Define the '
+                "effect with async def, or remove http=."
+            )
 
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
         """Create the Stripe SDK client that an effect function uses as ``api.stripe``.

@@ -574,7 +574,7 @@ class Effect(Task[Result], Generic[P]):
 
         :meta private:
         """
-        self._api.check_function(self.name, self.function.function)
+        self._api.check_function(self.name, self.function.function, is_async=self.function.is_async)
         self.contract = contract = self._contract()
         self._digest = contract.digest()
         shared = replace(self._api.contract, concurrency=contract.concurrency)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import importlib.util
 import ipaddress
 import os
 import re
@@ -29,7 +30,7 @@ import httpx
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import unwrap_setting
-from landed._internal.errors import ConfigurationError, NotSentError
+from landed._internal.errors import ConfigurationError, NotSentError, install_hint
 from landed._internal.process import on_thread
 
 # --- Public addresses
@@ -140,10 +141,29 @@ def trusted() -> ssl.SSLContext:
     return httpx.create_ssl_context()
 
 
+def _is_plain_proxy(proxy: object) -> bool:
+    """Return whether aiohttp treats a proxy, or the lack of one, as httpx does."""
+    return proxy is None or (isinstance(proxy, str) and proxy.startswith("http://"))
+
+
+def _check_aiohttp(owner: str, http: object, proxy: object, transport: object) -> None:
+    if http != "aiohttp":
+        raise ConfigurationError(f'{owner}: http= takes "httpx" or "aiohttp", not {http!r}.')
+    if transport is not None:
+        raise ConfigurationError(f'{owner}: transport= replaces http="aiohttp". Remove one.')
+    if not _is_plain_proxy(proxy):
+        raise ConfigurationError(
+            f'{owner}: with http="aiohttp", proxy= must be a string that starts with http://. '
+            "Remove http= to use another proxy."
+        )
+    if importlib.util.find_spec("aiohttp") is None:
+        raise ConfigurationError(f"{owner}: {install_hint('aiohttp')}")
+
+
 class ConnectionPools:
     """The HTTP connection pools for one API, by process or event loop, and by proxy.
 
-    ``owner`` begins error messages. The options are those of ``httpx.Client``.
+    ``owner`` begins error messages. The options are those of :class:`landed.Api`.
     """
 
     def __init__(
@@ -154,6 +174,7 @@ class ConnectionPools:
         proxy: str | httpx.Proxy | None = None,
         trust_env: bool = True,
         transport: Any = None,
+        http: str = "httpx",
     ) -> None:
         given: object = verify
         if not isinstance(given, ssl.SSLContext | None):
@@ -164,17 +185,21 @@ class ConnectionPools:
         if transport is not None and (verify is not None or proxy is not None):
             raise ConfigurationError(f"{owner}: set verify= and proxy= on the transport instead.")
         proxy = unwrap_setting(proxy)
+        if http != "httpx":
+            _check_aiohttp(owner, http, proxy, transport)
         try:
-            self._proxy = httpx.Proxy(proxy) if isinstance(proxy, str) else proxy
+            if isinstance(proxy, str):
+                httpx.Proxy(proxy)
         except (ValueError, httpx.InvalidURL):
             raise ConfigurationError(
                 f'{owner}: proxy= takes a URL such as "http://proxy.internal:3128".'
             ) from None
-        self._verify, self._transport = verify, transport
+        self._verify, self._proxy, self.transport = verify, proxy, transport
+        self.uses_aiohttp = http == "aiohttp"
         self._trust_env = trust_env and transport is None
         self._variables: dict[str, str] | None = None
         self._lock = threading.Lock()
-        self._pools: dict[tuple[Any, object], Any] = {}
+        self._pools: dict[tuple[Any, object, bool], Any] = {}
 
     def proxy_for(self, url: httpx.URL) -> str | httpx.Proxy | None:
         """Return the proxy for a URL, from the options or from the environment."""
@@ -191,16 +216,17 @@ class ConnectionPools:
     def get(self, url: httpx.URL, *, is_async: bool, reuse: bool) -> Any:
         """Return an httpx transport for a URL.
 
-        With ``reuse`` it is the shared pool of this process or event loop. Otherwise it is a new
-        transport that closes its connection after the response.
+        With ``reuse`` it is the shared pool of this process or event loop. Otherwise it is a
+        transport that closes each connection after the response.
         """
-        if self._transport is not None:
-            return self._transport
+        if self.transport is not None:
+            return self.transport
         kind = httpx.AsyncHTTPTransport if is_async else httpx.HTTPTransport
         verify, proxy = self._verify or trusted(), self.proxy_for(url)
-        if not reuse:
+        is_aiohttp = self.uses_aiohttp and is_async and _is_plain_proxy(proxy)
+        if not reuse and not is_aiohttp:
             return kind(verify=verify, proxy=proxy, limits=_NOT_REUSED)
-        key = (asyncio.get_running_loop() if is_async else os.getpid(), proxy)
+        key = (asyncio.get_running_loop() if is_async else os.getpid(), proxy, reuse)
         with self._lock:
             if key not in self._pools:
                 self._pools = {
@@ -208,7 +234,14 @@ class ConnectionPools:
                     for one, pool in self._pools.items()
                     if isinstance(one[0], int) or not one[0].is_closed()
                 }
-                self._pools[key] = kind(verify=verify, proxy=proxy, limits=_REUSED)
+                limits = _REUSED if reuse else _NOT_REUSED
+                pool: Any = kind(verify=verify, proxy=proxy, limits=limits)
+                if is_aiohttp:
+                    from landed.effects.aiohttp_transport import AiohttpTransport  # noqa: PLC0415
+
+                    keepalive_s = limits.keepalive_expiry if reuse else None
+                    pool = AiohttpTransport(verify, cast("str | None", proxy), keepalive_s, pool)
+                self._pools[key] = pool
             return self._pools[key]
 
     async def aclose(self) -> None:
@@ -406,7 +439,7 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
         return self._decode(response, bytes(body))
 
     def _sending(self, transport: object) -> AbstractContextManager[None]:
-        return nullcontext() if transport is self._fake else sending_through(transport)
+        return sending_through(transport) if transport is self._pools.transport else nullcontext()
 
     def _pin(self, request: httpx.Request) -> httpx.Request:
         if self._pools.proxy_for(request.url):

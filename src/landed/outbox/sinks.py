@@ -250,7 +250,7 @@ class HttpSink:
         timeout_s: The time limit in seconds for connecting, and for each read and write. No write
             begins later than this after the call.
         clock: The source of timestamps, which also determines the valid keys.
-        options: ``verify``, ``proxy``, ``trust_env`` and ``transport``, as for :class:`landed.Api`.
+        options: ``verify``, ``proxy``, ``trust_env``, ``transport`` and ``http``, as for :class:`landed.Api`.
     """
 
     def __init__(
@@ -262,10 +262,10 @@ class HttpSink:
         clock: Clock | None = None,
         options: Mapping[str, Any] | None = None,
     ) -> None:
-        if unknown := set(options or ()) - {"verify", "proxy", "trust_env", "transport"}:
+        if unknown := set(options or ()) - {"verify", "proxy", "trust_env", "transport", "http"}:
             raise ConfigurationError(
                 f"An HTTP outbox has no option {min(unknown)}. Its options= are verify, proxy, "
-                "trust_env and transport."
+                "trust_env, transport and http."
             )
         if urlsplit(url).scheme not in ("http", "https"):
             raise ConfigurationError(

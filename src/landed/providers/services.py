@@ -6,7 +6,7 @@ import base64
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Final
+from typing import Any, Final, Literal
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from landed._internal.config import unwrap_setting
@@ -85,14 +85,15 @@ class Stripe(Provider):
         url: str | None = None,
         rate_limit: float | None = None,
         concurrency: int | None = None,
+        http: Literal["httpx", "aiohttp"] = "httpx",
     ) -> Api:
         """Return the Stripe API definition to pass to ``@landed.effect`` for calls to Stripe.
 
         ``key`` defaults to the ``STRIPE_API_KEY`` environment variable. ``url`` is the base URL of a
         local fake, and defaults to ``STRIPE_API_URL`` or else to Stripe's own. See :class:`Api` for
-        ``rate_limit`` and ``concurrency``.
+        ``rate_limit``, ``concurrency`` and ``http``.
         """
-        return StripeApi(key, url=url, rate_limit=rate_limit, concurrency=concurrency)
+        return StripeApi(key, url=url, rate_limit=rate_limit, concurrency=concurrency, http=http)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(keys=keys, header="stripe-signature")

@@ -9,7 +9,7 @@ import json
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from importlib.util import find_spec
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import httpx
 
@@ -51,9 +51,15 @@ class StripeApi(Api):
     """Stripe's API. ``STRIPE_API_KEY`` and ``STRIPE_API_URL`` are read at startup, unless they are given."""
 
     def __init__(
-        self, key: str | None, *, url: str | None, rate_limit: float | None, concurrency: int | None
+        self,
+        key: str | None,
+        *,
+        url: str | None,
+        rate_limit: float | None,
+        concurrency: int | None,
+        http: Literal["httpx", "aiohttp"],
     ) -> None:
-        super().__init__("stripe", url or _URL)
+        super().__init__("stripe", url or _URL, http=http)
         self.contract = apply_limits(self.name, _CONTRACT, rate_limit, concurrency)
         self._key, self._has_url = key, bool(url)
 
@@ -76,8 +82,9 @@ class StripeApi(Api):
         """Return whether a URL belongs to Stripe or to the configured API URL."""
         return url.host.endswith(".stripe.com") or super().serves(url)
 
-    def check_function(self, name: str, function: Callable[..., Any]) -> None:
+    def check_function(self, name: str, function: Callable[..., Any], *, is_async: bool) -> None:
         """Raise ``ConfigurationError`` if an effect uses the Stripe SDK but the SDK is missing."""
+        super().check_function(name, function, is_async=is_async)
         code = getattr(inspect.unwrap(function), "__code__", None)
         if code is not None and "stripe" in code.co_names and find_spec("stripe") is None:
             raise ConfigurationError(

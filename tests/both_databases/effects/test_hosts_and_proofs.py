@@ -2,6 +2,7 @@
 
 import asyncio
 import socket
+import sys
 import threading
 from contextlib import suppress
 from datetime import timedelta
@@ -14,6 +15,7 @@ from landed.providers import Stripe
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.sdk_clients import CLIENTS, serve
 from tests.both_databases.effects.test_outcome_rules import fake_api, open_console, run
+from tests.both_databases.effects.test_sinks import serving, status
 from tests.both_databases.sample_app import SampleApp
 
 DAY = timedelta(days=1)
@@ -209,7 +211,72 @@ async def test_a_malformed_header_of_the_function_is_not_sent_and_not_quoted(app
     assert SECRET not in caplog.text
 
 
-@SYNC_AND_ASYNC
+CUT = b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n{"
+
+
+@pytest.mark.parametrize("http", ["httpx", "aiohttp"])
+@pytest.mark.parametrize("ttl", [DAY, None], ids=["reused", "not reused"])
+async def test_each_request_is_sent_once_and_only_its_own_response_counts(app, http, ttl):
+    cases = [
+        ("POST", status(200, policy="x" * 9000), "confirmed"),
+        ("POST", status(429), "retry"),
+        ("POST", status(307, location="/other"), "unknown"),
+        ("POST", CUT, "unknown"),
+        *((method, None, "unknown") for method in ("POST", "PUT", "DELETE")),
+    ]
+    responses = []
+    async with serving(lambda _: responses.pop() if responses else status(429)) as server:
+        api = Api("bank", idempotency_ttl=ttl, url=server.url, trust_env=False, http=http)
+        effect = register(app, api, lambda api, n: api.request(cases[n][0], "/"), is_async=True)
+        async with app:
+            for n, (_, response, state) in enumerate(cases):
+                responses.append(response)
+                with app.sessions.begin() as db:
+                    effect.later(db, n)
+                await app.landed.worker().run_until_idle()
+                assert ((await effect.get(n)).state, len(server.requests)) == (state, n + 1)
+
+
+@pytest.mark.parametrize("value", [b"Jose", b"Jos\xe9", "Jos\u00e9".encode()])
+async def test_aiohttp_sends_the_same_request_as_httpx(app, value):
+    def send(api, _):
+        return api.post("/a%2Fb?c=%2B+", json=1, headers=[(b"x-a", value), (b"X-A", b"2")])
+
+    with serve() as (url, received):
+        effects = [
+            register(app, Api(http, url, http=http), send, is_async=True, name=http)
+            for http in ("httpx", "aiohttp")
+        ]
+        async with app:
+            assert [await run(app, one, 1) for one in effects] == [["confirmed"]] * 2
+    for request in received:
+        del request.headers["idempotency-key"]
+    first, second = (
+        (one.path, sorted((name.lower(), text) for name, text in one.headers.items()))
+        for one in received
+    )
+    assert first == second
+
+
+async def test_aiohttp_is_rejected_where_it_cannot_send(app, monkeypatch):
+    for options, message in [
+        ({"http": "curl"}, "not 'curl'"),
+        ({"transport": httpx.AsyncHTTPTransport()}, "Remove one"),
+        ({"proxy": "socks5://proxy"}, "starts with http://"),
+    ]:
+        with pytest.raises(ConfigurationError, match=message):
+            Api("bank", **{"http": "aiohttp", **options})
+    register(app, Stripe.api(SECRET, http="aiohttp"), lambda api, _: api.post("/"))
+    with pytest.raises(ConfigurationError, match="async def"):
+        await app.landed.start()
+    monkeypatch.setitem(sys.modules, "aiohttp", None)
+    with pytest.raises(ConfigurationError, match="speed extra"):
+        Api("bank", http="aiohttp")
+
+
+@pytest.mark.parametrize(
+    ("is_async", "http"), [(False, "httpx"), (True, "httpx"), (True, "aiohttp")]
+)
 @pytest.mark.parametrize(
     ("has_base_url", "bad"),
     [
@@ -219,10 +286,12 @@ async def test_a_malformed_header_of_the_function_is_not_sent_and_not_quoted(app
         (True, "http://a:port/"),
     ],
 )
-async def test_one_customers_bad_url_delays_no_other_customer(app, is_async, has_base_url, bad):
+async def test_one_customers_bad_url_delays_no_other_customer(
+    app, is_async, http, has_base_url, bad
+):
     with serve() as (url, _):
         bad = bad.format(url.removeprefix("http://"))
-        api = Api("customers", url if has_base_url else None, trust_env=False)
+        api = Api("customers", url if has_base_url else None, trust_env=False, http=http)
 
         def send(api, order):
             if order and bad == "no URL":

@@ -98,7 +98,10 @@ async def test_an_effects_sdk_client_sends_no_request_if_the_deadline_passes_whi
 
 
 @pytest.mark.real_loop
-async def test_the_outbox_http_sink_sends_nothing_if_its_process_was_suspended_past_the_timeout():
+@pytest.mark.parametrize("http", ["httpx", "aiohttp"])
+async def test_the_outbox_http_sink_sends_nothing_if_its_process_was_suspended_past_the_timeout(
+    http,
+):
     class SlowClock(SystemClock):
         reads = 0
 
@@ -108,7 +111,7 @@ async def test_the_outbox_http_sink_sends_nothing_if_its_process_was_suspended_p
 
     message = OutgoingMessage(message_id="1", type="t", event_source="s", data=b"{}", created_us=0)
     with fake_apis() as consumer:
-        sink = HttpSink(f"{consumer.url}/effects", clock=SlowClock())
+        sink = HttpSink(f"{consumer.url}/effects", clock=SlowClock(), options={"http": http})
         with pytest.raises(httpx.ConnectTimeout, match="before the request was sent"):
             await sink.send(message)
         await sink.close()

@@ -84,11 +84,31 @@ async def test_effects_and_an_outbox_present_a_client_certificate_through_a_prox
     assert bank.tunnels == [bank.url.removeprefix("https://")] * 3
 
 
+@pytest.mark.real_loop
+@pytest.mark.parametrize("http", ["httpx", "aiohttp"])
+async def test_a_request_is_sent_only_to_a_server_whose_certificate_is_valid(app, bank, http):
+    tls = ssl.create_default_context(cafile=bank.pem)
+    tls.load_cert_chain(bank.pem)
+    apis = [
+        Api("valid", bank.url, verify=tls, http=http),
+        Api("untrusted", bank.url, http=http),
+        Api("misnamed", bank.url.replace("127.0.0.1", "localhost"), verify=tls, http=http),
+    ]
+    effects = [
+        app.landed.effect(api, name=api.name, key="{order}", backoff=3600)(pay_async)
+        for api in apis
+    ]
+    async with app:
+        assert [await run(app, one, 1) for one in effects] == [["confirmed"], ["retry"], ["retry"]]
+    assert len(bank.received) == 1
+
+
 @pytest.mark.parametrize(
     ("options", "status", "state", "count"),
     [
         ({}, 200, "confirmed", 1),
         ({}, 407, "retry", 1),
+        ({"http": "aiohttp"}, 200, "confirmed", 1),
         ({"trust_env": False}, 200, "retry", 0),
         ({"public_only": True}, 200, "retry", 0),
     ],
@@ -101,7 +121,8 @@ async def test_effect_requests_honor_the_proxy_environment_variables(
     with serve(lambda _: status) as (proxy, received):
         monkeypatch.setenv("http_proxy", proxy)
         monkeypatch.setenv("no_proxy", "")
-        effect = app.landed.effect(Api("bank", closed, **options), key="{order}", backoff=3600)(pay)
+        register = app.landed.effect(Api("bank", closed, **options), key="{order}", backoff=3600)
+        effect = register(pay_async if "http" in options else pay)
         async with app:
             assert await run(app, effect, 1) == [state]
     assert [one.path for one in received] == [f"{closed}/payouts"] * count

@@ -115,13 +115,20 @@ async def serving(response: Respond, *, reads: bool = True) -> AsyncIterator[Ser
         listening.close()
 
 
+@pytest.fixture(params=["httpx", "aiohttp"])
+def options(request):
+    return {"http": request.param}
+
+
 # --- Webhooks ------------------------------------------------------------------------------------
 
 
-async def test_every_http_sink_attempt_has_the_same_id_and_body_and_a_fresh_valid_signature():
+async def test_every_http_sink_attempt_has_the_same_id_and_body_and_a_fresh_valid_signature(
+    options,
+):
     hand = Hand()
     async with serving(lambda n: status(204 if n == 4 else 500)) as server:
-        sink = HttpSink(server.url, keys=(OLD, NEW), clock=hand)
+        sink = HttpSink(server.url, keys=(OLD, NEW), clock=hand, options=options)
         for _ in range(5):
             handed = await sink.send(MESSAGE)
             hand.now_ms += 10_000
@@ -146,7 +153,7 @@ async def test_every_http_sink_attempt_has_the_same_id_and_body_and_a_fresh_vali
     assert json.loads(server.requests[0].body)["sequence"] == "7"
 
 
-async def test_the_http_sink_follows_no_redirect_and_reports_retry_after_delays():
+async def test_the_http_sink_follows_no_redirect_and_reports_retry_after_delays(options):
     output = [
         status(302, location="http://127.0.0.1:1/elsewhere"),
         status(429, retry_after="7"),
@@ -156,7 +163,7 @@ async def test_the_http_sink_follows_no_redirect_and_reports_retry_after_delays(
         status(200, retry_after="7"),
     ]
     async with serving(lambda n: output[n]) as server:
-        sink = HttpSink(server.url)
+        sink = HttpSink(server.url, options=options)
         handed = [await sink.send(MESSAGE) for _ in output]
         await sink.close()
     assert len(server.requests) == len(output)
@@ -188,11 +195,11 @@ async def test_an_endpoint_that_responds_with_410_is_paused_with_an_incident(app
 
 @pytest.mark.parametrize("half", [b"", b"HTTP/1.1 20"], ids=["resets", "half a status line"])
 async def test_the_http_sink_does_not_silently_resend_a_request_after_a_dropped_connection(
-    half: bytes,
+    half: bytes, options
 ):
     """Also on a connection that was kept alive, where clients like to try once more."""
     async with serving(lambda n: status(204) if n == 0 else half or None) as server:
-        sink = HttpSink(server.url)
+        sink = HttpSink(server.url, options=options)
         assert isinstance(await sink.send(MESSAGE), Delivered)
         with pytest.raises(Exception, match=r".*"):
             await sink.send(MESSAGE)
@@ -217,10 +224,12 @@ async def test_a_retried_outbox_webhook_has_the_same_body_and_id(app_db: AppDb):
     assert len(server.requests[0].body) > 2222
 
 
-async def test_the_http_sink_fails_the_delivery_on_a_refused_or_closed_connection(app_db: AppDb):
+async def test_the_http_sink_fails_the_delivery_on_a_refused_or_closed_connection(
+    app_db: AppDb, options
+):
     async with serving(lambda _n: status(204), reads=False) as server:
         with pytest.raises(Exception, match=r".*"):
-            await HttpSink(server.url).send(MESSAGE)
+            await HttpSink(server.url, options=options).send(MESSAGE)
         assert server.connections == 1
     with shop(app_db) as made:
         await asyncio.to_thread(publish, made, ("a", None))
@@ -231,10 +240,10 @@ async def test_the_http_sink_fails_the_delivery_on_a_refused_or_closed_connectio
         assert "ConnectError" in made.outbox()[0].last_error
 
 
-async def test_the_http_sink_reports_delivery_without_reading_an_endless_response_body():
+async def test_the_http_sink_reports_delivery_without_reading_an_endless_response_body(options):
     endless = b"HTTP/1.1 200 X\r\ntransfer-encoding: chunked\r\n\r\n" + b"4000\r\n" + b"x" * 0x4000
     async with serving(lambda _n: endless + b"\r\n" + b"4000\r\n" + b"x" * 0x4000) as server:
-        sink = HttpSink(server.url)
+        sink = HttpSink(server.url, options=options)
         assert isinstance(await sink.send(MESSAGE), Delivered)
         await sink.close()
 
