@@ -222,7 +222,7 @@ async def hold_seats(db: AsyncSession, concert_id: int, wanted: Reservation, use
     if taken.rowcount < len(wanted.seats):
         raise Rejected("taken", "not all of these seats are free")
     order.cents = await db.scalar(select(func.sum(Seat.cents)).where(Seat.order_id == order.id))
-    await expire.later(db, order.id, after=HOLD)
+    await expire.options(after=HOLD).later(db, order.id)
     return Reserved(id=order.id, cents=order.cents)
 
 

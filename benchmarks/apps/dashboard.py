@@ -51,7 +51,7 @@ def with_landed() -> FastAPI:
             if name == "stock":
                 await stock.publish(db, f"order.{key}", {})
             else:
-                await functions[name].later(db, key, after=timedelta(seconds=after_s))
+                await functions[name].options(after=timedelta(seconds=after_s)).later(db, key)
 
     landed.install(app, auth=lambda _: Operator("ann"))
     return app

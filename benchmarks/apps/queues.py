@@ -100,7 +100,7 @@ class LandedQueue(Queue):
         delay = {"after": timedelta(seconds=after_s)} if after_s else {}
         async with sessions.begin() as db:
             for key in keys:
-                await self.functions[kind].later(db, key, ms=ms, **delay)
+                await self.functions[kind].options(**delay).later(db, key, ms=ms)
 
     async def add_many(self, kind: str, first: int, count: int) -> None:
         async with sessions.begin() as db:

@@ -102,7 +102,7 @@ class Bookshop:
     def schedule_reviews(self, *orders: str) -> None:
         with self.sessions.begin() as db:
             for order in orders:
-                self.review.later(db, order, after=72 * HOUR)
+                self.review.options(after=72 * HOUR).later(db, order)
 
     def run_schedule(self) -> None:
         with self.sessions.begin() as db:

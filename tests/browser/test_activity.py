@@ -95,7 +95,7 @@ def test_dashboard_bulk_cancel_skips_and_reports_an_effect_sent_after_the_operat
     """The first response is lost too, so the page repeats the request."""
     with shop.sessions.begin() as db:
         for order in ("31", "32"):
-            shop.capture.later(db, order, amount="9.00", after=HOUR)
+            shop.capture.options(after=HOUR).later(db, order, amount="9.00")
     page = visit(f"{shop.url}activity?function=capture&state=waiting")
     expect(rows(page)).to_have_count(2)
     page.get_by_label("Select all on this page").check()

@@ -149,13 +149,19 @@ async def test_the_outgoing_webhooks_example_signs_requests_and_deactivates_an_e
         assert received["healthy"] == 1, "the other endpoints do not delay it"
         async with shop.sessions.begin() as db:  # as in a replay, with the id of its cause
             body, later = running.sent(page["send_webhook"])[0]["body"], timedelta(hours=1)
-            await page["send_webhook"].later(
-                db, *ids, endpoint=1, body=body, deadline=running.now + later
+            await (
+                page["send_webhook"]
+                .options(deadline=running.now + later)
+                .later(db, *ids, endpoint=1, body=body)
             )
         await running.settle(after=timedelta(minutes=30))
         async with shop.sessions.begin() as db:  # no worker runs until its deadline has passed
             deadline = running.now - timedelta(seconds=1)
-            await page["send_webhook"].later(db, "late", endpoint=1, body=body, deadline=deadline)
+            await (
+                page["send_webhook"]
+                .options(deadline=deadline)
+                .later(db, "late", endpoint=1, body=body)
+            )
         await running.settle(after=timedelta(minutes=1))
         active = dict(zip(responses, await shop.column(page["Endpoint"].is_active), strict=False))
         async with shop.sessions() as db:

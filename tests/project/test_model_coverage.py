@@ -6,7 +6,7 @@ import functools
 import inspect
 from collections import defaultdict
 from dataclasses import fields
-from typing import Any, get_args, get_overloads
+from typing import Any, get_args
 
 import pytest
 
@@ -125,10 +125,7 @@ def test_the_random_application_generator_uses_every_public_option_not_explicitl
 def test_the_random_application_generator_uses_every_keyword_option_for_enqueuing_an_effect() -> (
     None
 ):
-    overloads = [inspect.signature(one) for one in get_overloads(Effect.later)]
-    options = {
-        p.name for one in overloads for p in one.parameters.values() if p.kind == p.KEYWORD_ONLY
-    }
+    options = set(inspect.signature(Effect.options).parameters) - {"self", "wait"}
     assert "after" in options
     assert options <= generated()["later"]
 

@@ -23,7 +23,7 @@ async def refund(api: ApiClient, order: int, cents: int) -> object:
 @landed.job
 async def expire(db: AsyncSession, order: int) -> None:
     found: Enqueued = await refund.later(db, order, cents=5)
-    await refund.later(db, order, cents=5, after=timedelta(days=1))
+    await refund.options(after=timedelta(days=1)).later(db, order, cents=5)
     await refund.later(db, order, cents="5")  # type: ignore[call-overload]
     await refund.later(db, order)  # type: ignore[call-overload]
     await expire.later(db, "1")  # type: ignore[call-overload]

@@ -14,7 +14,7 @@ stripe = landed.webhooks(Stripe())
 @transaction.atomic
 def place_order(email):
     order = Order.objects.create(email=email)
-    expire.later(order.pk, after=timedelta(minutes=30))  # commits with the order
+    expire.options(after=timedelta(minutes=30)).later(order.pk)  # commits with the order
     return order
 
 

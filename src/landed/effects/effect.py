@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
 from types import EllipsisType
-from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, Unpack, overload
 
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
@@ -75,11 +75,11 @@ from landed.worker.functions import (
     FunctionSpec,
     LimitOptions,
     TaskOptions,
+    check_delay,
     check_strings,
     inspect_function,
-    pop_delay,
 )
-from landed.worker.jobs import Enqueued, Task
+from landed.worker.jobs import CallOptions, Enqueued, Task
 from landed.worker.registry import Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.subscriptions import Subscription, effect_topic
@@ -178,7 +178,6 @@ class Effect(Task[Result], Generic[P]):
         self._lookup: FunctionSpec | None = None
         self._final_after_s: float | None = None
         self._tombstone: FunctionSpec | None = None
-        self._check_parameters()
         self._declaration = Declaration(
             spec,
             self._api,
@@ -192,13 +191,6 @@ class Effect(Task[Result], Generic[P]):
         self._done: list[tuple[FunctionSpec, tuple[str, ...]]] = []
         self.done_handlers: dict[str, Callable[..., object]] = {}
         """The ``done`` functions as the worker calls them, by stored name. Set at startup."""
-
-    def _check_parameters(self) -> None:
-        for parameter in self.function.parameters[1:]:
-            if parameter.name in ("deadline", "replaces"):
-                raise ConfigurationError(
-                    f"effect {self.name}: `{parameter.name}` is an option of later(). Rename the parameter."
-                )
 
     async def __call__(self, api: Any, /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Call the function directly with a client of your own, for example in a unit test.
@@ -215,6 +207,34 @@ class Effect(Task[Result], Generic[P]):
         returned = self.function.function(api, *args, **kwargs)
         return await returned if asyncio.iscoroutine(returned) else returned
 
+    def options(
+        self,
+        *,
+        after: timedelta | None = None,
+        deadline: datetime | None = None,
+        replaces: object = None,
+        wait: float | None = None,
+    ) -> Self:
+        """Return the effect with options for ``later`` or ``now``. The effect itself is unchanged.
+
+        Write ``charge.options(after=timedelta(hours=1)).later(db, order)``.
+
+        Args:
+            after: For ``later``, the time to wait before the first attempt.
+            deadline: For ``later``, a time with a time zone. No attempt begins after it, and an
+                effect that is known not to have been executed is cancelled.
+            replaces: For ``later``, the key of an earlier call to cancel in favor of this one.
+            wait: For ``now``, the seconds to wait for the result. Defaults to 10.
+
+        Raises:
+            TypeError: An option is invalid, or ``after`` would delay other effects, because of ``order_by``.
+        """
+        self._check_delay(check_delay(after))
+        if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
+            raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone.")
+        replaced = None if replaces is None else self._stored_key(replaces)
+        return self._with_options(CallOptions(after, deadline, replaced, wait))
+
     @overload
     def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
@@ -222,27 +242,7 @@ class Effect(Task[Result], Generic[P]):
     @overload
     def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     @overload
-    def later(  # type: ignore[overload-overlap]
-        self, db: AsyncSession, /, *args: Any, after: timedelta, **kwargs: Any
-    ) -> Awaitable[Enqueued]: ...
-    @overload
-    def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
-    @overload
-    def later(  # type: ignore[overload-overlap]
-        self, db: AsyncSession, /, *args: Any, deadline: datetime, **kwargs: Any
-    ) -> Awaitable[Enqueued]: ...
-    @overload
-    def later(self, db: Session, /, *args: Any, deadline: datetime, **kwargs: Any) -> Enqueued: ...
-    @overload
-    def later(  # type: ignore[overload-overlap]
-        self, db: AsyncSession, /, *args: Any, replaces: object, **kwargs: Any
-    ) -> Awaitable[Enqueued]: ...
-    @overload
-    def later(self, db: Session, /, *args: Any, replaces: object, **kwargs: Any) -> Enqueued: ...
-    @overload
     def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
-    @overload
-    def later(self, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     def later(self, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the effect in the session's transaction. A worker runs it after the commit.
 
@@ -252,10 +252,7 @@ class Effect(Task[Result], Generic[P]):
         Args:
             args: Your session, then the function's arguments without ``api``. A rollback discards the
                 effect. With Django, omit the session.
-            kwargs: More arguments, and these options. ``after`` is a ``timedelta`` to wait first.
-                ``deadline`` is a ``datetime`` with a time zone; no attempt begins after it, and an
-                effect that is known not to have been executed is cancelled. ``replaces`` is the key
-                of an earlier call to cancel in favor of this one.
+            kwargs: More arguments. For a delay, a deadline or a replacement, see :meth:`options`.
 
         Raises:
             KeyEndedError: The key's effect was cancelled, rejected or superseded. The replay or retry
@@ -264,29 +261,14 @@ class Effect(Task[Result], Generic[P]):
             EffectInProgressError: The effect to replace is being sent, or its outcome is unknown.
             NotReplaceableError: The effect to replace is missing, executed or already replaced.
             TypeError: The function does not accept the arguments, or one would not arrive unchanged.
-                Or ``after`` would delay other effects, because of ``order_by``.
         """
         db, args = self._runtime.split_session(f"{self.name}.later", args)
-        after, deadline, replaces = (
-            pop_delay(kwargs),
-            kwargs.pop("deadline", None),
-            kwargs.pop("replaces", None),
-        )
-        self._check_delay(after)
-        if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
-            raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone.")
+        if self._call_options.wait is not None:
+            raise TypeError(f"{self.name}.later does not wait. Remove wait=, or call now.")
         key, document = self._arguments.encode(args, kwargs)
         tenant = self._tenant("later", db)
-        enqueue = partial(
-            self._enqueue,
-            key=key,
-            document=document,
-            tenant=tenant,
-            order=self._order_of(document, tenant),
-            after=after,
-            deadline=deadline,
-            replaces=None if replaces is None else self._stored_key(replaces),
-        )
+        order = self._order_of(document, tenant)
+        enqueue = partial(self._enqueue, key=key, document=document, tenant=tenant, order=order)
         return self._runtime.within(db, enqueue)
 
     def _enqueue(
@@ -297,11 +279,9 @@ class Effect(Task[Result], Generic[P]):
         document: dict[str, Any],
         tenant: str | None,
         order: records.Ordered | None,
-        after: timedelta | None = None,
-        deadline: datetime | None = None,
-        replaces: str | None = None,
         returns_result: bool = False,
     ) -> Enqueued:
+        after, deadline, replaces, _ = self._call_options
         payload = canonical_json(document)
         request = records.EffectRequest(
             api=self.api_name,
@@ -339,11 +319,7 @@ class Effect(Task[Result], Generic[P]):
             policy=OrderPolicy.LATEST_WINS if self._latest_wins else OrderPolicy.STRICT,
         )
 
-    @overload
-    async def now(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
-    @overload
-    async def now(self, /, *args: Any, wait: float, **kwargs: Any) -> Result: ...
-    async def now(self, /, *args: Any, **kwargs: Any) -> Result:
+    async def now(self, /, *args: P.args, **kwargs: P.kwargs) -> Result:
         """Enqueue the effect in its own transaction, and wait for the result.
 
         The effect is stored first, so it is executed even if this process ends. Repeating the call with
@@ -351,7 +327,7 @@ class Effect(Task[Result], Generic[P]):
 
         Args:
             args: The function's arguments, without ``api``.
-            kwargs: More arguments, and ``wait``, the seconds to wait for the result (10 by default).
+            kwargs: More arguments. To wait for other than 10 seconds, see :meth:`options`.
 
         Returns:
             The result. If the wait timed out, ``succeeded`` is ``None`` and the effect is still in progress.
@@ -360,7 +336,12 @@ class Effect(Task[Result], Generic[P]):
         Raises:
             ConfigurationError: A transaction is open, and would be held during the call. Use ``later``.
         """
-        wait = kwargs.pop("wait", 10.0)
+        *of_later, wait = self._call_options
+        if any(option is not None for option in of_later):
+            raise TypeError(
+                f"{self.name}.now takes only the option wait=. For after=, deadline= or replaces=, "
+                "call later."
+            )
         if is_open():
             raise ConfigurationError(
                 f"{self.name}.now waits for another system, but a transaction is open here. "
@@ -379,13 +360,9 @@ class Effect(Task[Result], Generic[P]):
 
         key, call_id = await runtime.database.transact(enqueue)
         runtime.notify()
-        return await self._wait(key, tenant, wait, call_id=call_id)
+        return await self._wait(key, tenant, 10.0 if wait is None else wait, call_id=call_id)
 
-    @overload
-    def now_sync(self, /, *args: P.args, **kwargs: P.kwargs) -> Result: ...
-    @overload
-    def now_sync(self, /, *args: Any, wait: float, **kwargs: Any) -> Result: ...
-    def now_sync(self, /, *args: Any, **kwargs: Any) -> Result:
+    def now_sync(self, /, *args: P.args, **kwargs: P.kwargs) -> Result:
         """Enqueue the effect, and block while waiting for its result. The sync version of ``now``.
 
         A worker must be running in another thread or process to execute the effect.

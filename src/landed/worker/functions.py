@@ -14,7 +14,7 @@ import random
 import traceback
 import types
 import typing
-from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from decimal import Context, Decimal
@@ -335,8 +335,6 @@ def _parse_seconds(owner: str, keyword: str, value: object, *, allow_zero: bool)
 
 # --- Signatures. They are checked at registration, so that a mistake fails at startup
 
-RESERVED = {"after": "the delay", "wait": "the time to wait for the result"}
-"""The keywords of ``later`` and ``now``, which a function cannot use as parameter names."""
 _SESSIONS = (Session, AsyncSession, scoped_session, async_scoped_session)
 _UNSET = "$unset"
 """The member of a stored document that lists the unset fields of its Pydantic models."""
@@ -513,10 +511,6 @@ class Arguments:
             raise ConfigurationError(
                 f"{name} needs a parameter for its key, as in `{name}(…, order: int)`."
             )
-        for reserved in self._types.keys() & RESERVED:
-            raise ConfigurationError(
-                f"{name}: `{reserved}` is reserved for {RESERVED[reserved]}. Rename the parameter."
-            )
         self._always_stored = [] if key is None else self.parse_template("key", key)
         self.about = next(iter(self._always_stored), name)
         """The subject of the key, as shown to operators: ``order`` in ``order/77``."""
@@ -580,7 +574,8 @@ class Arguments:
         except TypeError as e:
             signature = f"{self._name}({', '.join(self._types)})"
             raise TypeError(
-                f"{signature}: {e}. Pass the session first, then these arguments."
+                f"{signature}: {e}. Pass the session first, then these arguments. Pass an option "
+                f"as in {self._name}.options(after=…).later(…)."
             ) from None
         for name in self._always_stored:  # another release may change its default
             bound.setdefault(name, self._signature.parameters[name].default)
@@ -626,13 +621,8 @@ class Arguments:
         return None
 
 
-def pop_delay(given: MutableMapping[str, Any]) -> timedelta | None:
-    """Remove the ``after`` delay from a call's keyword arguments, and return it or ``None``.
-
-    Raises:
-        TypeError: The delay is not a ``timedelta``.
-    """
-    after = given.pop("after", None)
+def check_delay(after: object) -> timedelta | None:
+    """Return the option ``after``, or raise ``TypeError`` if it is not a ``timedelta``."""
     if after is None or isinstance(after, timedelta):
         return after
     raise TypeError(f"after={after!r} is not a timedelta. Write after=timedelta(minutes=10).")

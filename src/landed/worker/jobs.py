@@ -16,8 +16,10 @@ from typing import (
     Final,
     Generic,
     Literal,
+    NamedTuple,
     ParamSpec,
     Protocol,
+    Self,
     TypeVar,
     overload,
 )
@@ -38,8 +40,8 @@ from landed.worker.functions import (
     Arguments,
     FunctionSpec,
     TaskOptions,
+    check_delay,
     normalize_key,
-    pop_delay,
 )
 from landed.worker.queue import WORKER_DIED, Claim, lock_held
 from landed.worker.registry import CronSchedule, Handler, Registry
@@ -85,12 +87,22 @@ class Enqueued:
     state: str
 
 
+class CallOptions(NamedTuple):
+    """The arguments of ``options``. A job has only ``after``."""
+
+    after: timedelta | None = None
+    deadline: datetime | None = None
+    replaces: str | None = None
+    wait: float | None = None
+
+
 class Task(ABC, Generic[S]):
     """The base of jobs and effects: a function that runs after a commit.
 
     Its methods identify a call by the :class:`Enqueued` that ``later`` returned, or by its key.
     """
 
+    __slots__ = ("__dict__", "__weakref__", "_call_options")
     _KIND: ClassVar[str]
 
     def __init__(self, runtime: Runtime, function: FunctionSpec, arguments: Arguments) -> None:
@@ -100,6 +112,16 @@ class Task(ABC, Generic[S]):
         self.name = self.__name__ = function.name
         self.__doc__ = function.function.__doc__ or type(self).__doc__
         self.mismatch = arguments.mismatch
+        self._call_options = CallOptions()
+
+    def _with_options(self, options: CallOptions) -> Self:
+        """Return this job or effect with other options.
+
+        All other attributes are shared and not copied, because some are only set at startup.
+        """
+        other = object.__new__(type(self))
+        other.__dict__, other._call_options = self.__dict__, options
+        return other
 
     @overload
     def cancel(self, db: AsyncSession, key: object, /) -> Awaitable[bool]: ...
@@ -151,7 +173,7 @@ class Task(ABC, Generic[S]):
             ScheduleMismatchError: A job tried to reschedule itself.
         """
         db, args = self._runtime.split_session(f"{self.name}.reschedule", args)
-        stored, wait = self._stored_key(*args), pop_delay({"after": after}) or timedelta(0)
+        stored, wait = self._stored_key(*args), check_delay(after) or timedelta(0)
         tenant = self._tenant("reschedule", db)
         return self._runtime.within(db, lambda tx: self._reschedule(tx, stored, tenant, wait))
 
@@ -264,6 +286,16 @@ class Job(Task[JobStatus], Generic[P]):
         """Run the job's function immediately instead of enqueuing it, as in a unit test."""
         return self.function.function(*args, **kwargs)
 
+    def options(self, *, after: timedelta | None = None) -> Self:
+        """Return the job with options for ``later`` and ``later_many``. The job itself is unchanged.
+
+        Write ``remind.options(after=timedelta(days=1)).later(db, order)``.
+
+        Args:
+            after: The time to wait before the first attempt.
+        """
+        return self._with_options(CallOptions(check_delay(after)))
+
     @overload
     def later(  # type: ignore[overload-overlap]
         self, db: AsyncSession, /, *args: P.args, **kwargs: P.kwargs
@@ -271,15 +303,7 @@ class Job(Task[JobStatus], Generic[P]):
     @overload
     def later(self, db: Session, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
     @overload
-    def later(  # type: ignore[overload-overlap]
-        self, db: AsyncSession, /, *args: Any, after: timedelta, **kwargs: Any
-    ) -> Awaitable[Enqueued]: ...
-    @overload
-    def later(self, db: Session, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
-    @overload
     def later(self, /, *args: P.args, **kwargs: P.kwargs) -> Enqueued: ...
-    @overload
-    def later(self, /, *args: Any, after: timedelta, **kwargs: Any) -> Enqueued: ...
     def later(self, /, *args: Any, **kwargs: Any) -> Any:
         """Enqueue the job in the session's transaction. With an ``AsyncSession``, await the call.
 
@@ -291,8 +315,7 @@ class Job(Task[JobStatus], Generic[P]):
         Args:
             args: Your session (omit it with Django), then the function's other arguments.
                 A cron job takes a ``datetime``, which need not match its schedule.
-            kwargs: The function's keyword arguments, and optionally ``after``, a
-                ``timedelta`` to wait before the first attempt.
+            kwargs: The function's keyword arguments. For a delay, see :meth:`options`.
 
         Raises:
             KeyEndedError: The key's job was cancelled. The replay or retry of a task that has
@@ -303,7 +326,7 @@ class Job(Task[JobStatus], Generic[P]):
             TypeError: The function does not accept the arguments.
         """
         db, args = self._runtime.split_session(f"{self.name}.later", args)
-        after_us = (pop_delay(kwargs) or timedelta(0)) // _MICROSECOND
+        after_us = (self._call_options.after or timedelta(0)) // _MICROSECOND
         key, arguments = self._encode(args, kwargs)
         tenant = self._tenant("later", db)
 
@@ -315,16 +338,12 @@ class Job(Task[JobStatus], Generic[P]):
         return self._runtime.within(db, enqueue)
 
     @overload
-    def later_many(
-        self, db: AsyncSession, calls: Calls, /, *, after: timedelta | None = None
-    ) -> Awaitable[list[Enqueued]]: ...
+    def later_many(self, db: AsyncSession, calls: Calls, /) -> Awaitable[list[Enqueued]]: ...
     @overload
-    def later_many(
-        self, db: Session, calls: Calls, /, *, after: timedelta | None = None
-    ) -> list[Enqueued]: ...
+    def later_many(self, db: Session, calls: Calls, /) -> list[Enqueued]: ...
     @overload
-    def later_many(self, calls: Calls, /, *, after: timedelta | None = None) -> list[Enqueued]: ...
-    def later_many(self, /, *args: Any, after: timedelta | None = None) -> Any:
+    def later_many(self, calls: Calls, /) -> list[Enqueued]: ...
+    def later_many(self, /, *args: Any) -> Any:
         """Enqueue one job per call, like a loop over :meth:`later`, and return the handles in order.
 
         With an ``AsyncSession``, await the call. It writes 1,000 new jobs per statement. Jobs with
@@ -333,7 +352,6 @@ class Job(Task[JobStatus], Generic[P]):
         Args:
             args: Your session (omit it with Django), then the calls. Each is a tuple of positional
                 arguments or a dict of keyword arguments.
-            after: The time to wait before each job's first attempt.
 
         Raises:
             TypeError: The function does not accept one of the calls. Nothing is enqueued.
@@ -354,7 +372,7 @@ class Job(Task[JobStatus], Generic[P]):
             self._encode(call, {}) if type(call) is tuple else self._encode((), call)
             for call in calls
         ]
-        after_us = (pop_delay({"after": after}) or timedelta(0)) // _MICROSECOND
+        after_us = (self._call_options.after or timedelta(0)) // _MICROSECOND
         tenant = self._tenant("later_many", db)
 
         def enqueue(tx: Tx) -> list[Enqueued]:

@@ -364,9 +364,9 @@ async def test_an_effect_locked_by_an_application_transaction_does_not_delay_sto
 
 async def test_a_debounced_job_runs_although_an_idle_enqueuing_transaction_had_locked_it(start):
     async with start("psycopg") as shop:
-        await shop.enqueue(shop.debounced, "job", after=timedelta(days=1))
+        await shop.enqueue(shop.debounced.options(after=timedelta(days=1)), "job")
         with shop.session() as db:
-            assert not shop.debounced.later(db, "job", after=timedelta(days=1)).created
+            assert not shop.debounced.options(after=timedelta(days=1)).later(db, "job").created
             unlocked = "SELECT 1 FROM landed.landed_tasks WHERE kind = 'job' FOR UPDATE SKIP LOCKED"
             assert not shop.query(unlocked)
             await until(lambda: shop.query(unlocked))

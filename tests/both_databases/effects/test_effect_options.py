@@ -325,8 +325,8 @@ async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: 
     set_plan = declare(sample_app, crm)
     async with sample_app:
         enqueue(sample_app, set_plan, 7, 1, "pro")
-        assert enqueue(sample_app, set_plan, 7, 2, "free", replaces="7/1").created
-        assert not enqueue(sample_app, set_plan, 7, 2, "free", replaces="7/1").created
+        assert enqueue(sample_app, set_plan.options(replaces="7/1"), 7, 2, "free").created
+        assert not enqueue(sample_app, set_plan.options(replaces="7/1"), 7, 2, "free").created
         await sample_app.work()
         crm.faults = ["lose"]
         enqueue(sample_app, set_plan, 8, 1, "trial")
@@ -340,7 +340,7 @@ async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: 
                 (3, "8/1", EffectInProgressError, "unknown"),
             ):
                 with pytest.raises(error, match=message):
-                    set_plan.later(db, 7, revision, "team", replaces=old)
+                    set_plan.options(replaces=old).later(db, 7, revision, "team")
         assert await set_plan.get("7/3") is None
         assert await states(set_plan, "7/1", "7/2") == ["cancelled", "confirmed"]
     assert crm.plans == ["free", "trial"]
@@ -351,7 +351,7 @@ async def test_reschedule_moves_a_pending_effect_earlier_or_later(app_db: AppDb)
     set_plan = declare(sample_app, crm)
     async with sample_app:
         enqueue(sample_app, set_plan, 7, 1, "postponed")
-        enqueue(sample_app, set_plan, 7, 2, "advanced", after=HOUR)
+        enqueue(sample_app, set_plan.options(after=HOUR), 7, 2, "advanced")
         with sample_app.sessions.begin() as db:
             assert set_plan.reschedule(db, "7/1", after=HOUR)
             assert set_plan.reschedule(db, "7/2", after=timedelta(0))
@@ -367,10 +367,14 @@ async def test_an_effect_is_cancelled_at_its_deadline(app_db: AppDb) -> None:
     set_plan = declare(sample_app, crm)
     results = record_results(set_plan)
     async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1, "late", deadline=datetime(2020, 1, 1, tzinfo=UTC))
-        enqueue(sample_app, set_plan, 7, 2, "in time", deadline=datetime(2200, 1, 1, tzinfo=UTC))
+        enqueue(
+            sample_app, set_plan.options(deadline=datetime(2020, 1, 1, tzinfo=UTC)), 7, 1, "late"
+        )
+        enqueue(
+            sample_app, set_plan.options(deadline=datetime(2200, 1, 1, tzinfo=UTC)), 7, 2, "in time"
+        )
         with pytest.raises(TypeError, match="time zone"):
-            enqueue(sample_app, set_plan, 7, 3, deadline=datetime(2030, 1, 1))
+            enqueue(sample_app, set_plan.options(deadline=datetime(2030, 1, 1)), 7, 3)
         await sample_app.work()
     assert {result.key: result.succeeded for result in results} == {"7/1": False, "7/2": True}
     assert crm.plans == ["in time"]

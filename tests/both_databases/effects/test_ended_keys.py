@@ -59,13 +59,13 @@ async def test_a_cancelled_key_raises_and_the_transaction_stays_usable(app_db, k
     remind = register(app, kind)
     async with app:
         with app.sessions.begin() as db:
-            remind.later(db, 1, after=DAY)
+            remind.options(after=DAY).later(db, 1)
             assert remind.cancel(db, 1)
         if is_deleted:
             leave_only_markers(app_db)
         with app.sessions.begin() as db:
             with pytest.raises(KeyEndedError, match="key=None") as raised:
-                remind.later(db, 1, after=DAY)
+                remind.options(after=DAY).later(db, 1)
             db.execute(note("committed"))
     assert (raised.value.states, app.notes()) == ({"1": "cancelled"}, ["committed"])
 
@@ -76,7 +76,7 @@ async def test_a_rejected_key_raises_in_later_and_now_returns_its_result(app_db,
     app.responses = lambda _: httpx.Response(402)
     capture = register(app, "effect")
     async with app:
-        await capture.now(1, wait=0)
+        await capture.options(wait=0).now(1)
         await app.work()
         async with app.sessions.begin() as db:
             with pytest.raises(KeyEndedError, match="ended as rejected"):
@@ -129,7 +129,7 @@ async def test_a_replay_repeats_a_cancelled_key_silently_and_a_new_event_is_park
     @shop.stripe.on("paid")
     def start_timer(event: ReceivedEvent, db: Session) -> None:
         db.execute(note(event.id))
-        remind.later(db, 1, after=DAY)
+        remind.options(after=DAY).later(db, 1)
 
     @shop.stripe.on("paid", retries=0)
     def retain_event(event: ReceivedEvent, db: Session) -> None:
@@ -161,7 +161,7 @@ async def test_a_replay_that_cancels_a_key_and_enqueues_it_again_does_not_lose_i
     @shop.stripe.on("paid")
     def restart_timer(event: ReceivedEvent, db: Session) -> None:
         remind.cancel(db, 1)
-        remind.later(db, 1, after=DAY)
+        remind.options(after=DAY).later(db, 1)
 
     async with shop:
         await shop.handle()
@@ -191,7 +191,7 @@ async def test_a_replay_opens_an_incident_if_an_older_event_has_cancelled_its_ti
         if event.id == "evt_2":
             suspend.cancel(db, timers[-1])
         else:
-            timers.append(suspend.later(db, f"after {event.id}", after=DAY))
+            timers.append(suspend.options(after=DAY).later(db, f"after {event.id}"))
 
     async with shop:
         for id in ("evt_1", "evt_2", "evt_3"):
@@ -219,7 +219,7 @@ async def test_a_replay_does_not_report_a_timer_that_an_earlier_replay_has_repla
     def postpone(event: ReceivedEvent, db: Session) -> None:
         if timers:
             suspend.cancel(db, timers[-1])
-        timers.append(suspend.later(db, after=DAY))
+        timers.append(suspend.options(after=DAY).later(db))
 
     async with shop:
         await shop.handle()
@@ -240,6 +240,6 @@ async def test_a_done_function_that_enqueues_its_rejected_key_is_parked(app_db):
         capture.later(db, 1)
 
     async with app:
-        await capture.now(1, wait=0)
+        await capture.options(wait=0).now(1)
         await app.work()
         assert "KeyEndedError" in str(await list_incidents(app))

@@ -42,7 +42,7 @@ async def test_each_enqueue_of_a_job_without_a_key_creates_a_new_job_with_its_ow
     async with app:
         with app.sessions.begin() as db:
             first, second, cancelled = (reindex.later(db, 7) for _ in range(3))
-            moved = reindex.later(db, after=DAY)
+            moved = reindex.options(after=DAY).later(db)
             assert reindex.cancel(db, cancelled)
             assert reindex.reschedule(db, moved.key, after=timedelta(0))
             with pytest.raises(TypeError, match="has no key"):
@@ -63,11 +63,11 @@ async def test_each_enqueue_of_an_effect_without_a_key_creates_a_new_effect(app_
     async with app:
         with app.sessions.begin() as db:
             first, second, cancelled, replaced = (refresh.later(db, 7) for _ in range(4))
-            refresh.later(db, replaces=replaced)
+            refresh.options(replaces=replaced).later(db)
             assert refresh.cancel(db, cancelled.key)
             with pytest.raises(TypeError, match="has no key"):
                 refresh.cancel(db, 7)
-        immediate = await refresh.now(7, wait=0)
+        immediate = await refresh.options(wait=0).now(7)
         await app.work()
         assert sorted(one.url.path[-1] for one in app.requested) == ["0", "7", "7", "7"]
         handles = (first, second, immediate.key, cancelled)
@@ -103,7 +103,7 @@ async def test_an_effects_function_cannot_enqueue_an_effect_without_a_key(app_db
         return api.post("/charge")
 
     async with app:
-        await charge.now(1, wait=0)
+        await charge.options(wait=0).now(1)
         await app.work()
     assert [one.url.path for one in app.requested] == ["/charge"]
 
@@ -314,7 +314,7 @@ async def test_replaying_an_event_keeps_work_that_the_handler_cancels_and_enqueu
     def postpone(event: ReceivedEvent, db: Session) -> None:
         if jobs:
             remind.cancel(db, jobs[-1])
-        jobs.append(remind.later(db, "7" if has_same_arguments else event.id, after=DAY))
+        jobs.append(remind.options(after=DAY).later(db, "7" if has_same_arguments else event.id))
 
     async with shop:
         for step in (
@@ -367,7 +367,7 @@ async def test_a_key_from_before_a_switch_to_no_key_is_cancelled_through_the_old
     remind = register(old, "remind", "{order}")
     async with old:
         with old.sessions.begin() as db:
-            key = remind.later(db, 1, after=DAY).key
+            key = remind.options(after=DAY).later(db, 1).key
     kept, renamed = register(new, "remind", "{order}"), register(new, "remind_again", None)
     async with new:
         with new.sessions.begin() as db:

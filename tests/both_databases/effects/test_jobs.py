@@ -280,9 +280,13 @@ class Clinic(SampleApp):
         def remind(db: Session, visit: str) -> None:
             db.execute(note(visit))
             if visit == "again":
-                remind.later(db, visit, after=DAY)
+                remind.options(after=DAY).later(db, visit)
 
         self.remind = remind
+
+    def later(self, key: str, **options: Any) -> Any:
+        with self.sessions.begin() as db:
+            return self.remind.options(**options).later(db, key)
 
     def call(self, method: str, *args: Any, **kwargs: Any) -> Any:
         with self.sessions.begin() as db:
@@ -291,7 +295,7 @@ class Clinic(SampleApp):
 
 async def test_a_pending_job_is_moved_earlier_or_later_even_after_it_was_claimed(app_db):
     async with Clinic(app_db) as app:
-        app.call("later", "earlier", after=3 * DAY)
+        app.later("earlier", after=3 * DAY)
         app.call("later", "later")
         (loop,) = app.landed.worker(queues=["handle"]).loops
         (claimed,) = await loop.take(5)
@@ -321,11 +325,11 @@ async def test_a_pending_job_is_moved_earlier_or_later_even_after_it_was_claimed
 
 async def test_enqueuing_an_existing_job_key_with_another_due_time_raises(app_db):
     async with Clinic(app_db) as app:
-        app.call("later", "visit", after=DAY)
+        app.later("visit", after=DAY)
         for duplicate in (DAY, DAY - timedelta(seconds=5)):
-            assert not app.call("later", "visit", after=duplicate).created
+            assert not app.later("visit", after=duplicate).created
         with pytest.raises(ScheduleMismatchError, match=r"remind\.reschedule"):
-            app.call("later", "visit", after=HOUR)
+            app.later("visit", after=HOUR)
         assert app.call("cancel", "visit")
         app.call("later", "again")
         await app.work()

@@ -265,7 +265,7 @@ async def test_done_functions_run_in_order_when_a_later_effect_is_cancelled_befo
     charge, shop.statuses["/charge/7/1"] = shop.effect(**IN_ORDER, retries=0, has_done=True), 401
     async with shop:
         enqueue(shop, charge, 7, 1)
-        enqueue(shop, charge, 7, 2, deadline=datetime(2000, 1, 1, tzinfo=UTC))
+        enqueue(shop, charge.options(deadline=datetime(2000, 1, 1, tzinfo=UTC)), 7, 2)
         await shop.work()
         assert (await charge.get("7/2")).state == "cancelled"
         shop.resolve(*shop.incidents(), "discard")

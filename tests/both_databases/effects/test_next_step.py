@@ -80,7 +80,7 @@ async def test_retrying_an_incident_shared_by_two_effects_resends_the_newer_one_
     charge = shop.effect()
     shop.statuses = {"/charge/1/0": 402, "/charge/2/0": 402}
     async with shop:
-        enqueue(shop, charge, 1, deadline=FUTURE)
+        enqueue(shop, charge.options(deadline=FUTURE), 1)
         await work(shop)
         enqueue(shop, charge, 2)
         await work(shop)
@@ -126,7 +126,7 @@ async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting
     charge = shop.effect()
     shop.statuses["/charge/7/0"] = 402
     async with shop:
-        call = asyncio.create_task(charge.now(7, wait=0 if caller == "times out" else 30))
+        call = asyncio.create_task(charge.options(wait=0 if caller == "times out" else 30).now(7))
         while await charge.get(7) is None:
             await asyncio.sleep(0)
         if caller == "is cancelled":
@@ -208,7 +208,7 @@ async def test_delaying_an_ordered_effect_or_sharing_an_order_key_with_conflicti
     ship = shop.effect("ship", order_by="{order}")
     async with shop:
         with pytest.raises(TypeError, match="Delay a job"):
-            enqueue(shop, ship, 7, after=DAY)
+            enqueue(shop, ship.options(after=DAY), 7)
         with shop.sessions() as db, pytest.raises(TypeError, match="Delay a job"):
             ship.reschedule(db, 7, after=DAY)
     for option, value in ("latest_wins", True), ("version", "{order}"):

@@ -36,7 +36,7 @@ async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_
         try:
             for lone in (-2, -1):
                 responses[lone].set()
-                assert (await charge.now(lone, wait=60)).succeeded
+                assert (await charge.options(wait=60).now(lone)).succeeded
                 await started.get()
             with app.sessions.begin() as db:
                 for order in range(5):
@@ -44,14 +44,14 @@ async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_
 
             first, second = await started.get(), await started.get()
             responses[first].set()
-            assert (await ping.now(1, wait=60)).succeeded  # the worker had time to store it
+            assert (await ping.options(wait=60).now(1)).succeeded  # the worker had time to store it
             assert (await state_of(first), started.empty()) == ("sending", True)
             responses[second].set()
 
             third, fourth = await started.get(), await started.get()
             assert [await state_of(first), await state_of(second)] == ["confirmed"] * 2
             responses[third].set()
-            assert (await ping.now(2, wait=60)).succeeded
+            assert (await ping.options(wait=60).now(2)).succeeded
             worker.stop()
             assert (await charge.wait(third, timeout=8)).succeeded
             assert not running.done(), "the last call is still within the grace period"

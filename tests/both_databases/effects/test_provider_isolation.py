@@ -103,7 +103,7 @@ async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
                 deliver.later(db, event, "dead.example")
         async with app.landed.lifespan():
             try:
-                result = await deliver.now(100, "healthy.example", wait=15)
+                result = await deliver.options(wait=15).now(100, "healthy.example")
                 sent = len(dead)
             finally:
                 release.set()

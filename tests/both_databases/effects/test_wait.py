@@ -59,7 +59,7 @@ async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):
     async with charging(shop, [1]) as (charge, gates):
         assert (await charge.wait(1, timeout=0)).succeeded is None
         gates.effect.set()
-        assert (await charge.now(1, wait=30)).succeeded
+        assert (await charge.options(wait=30).now(1)).succeeded
         assert (await charge.wait(1, timeout=0.05)).succeeded is None
         gates.done.set()
         result = await asyncio.to_thread(charge.wait_sync, 1, timeout=30)

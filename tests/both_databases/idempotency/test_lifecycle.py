@@ -75,7 +75,7 @@ async def test_a_mounted_app_rejects_effects_unless_a_worker_is_started_or_decla
 
     @inner.post("/")
     async def send():
-        return (await mail.now(1, wait=0 if advice == "worker=False" else 30)).succeeded
+        return (await mail.options(wait=0 if advice == "worker=False" else 30).now(1)).succeeded
 
     client = httpx.AsyncClient(transport=httpx.ASGITransport(outer), base_url="http://shop")
     async with outer.router.lifespan_context(outer), client:

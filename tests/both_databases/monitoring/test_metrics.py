@@ -113,7 +113,7 @@ async def test_every_prometheus_metric_has_the_expected_value_after_sample_reque
         with shop.sessions.begin() as db:
             for order in (10, 11, 12):
                 shop.pack.later(db, order)
-            shop.pack.later(db, 13, after=timedelta(days=1))
+            shop.pack.options(after=timedelta(days=1)).later(db, 13)
         with app_db.engine.begin() as conn:
             brokers.record(app_db.on(conn), "inbox:up", brokers.Status(lag=12))
             brokers.record(app_db.on(conn), "inbox:down", brokers.Status("refused", lag=3))

@@ -29,7 +29,7 @@ async def test_an_effect_enqueued_by_an_effect_that_reruns_after_a_restore_is_no
         async def pay(api, sale: str):
             await api.post("/pay", json={"sale": sale})
             if call == "now":
-                await shop.mail.now(sale, sale, wait=0)
+                await shop.mail.options(wait=0).now(sale, sale)
             else:
                 await shop.transact(lambda db: shop.mail.later(db, sale, sale))
 
@@ -85,7 +85,7 @@ async def test_after_a_restore_a_job_that_may_already_have_run_cannot_be_cancell
     shop, greet = create()
     async with shop:
         await shop.transact(lambda db: greet.later(db, "due"))
-        await shop.transact(lambda db: greet.later(db, "future", after=timedelta(days=1)))
+        await shop.transact(lambda db: greet.options(after=timedelta(days=1)).later(db, "future"))
         backup = database.back_up()
         await shop.work()
     database.restore(backup)
@@ -115,7 +115,7 @@ async def test_after_a_restore_an_effect_superseded_by_a_newer_version_keeps_its
 
         @shop.landed.job(key="{user}")
         def sign_up(db: Session, user: int):
-            rename.later(db, "old", user, after=timedelta(minutes=5))
+            rename.options(after=timedelta(minutes=5)).later(db, "old", user)
 
         return shop, rename, sign_up
 
@@ -254,7 +254,7 @@ async def test_a_task_rescheduled_by_a_job_that_reruns_after_a_restore_does_not_
 
     async with shop:
         task, arguments = (shop.mail, ("a", "a")) if kind == "effect" else (remind, ("a",))
-        await shop.transact(lambda db: task.later(db, *arguments, after=week))
+        await shop.transact(lambda db: task.options(after=week).later(db, *arguments))
         if is_lost:
             await shop.transact(shipped.later)
         backup = database.back_up()

@@ -45,7 +45,9 @@ async def test_the_restore_command_has_a_dry_run_marks_effects_unknown_and_audit
 ):
     async def enqueue(shop):
         await shop.order("a")
-        await shop.transact(lambda db: shop.mail.later(db, "x", "x", after=timedelta(hours=1)))
+        await shop.transact(
+            lambda db: shop.mail.options(after=timedelta(hours=1)).later(db, "x", "x")
+        )
 
     await lose(database, provider, enqueue)
     monkeypatch.setattr(restores, "BATCH", 2)
@@ -244,7 +246,7 @@ async def test_after_a_restore_an_effect_that_may_have_run_cannot_be_cancelled_r
         await shop.work("handle")
         assert not await shop.transact(lambda db: shop.ship.cancel(db, "a"))
         with pytest.raises(EffectInProgressError):
-            await shop.transact(lambda db: shop.notify.later(db, "b", "a", replaces="a"))
+            await shop.transact(lambda db: shop.notify.options(replaces="a").later(db, "b", "a"))
         with shop.engine.begin() as conn:
             conn.execute(update(tables.effects).values(not_after=1))
         await shop.work("housekeeping")

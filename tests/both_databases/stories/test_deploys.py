@@ -79,7 +79,7 @@ class Release(SampleApp):
 
     def enqueue(self, kind: str, **options: Any) -> None:
         with self.sessions.begin() as db:
-            getattr(self, kind).later(db, 7, **options)
+            getattr(self, kind).options(**options).later(db, 7)
 
 
 CHANGES = [

@@ -143,7 +143,7 @@ async def test_erase_also_clears_the_jobs_and_effects_descended_from_a_matching_
     @ship.done
     def shipped(result: Result, db: Session) -> None:
         shop.users.publish(db, "shipped", {"street": result.key})
-        survey.later(db, result.key, after=timedelta(days=30))
+        survey.options(after=timedelta(days=30)).later(db, result.key)
 
     @landed.job(key="{street}")
     def survey(db: Session, street: str) -> None: ...

@@ -42,7 +42,7 @@ class Shop:
         async def bill(event: ReceivedEvent, db: AsyncSession) -> None:
             await db.execute(note("billed"))
             await collect.later(db, event.object["id"])
-            await remind.later(db, event.object["id"], after=timedelta(days=3))
+            await remind.options(after=timedelta(days=3)).later(db, event.object["id"])
 
 
 @pytest.mark.long

@@ -58,7 +58,9 @@ async def step(shop: Shop, model: Model, rng: random.Random, client: httpx.Async
                 await shop.run(tenant, lambda db: shop.remind.later(db, order))
         case "remind":
             day = timedelta(days=1)
-            found = await shop.run(tenant, lambda db: shop.remind.later(db, order, after=day))
+            found = await shop.run(
+                tenant, lambda db: shop.remind.options(after=day).later(db, order)
+            )
             assert found.created == (key not in model.reminders)
             model.reminders.setdefault(key, "pending")
         case "cancel":

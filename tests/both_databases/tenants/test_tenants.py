@@ -374,7 +374,7 @@ async def test_one_tenants_effect_version_or_replacement_does_not_affect_another
         with app.sessions.begin() as db, app.landed.for_tenant(tenant):
             charge.later(db, 7)
     with app.sessions.begin() as db, app.landed.for_tenant("acme"):
-        charge.later(db, 8, replaces=7)
+        charge.options(replaces=7).later(db, 8)
     await settle(app.landed)
     fences = sorted(request.headers[Fence().header] for request in app.requests)
     assert [("acme" in one, one[-1]) for one in fences] == [(True, "8"), (False, "7")]

@@ -39,7 +39,7 @@ async def test_the_harness_runs_an_application_in_one_transaction_whose_rollback
     async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
         await db.execute(note("refunded"))
         await refund.later(db, event.object["order"], cents=5)
-        await remind.later(db, event.object["order"], after=timedelta(days=1))
+        await remind.options(after=timedelta(days=1)).later(db, event.object["order"])
 
     @landed.effect(sample_app.api, key="{order}")
     async def refund(api, order: int, cents: int):
@@ -133,7 +133,7 @@ async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publ
     @sample_app.landed.job(cron="30 2 * * *", timezone="Europe/Berlin")
     def nightly(db: Session, tick: datetime) -> None:
         reports.publish(db, "closed", tick, key="k")
-        archive.later(db, tick.day, after=timedelta(hours=30))
+        archive.options(after=timedelta(hours=30)).later(db, tick.day)
 
     @sample_app.landed.job(key="{day}")
     def archive(db: Session, day: int) -> None:

@@ -142,8 +142,8 @@ async def busy_shop(app_db: AppDb) -> AsyncIterator[Shop]:
             for order in ("lost", "declined", "down"):
                 shop.charge.later(db, order, card=SECRET)
             shop.refund.later(db, "ok")
-            shop.ship.later(db, "later", card=SECRET, after=24 * HOUR)
-            shop.refund.later(db, "later", after=24 * HOUR)
+            shop.ship.options(after=24 * HOUR).later(db, "later", card=SECRET)
+            shop.refund.options(after=24 * HOUR).later(db, "later")
         await shop.work()
         yield shop
 

@@ -181,7 +181,7 @@ async def test_a_delayed_effect_is_sent_only_after_its_delay_has_passed(
 
     async with sample_app:
         with sample_app.sessions.begin() as db:
-            remind.later(db, 7, after=timedelta(hours=1))
+            remind.options(after=timedelta(hours=1)).later(db, 7)
         await sample_app.work()
         assert not sample_app.requested
         app_db.transact(lambda conn: conn.execute(update(effects).values(not_before=1)))
@@ -204,18 +204,18 @@ async def test_a_job_runs_once_per_key_and_a_cancelled_job_cannot_be_enqueued_ag
         with sample_app.sessions.begin() as db:
             assert expire.later(db, 1).created
             assert not expire.later(db, 1).created
-            expire.later(db, 2, why="sold", after=timedelta(hours=1))
-            expire.later(db, 3, after=timedelta(hours=1))
+            expire.options(after=timedelta(hours=1)).later(db, 2, why="sold")
+            expire.options(after=timedelta(hours=1)).later(db, 3)
             with pytest.raises(PayloadMismatchError, match="expire '1' was already enqueued"):
                 expire.later(db, 1, "sold")
             with pytest.raises(TypeError, match="timedelta"):
-                expire.later(db, 5, after=600)  # type: ignore[call-overload]
+                expire.options(after=600).later(db, 5)  # type: ignore[call-overload]
         with sample_app.sessions.begin() as db:
             assert expire.cancel(db, 3)
             assert expire.cancel(db, 3)
             assert not expire.cancel(db, 4), "there is none"
             with pytest.raises(KeyEndedError):
-                expire.later(db, 3, after=timedelta(hours=1))
+                expire.options(after=timedelta(hours=1)).later(db, 3)
         await sample_app.work()
         assert sample_app.notes() == ["1 late"]
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(not_before=1)))
@@ -264,11 +264,11 @@ async def test_an_effects_now_method_waits_for_its_result_and_raises_inside_a_tr
             await open_page.now(order)
 
     async with sample_app:
-        no_worker = await open_page.now(1, wait=0.01)
+        no_worker = await open_page.options(wait=0.01).now(1)
         assert (no_worker.succeeded, no_worker.value) == (None, None)
         async with sample_app.landed.lifespan():
             for _ in range(2):
-                page = await open_page.now(1, wait=20)
+                page = await open_page.options(wait=20).now(1)
                 assert (page.succeeded, page.value) == (True, "https://acme.example/pages/1")
         assert len(sample_app.requested) == 1
         async with sample_app.sessions.begin() as db:
@@ -410,7 +410,7 @@ async def test_the_same_effect_gets_different_idempotency_keys_in_two_separate_d
             await api.post("/charges")
 
         async with landed.lifespan():
-            assert (await charge.now(1, wait=60)).succeeded
+            assert (await charge.options(wait=60).now(1)).succeeded
         engine.dispose()
     assert len(keys) == len(set(keys)) == 2
 

@@ -85,7 +85,7 @@ async def test_retention_erases_finished_job_and_effect_arguments_in_an_app_with
             export.later(db, "done", "ann@example.com")
             mail.later(db, "sent", "ann@example.com")
             for id in ("pending", "cancelled"):
-                export.later(db, id, "ann@example.com", after=timedelta(days=100))
+                export.options(after=timedelta(days=100)).later(db, id, "ann@example.com")
             assert export.cancel(db, "cancelled")
         await stored_after(0)
         assert await stored_after(days - 0.1) == {"done", "sent", "pending", "cancelled"}

@@ -103,7 +103,7 @@ async def test_development_mode_fakes_an_api_that_has_no_api_key_and_returns_a_p
         await api.post("/v1/checkout/sessions", data={"client_reference_id": order})
 
     async with app, app.landed.lifespan():
-        page = await checkout.now(1, wait=60)
+        page = await checkout.options(wait=60).now(1)
     assert page.value["url"] == "/landed/dev"
     assert "api.stripe.com/v1/checkout/sessions client_reference_id=1" in capsys.readouterr().out
 

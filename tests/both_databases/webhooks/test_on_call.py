@@ -73,7 +73,7 @@ class Shop:
     async def send(self, *orders: int, **options: Any) -> None:
         with self.sessions.begin() as db:
             for order in orders:
-                self.charge.later(db, order, **options)
+                self.charge.options(**options).later(db, order)
         await self.work()
 
     async def work(self) -> None:

@@ -344,7 +344,7 @@ async def test_a_replay_skips_a_discarded_handler_for_as_long_as_its_event_is_re
     @shop.stripe.on("sent")
     def sent(event: ReceivedEvent, db: Session) -> None:
         calls.append("sent")
-        remind.later(db, 1, after=timedelta(days=7))
+        remind.options(after=timedelta(days=7)).later(db, 1)
 
     @shop.stripe.on("sent", retries=0)
     def credit(event: ReceivedEvent, db: Session) -> None:

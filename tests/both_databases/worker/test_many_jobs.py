@@ -63,10 +63,12 @@ async def test_bulk_enqueuing_jobs_with_later_many_has_the_same_result_as_enqueu
             calls = [{"n": n, "note": "é\\"} if n % 2 else (n,) for n in numbers]
             db, handles = app.sessions(), []
             for loop, bulk in pairs.values():
-                handles.append(await result_of(bulk.later_many(db, iter(calls), after=after)))
+                handles.append(
+                    await result_of(bulk.options(after=after).later_many(db, iter(calls)))
+                )
                 for call, handle in zip(calls, handles[-1], strict=True):
                     args, kwargs = ((), call) if isinstance(call, dict) else (call, {})
-                    expected = await result_of(loop.later(db, *args, **kwargs, after=after))
+                    expected = await result_of(loop.options(after=after).later(db, *args, **kwargs))
                     assert (handle.created, handle.state) == (expected.created, expected.state)
             await result_of(db.commit())
             await result_of(db.close())
@@ -112,11 +114,11 @@ async def test_concurrent_enqueues_of_a_debounced_job_do_not_block_and_merge_int
         await other.commit()
         await work()
         assert [(await reindex.get(job)).state for job in created] == ["done", "cancelled", "done"]
-        delayed = await reindex.later(one, 1, after=HOUR)
+        delayed = await reindex.options(after=HOUR).later(one, 1)
         await one.commit()
         assert (await reindex.later(one, 1)).key == delayed.key
         await one.commit()
-        assert (await reindex.later(one, 1, after=HOUR)).key == delayed.key
+        assert (await reindex.options(after=HOUR).later(one, 1)).key == delayed.key
         await work()
         assert app.recorded == [1], "it waits for the open transaction"
         await one.commit()
@@ -136,8 +138,8 @@ async def test_an_immediate_debounced_enqueue_is_not_postponed_by_a_concurrent_d
         app.recorded.append(n)
 
     async with app.started(), app.sessions() as one, app.sessions() as other:
-        await reindex.later(one, 1, after=HOUR)
-        unrelated = await reindex.later(one, 2, after=HOUR)
+        await reindex.options(after=HOUR).later(one, 1)
+        unrelated = await reindex.options(after=HOUR).later(one, 2)
         prompt = await reindex.later(other, 1)
         await one.commit()
         await other.commit()

@@ -91,12 +91,12 @@ async def test_pausing_an_api_is_audited_and_listed_and_effect_deadlines_still_a
         assert (await change(app, "pause", "api", "bank")).status_code == 409
         async with app.sessions.begin() as db:
             await charge.later(db, 1)
-            await charge.later(db, 2, deadline=datetime(2020, 1, 1, tzinfo=UTC))
+            await charge.options(deadline=datetime(2020, 1, 1, tzinfo=UTC)).later(db, 2)
             await app.record.later(db, 3)
         worker = app.landed.worker()
         await worker.run_until_idle()
         assert (sent, results, app.recorded) == ([], {"2": "cancelled"}, [3])
-        assert (await charge.now(1, wait=0.01)).succeeded is None
+        assert (await charge.options(wait=0.01).now(1)).succeeded is None
         (incident,) = (await request(app, "incidents")).json()["incidents"]
         assert (incident["subject"], incident["summary"]) == ("api/bank", "is paused")
         assert "Paused by ann: an incident." in incident["description"]

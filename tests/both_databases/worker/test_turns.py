@@ -52,7 +52,7 @@ class Shop:
             for name, count in counts.items():
                 with self.landed.for_tenant(name):
                     for n in range(count):
-                        self.tasks[kind].later(db, n, **options)
+                        self.tasks[kind].options(**options).later(db, n)
 
     async def work_until(self, count: int) -> None:
         worker = self.landed.worker(concurrency=1, queues=["handle", "effect"])

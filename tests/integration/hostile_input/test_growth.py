@@ -230,7 +230,7 @@ def test_the_cost_of_an_api_response_is_linear_in_its_size_and_bounded_for_gzip_
         responses.append(
             httpx.Response(status, headers=dict(headers), stream=httpx.ByteStream(body))
         )
-        result = runner.run(effect.now(next(ids), wait=60))
+        result = runner.run(effect.options(wait=60).now(next(ids)))
         assert result.state == ("confirmed" if status == 200 else "rejected")
         assert responses.pop().is_closed
 

@@ -211,6 +211,7 @@ class Shop:
         ``by`` is the task that makes the call, if any.
         """
         function, task = self.app.get(work.function), self.tasks[work.function]
+        task = task.options(**options) if options else task
         details: dict[str, Any] = {"cause": cause, "by": by, "key": function.options.get("key")}
         if work.kind == "outbox":
             key = work.customer if work.item % 3 else None
@@ -219,7 +220,7 @@ class Shop:
             self._history.names[str(id)] = work
             details |= {"id": str(id), "order": key and (work.function, work.tenant, key)}
         elif work.kind == "job":
-            handle = handle or (yield task.later(db, f"i{work.item}", work.customer, **options))
+            handle = handle or (yield task.later(db, f"i{work.item}", work.customer))
             if function.options.get("debounce"):
                 details |= {"is_debounced": True, "created": handle.created}
             details["handle"], self._history.names[handle.key] = handle.key, work
@@ -229,7 +230,7 @@ class Shop:
             details |= self.describe_order(work)
             details["handle"], self._history.names[handle.key] = handle.key, work
         else:
-            handle = yield task.later(db, **arguments_of(work), **options)
+            handle = yield task.later(db, **arguments_of(work))
             details |= self.describe_order(work)
         if handle and not handle.created:
             details["joined"] = handle.state
@@ -244,7 +245,10 @@ class Shop:
 
         The model knows one effect per work. A call for another cause must be new, and is then undone.
         """
-        later = partial(self.tasks[work.function].later, db, **arguments_of(work))
+
+        def later(**given: Any) -> Any:
+            return self.tasks[work.function].options(**given).later(db, **arguments_of(work))
+
         earlier = self._history.first("enqueued", work)
         is_other_event = self._history.find("duplicated", work.of("event"))
         if earlier is None or (earlier.cause == cause and not is_other_event):
@@ -259,7 +263,7 @@ class Shop:
 
     def enqueue_many(self, db: Any, works: list[Work], cause: object, **options: Any) -> Calls:
         calls = [(f"i{work.item}", work.customer) for work in works]
-        handles = yield self.tasks[works[0].function].later_many(db, calls, **options)
+        handles = yield self.tasks[works[0].function].options(**options).later_many(db, calls)
         for work, handle in zip(works, handles, strict=True):
             yield from self.enqueue(db, work, cause, handle, **options)
 

@@ -195,7 +195,9 @@ class Run:
         process.host.commits_left = None
         self._oracle.excuse_if_repeated_by_client(work, 1)
         self._history.record_stored("enqueued", work, **process.shop.describe_order(work))
-        result = await self._call(process, work, effect.now(**arguments_of(work), wait=0.15))
+        result = await self._call(
+            process, work, effect.options(wait=0.15).now(**arguments_of(work))
+        )
         self._history.record_stored("reported", work, succeeded=result.succeeded, by="now")
 
     def _handle_of(self, process: Process, work: Work) -> object:

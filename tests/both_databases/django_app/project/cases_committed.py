@@ -178,11 +178,11 @@ def test_enqueueing_and_cancelling_an_effect_commit_or_roll_back_with_the_curren
         refund.later(rolled_back, payment="pi_rolled_back")
         raise ZeroDivisionError
     refund.later(autocommit, payment="pi_autocommit")
-    refund.later(cancelled, payment="pi_cancelled", after=timedelta(hours=1))
+    refund.options(after=timedelta(hours=1)).later(cancelled, payment="pi_cancelled")
     with transaction.atomic():
         assert refund.later(committed, payment="pi_committed").created
         assert not refund.later(committed, payment="pi_committed").created
-        expire.later(committed, after=timedelta(hours=1))
+        expire.options(after=timedelta(hours=1)).later(committed)
         assert expire.reschedule(committed, after=timedelta(0))
         assert refund.cancel(cancelled)
         with suppress(ZeroDivisionError), transaction.atomic():
@@ -429,7 +429,7 @@ def test_now_sync_returns_an_effects_result_from_the_worker_and_raises_inside_a_
         refund.now_sync(order, payment="pi_1")
     with ThreadPoolExecutor() as threads:
         working = threads.submit(work, lambda: state_of(order) == "refunded")
-        assert refund.now_sync(order, payment="pi_1", wait=60).value == {"id": "re_1"}
+        assert refund.options(wait=60).now_sync(order, payment="pi_1").value == {"id": "re_1"}
         working.result()
     assert refunds == {"pi_1": 1}
 

@@ -68,7 +68,7 @@ def echo(text: str) -> str:
 def test_the_test_harness_advances_time_so_that_delayed_and_scheduled_jobs_run(db):
     order = Order.objects.create(state="stale")
     with harness_sync(landed, now=datetime(2030, 1, 1, tzinfo=UTC)) as h:
-        expire.later(order.pk, after=timedelta(hours=1))
+        expire.options(after=timedelta(hours=1)).later(order.pk)
         h.settle(after=timedelta(minutes=59))
         assert Entry.objects.count() == 0
         h.settle(after=timedelta(hours=3))
