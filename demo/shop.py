@@ -18,6 +18,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sess
 
 from landed import Api, Key, Landed, Operator, ReceivedEvent, Result
 from landed.aggregates import Event, Store, Value
+from landed.fastapi import install
 from landed.providers import Svix
 
 SECRET: Final = "not a secret, because the demo listens only on loopback"  # noqa: S105
@@ -96,7 +97,7 @@ async def lifespan(_app: FastAPI) -> AsyncIterator[None]:
 
 
 app = FastAPI(title="Landed demo", lifespan=lifespan)
-landed.install(app, auth=lambda _request: Operator("you"))
+install(landed, app, auth=lambda _request: Operator("you"))
 
 
 @app.post("/plain/deposits")

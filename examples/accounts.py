@@ -12,6 +12,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sess
 
 from landed import Key, Landed, Rejected
 from landed.aggregates import AggregateEvent, Event, Loaded, Store, Value
+from landed.fastapi import install
 
 
 class Account(Value):
@@ -63,7 +64,7 @@ Base.metadata.create_all(engine)
 sessions = sessionmaker(engine)
 app = FastAPI()
 landed = Landed("accounts", sessions, caller="anonymous")
-landed.install(app)
+install(landed, app)
 store = Store(landed)
 accounts = store.aggregate("account", Account(), evolve, snapshot_version=1)
 balances = store.projection("balances", version=1, reset=lambda db: db.execute(delete(Balance)))

@@ -7,6 +7,7 @@ from fastapi import FastAPI
 
 from landed import Key, Landed, Rejected
 from landed.aggregates import Event, Store, Value
+from landed.fastapi import install
 
 
 class Cart(Value):
@@ -64,7 +65,7 @@ def submit(
 
 app = FastAPI()
 landed = Landed("checkout", caller="anonymous")
-landed.install(app)
+install(landed, app)
 store = Store(landed, os.environ.get("LANDED", "sqlite:///checkout.sqlite"))
 carts = store.aggregate("cart", Cart(), evolve_cart)
 stocks = store.aggregate("stock", Stock(), evolve_stock)

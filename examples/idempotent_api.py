@@ -16,7 +16,8 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 from landed import Key, Landed, Rejected
-from landed.idempotency import Capabilities, contract_from
+from landed.fastapi import Capabilities, install, key_router
+from landed.idempotency import contract_from
 
 engine = create_engine("sqlite:///payments.sqlite")
 ACCOUNTS = {"Bearer 5ecret": "shop"}
@@ -30,9 +31,9 @@ def account(authorization: Annotated[str, Header()]) -> str:
 
 landed = Landed("payments", engine, caller=account)
 app = FastAPI()
-landed.install(app)
+install(landed, app)
 app.include_router(
-    landed.key_router(Capabilities(key_retention_s=30 * 24 * 3600, rejections=(402,)))
+    key_router(landed, Capabilities(key_retention_s=30 * 24 * 3600, rejections=(402,)))
 )
 
 

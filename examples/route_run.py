@@ -10,6 +10,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Key, Landed
+from landed.fastapi import install
 
 engine = create_async_engine(os.environ.get("DATABASE_URL", "sqlite+aiosqlite:///shop.sqlite"))
 sessions = async_sessionmaker(engine)
@@ -53,7 +54,7 @@ async def lifespan(_app: FastAPI):
 
 
 app = FastAPI(lifespan=lifespan)
-landed.install(app)
+install(landed, app)
 
 
 async def create_order(db: AsyncSession, user: str, new: NewOrder) -> PlacedOrder:

@@ -15,6 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Api, Key, Landed, Operator, ReceivedEvent, Rejected
+from landed.fastapi import install
 from landed.providers import Stripe
 
 HOLD = timedelta(minutes=10)
@@ -169,7 +170,7 @@ async def lifespan(app: FastAPI):
 
 
 app = FastAPI(lifespan=lifespan)
-landed.install(app, auth=staff)
+install(landed, app, auth=staff)
 
 
 class NewConcert(BaseModel):

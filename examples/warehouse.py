@@ -9,6 +9,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Landed, ReceivedEvent
+from landed.fastapi import install
 
 engine = create_async_engine(os.environ.get("DATABASE_URL", "sqlite+aiosqlite:///stock.sqlite"))
 
@@ -49,4 +50,4 @@ async def lifespan(app: FastAPI):
 
 
 app = FastAPI(lifespan=lifespan)
-landed.install(app)
+install(landed, app)

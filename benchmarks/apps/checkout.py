@@ -17,6 +17,7 @@ from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 
 from landed import Api, Landed, ReceivedEvent, Result
+from landed.fastapi import install
 from landed.providers import Stripe
 
 
@@ -50,7 +51,7 @@ def with_landed() -> FastAPI:
         send_email(order, to)
 
     app = FastAPI()
-    landed.install(app)
+    install(landed, app)
     return app
 
 

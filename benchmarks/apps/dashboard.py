@@ -10,6 +10,7 @@ from fastapi import FastAPI
 from sqlalchemy.ext.asyncio import AsyncSession
 
 from landed import Landed, Operator, ReceivedEvent
+from landed.fastapi import install
 from landed.outbox import Delivered
 from landed.providers import Stripe
 
@@ -53,5 +54,5 @@ def with_landed() -> FastAPI:
             else:
                 await functions[name].options(after=timedelta(seconds=after_s)).later(db, key)
 
-    landed.install(app, auth=lambda _: Operator("ann"))
+    install(landed, app, auth=lambda _: Operator("ann"))
     return app

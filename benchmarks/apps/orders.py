@@ -16,6 +16,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Key, Landed
+from landed.fastapi import install
 
 sessions = async_sessionmaker(create_async_engine(ASYNCPG_URL, **POOL))
 
@@ -56,7 +57,7 @@ async def place_order(db: AsyncSession, new: NewOrder) -> dict:
 
 def with_run() -> FastAPI:
     app, landed = FastAPI(), Landed("shop", sessions, caller=current_user)
-    landed.install(app)
+    install(landed, app)
 
     @app.post("/orders", status_code=201)
     async def place(new: NewOrder, db: Db, key: Annotated[Key, landed.idempotency_key()]) -> dict:
@@ -67,7 +68,7 @@ def with_run() -> FastAPI:
 
 def with_once() -> FastAPI:
     app, landed = FastAPI(), Landed("shop", sessions, caller=current_user)
-    landed.install(app)
+    install(landed, app)
 
     @app.post("/orders", status_code=201)
     @landed.once

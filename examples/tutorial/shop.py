@@ -9,6 +9,7 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
 from landed import Api, Key, Landed, ReceivedEvent, Result
+from landed.fastapi import install
 from landed.providers import Stripe
 
 
@@ -28,7 +29,7 @@ sessions = sessionmaker(engine)
 
 app = FastAPI()
 landed = Landed("shop", sessions, caller="anonymous")
-landed.install(app)
+install(landed, app)
 
 
 class PlacedOrder(BaseModel):

@@ -17,6 +17,7 @@ from contextlib import (
 )
 from datetime import timedelta, tzinfo
 from functools import cached_property, partial
+from importlib.util import find_spec
 from types import EllipsisType
 from typing import (
     TYPE_CHECKING,
@@ -37,14 +38,17 @@ from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
 
+from landed._internal.annotations import is_instance_of
 from landed._internal.config import ENVIRON, is_django_project, log_exception
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
+from landed._internal.operators import check_auth
 from landed._internal.process import run_coroutine
 from landed.db.engines import check_worker_engine, watch_engine
 from landed.effects import records
 from landed.effects.declaration import ErrorTest
 from landed.effects.effect import Effect
+from landed.frameworks.views import find_attempt, find_key, protect
 from landed.idempotency import records as key_records
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.keys import Key, full_name
@@ -60,7 +64,6 @@ from landed.ops.retention import policy_of
 from landed.ops.worker import Worker, create_worker
 from landed.outbox.topic import Topic
 from landed.providers.brokers import create_reader, create_sink
-from landed.views import find_attempt, find_key, protect
 from landed.worker import restores
 from landed.worker.functions import LimitOptions, TaskOptions, stored_name
 from landed.worker.jobs import Job, JobDecorator
@@ -72,14 +75,12 @@ from landed.worker.tenants import Tenants, choose_tenant
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from fastapi import APIRouter, FastAPI
-    from flask import Flask
+    from fastapi import FastAPI
     from flask_sqlalchemy import SQLAlchemy
     from starlette.requests import Request
     from starlette.types import ASGIApp
 
     from landed.effects.api import Api
-    from landed.idempotency.contract import Capabilities
     from landed.idempotency.key_store import Database
     from landed.inbox.provider import Provider
     from landed.inbox.reader import Message, Reader
@@ -127,7 +128,8 @@ class Landed:
     """The application object, on which you register routes, webhooks, jobs and effects.
 
     Create it at import time; it opens no connection yet. Add it to FastAPI with
-    ``install(app)``, to Flask with ``init_app(app)``, or to Django through ``INSTALLED_APPS``.
+    ``landed.fastapi.install``, to Flask with ``landed.flask.init_app``, or to Django through
+    ``INSTALLED_APPS``.
 
     Args:
         name: The application's name, 1 to 200 characters. It is part of every idempotency key, so
@@ -190,8 +192,8 @@ class Landed:
 
             install_without_plugins()
         self._flask_database = None
-        if isinstance(database, getattr(sys.modules.get("flask_sqlalchemy"), "SQLAlchemy", ())):
-            from landed.flask.database import FlaskDatabase
+        if is_instance_of(database, "flask_sqlalchemy", "SQLAlchemy"):
+            from landed.frameworks.flask.database import FlaskDatabase
 
             self._flask_database = FlaskDatabase(database, self._reopen)
             database = self._flask_database.sessions
@@ -232,7 +234,7 @@ class Landed:
         self._using = using
         self._tenants = tenants
         if is_django_project():
-            from landed.django.runtime import register
+            from landed.frameworks.django.runtime import register
 
             register(self)
 
@@ -265,7 +267,7 @@ class Landed:
                 f'key= must be "required" or "optional", not {key!r}. For a key of your own, write '
                 "landed.run_sync(function, Key.shared(...), db)."
             )
-        who = _checked_caller(self._caller if caller is None else caller)
+        who = self._choose_caller(caller)
 
         def decorate(found: Callable[..., Any], /) -> Any:
             if isinstance(found, type) or not callable(found):
@@ -306,7 +308,16 @@ class Landed:
             KeyProblem: The request has no caller (401), or its key is missing or invalid (400).
             ConfigurationError: There is no ``caller`` or no request, or the route has ``once``.
         """
-        return find_key(request, _checked_caller(self._caller if caller is None else caller))
+        return find_key(request, self._choose_caller(caller))
+
+    def _choose_caller(self, given: Caller | None) -> Caller:
+        caller: object = self._caller if given is None else given
+        if callable(caller) or isinstance(caller, str):
+            return caller
+        raise ConfigurationError(
+            "Landed must know the caller, so that one user never receives another's response. Write "
+            'Landed(..., caller=current_user), or caller="anonymous" if callers are not told apart.'
+        )
 
     def webhooks(
         self,
@@ -694,98 +705,10 @@ class Landed:
         self.runtime.declarations.append(lambda registry: registry.alert_sinks.append(hook))
         return function
 
-    def install(
-        self, app: FastAPI, *, auth: Callable[[Request], object] | None = None, worker: bool = True
-    ) -> None:
-        """Add Landed to a FastAPI application. Call it once for each application, including mounted ones.
-
-        This enables ``@landed.once``, and starts and stops Landed inside the application's own lifespan.
-        It also serves the webhook endpoints and the dashboard under ``/landed``.
-
-        Args:
-            app: The application, after all other middleware has been added. Routes may follow.
-            auth: Takes the request, and returns ``Operator(name)`` to grant access. Any other result
-                denies it. It may be async, or raise ``HTTPException``, but it is not a dependency.
-                Without it, the dashboard is closed.
-            worker: Run handlers, jobs and effects in this process. Use ``False`` with a separate worker.
-        """
-        from landed.fastapi.setup import check_auth, install, not_started
-
-        check_auth(auth)
-        self._has_worker = worker
-        self._apps.add(app)
-
-        def lifespan(running: object) -> AbstractAsyncContextManager[None]:
-            self._has_worker = worker  # not that of a mounted application
-            return self.lifespan(running)
-
-        def check_mount(root: object) -> None:
-            is_idle = (
-                worker and self._has_work and not (self._is_running or self.runtime.is_in_test)
-            )
-            if is_idle and not any(each.router is root for each in self._apps):
-                raise not_started()
-
-        def build_asgi() -> ASGIApp | None:
-            return self.asgi(auth=auth) if self._has_runtime else None
-
-        install(app, lifespan, build_asgi, check_mount)
-
-    def init_app(
-        self, app: Flask, *, auth: Callable[[], object] | None = None, url_prefix: str = "/landed"
-    ) -> None:
-        """Add Landed to a Flask application. Call it in your application factory, after ``db.init_app``.
-
-        This enables ``@landed.once``, serves the webhook endpoints and the dashboard, and adds the command
-        ``flask landed``. It starts no worker, so run ``flask landed worker``. Secrets and settings
-        are read from ``app.config``, then from the environment. See docs/guides/flask.md.
-
-        Args:
-            app: The application, before or after its views and blueprints are added.
-            auth: Returns ``Operator(name)`` to grant access to the current request. Any other result
-                denies it. Without it, the dashboard is closed.
-            url_prefix: The path of the dashboard. A source's endpoint is below it, such as ``/landed/stripe``.
-
-        Raises:
-            ConfigurationError: The database is unsupported, or ``db.session`` would be unprotected.
-        """
-        from landed.flask.routes import Extension
-
-        intake = lambda: self.intake if self._has_runtime else None  # noqa: E731
-        Extension(self, self._key_store, self._flask_database, intake, auth).install(
-            app, url_prefix
-        )
-
     def _reopen(self) -> None:
         if self._has_runtime:
             self.intake.discard()
             self.runtime.reopen()
-
-    def key_router(
-        self,
-        capabilities: Capabilities,
-        *,
-        prefix: str = "/idempotency-keys",
-        caller: Caller | None = None,
-    ) -> APIRouter:
-        """Create FastAPI routes that let a client check whether its request was executed.
-
-        ``GET PREFIX/KEY`` returns the state of an idempotency key. ``POST PREFIX/KEY/tombstone``
-        blocks an unused key, so that a delayed request with that key is never executed. The keys
-        of aggregates' commands are in the event log, and these routes do not cover them.
-
-        Args:
-            capabilities: The service's idempotency guarantees, which are published at
-                ``/.well-known/landed-api``.
-            prefix: The URL prefix of the routes.
-            caller: Overrides the application's ``caller``. Use the same one as the idempotent
-                routes.
-        """
-        from landed.fastapi.lookups import key_router
-
-        who = _checked_caller(self._caller if caller is None else caller)
-        _ = self.runtime
-        return key_router(self._key_store, capabilities, prefix, who)
 
     def key_status(self, key: str, *, caller: object) -> KeyStatus:
         """Return the state of a caller's idempotency key, and its stored response. This call blocks.
@@ -943,7 +866,7 @@ class Landed:
     @cached_property
     def _key_store(self) -> KeyStore:
         if self._database is None and is_django_project():
-            from landed.django.key_store import DjangoKeyStore
+            from landed.frameworks.django.key_store import DjangoKeyStore
 
             store: KeyStore = DjangoKeyStore(
                 self.name, self._using or "default", lambda: self.runtime
@@ -1059,8 +982,8 @@ class Landed:
         Raises:
             ConfigurationError: A secret is missing, or a route, handler or job is misconfigured.
         """
-        if app is not None and sys.modules.get("fastapi") is not None:
-            from landed.fastapi.setup import check_app
+        if is_instance_of(app, "starlette", "Starlette") and find_spec("fastapi"):
+            from landed.frameworks.fastapi.routes import check_app
 
             check_app(app)
         if self._is_running:  # an application may use both this and install()
@@ -1108,10 +1031,7 @@ class Landed:
         """
         from landed.dashboard import Dashboard
 
-        if auth is not None and sys.modules.get("fastapi"):
-            from landed.fastapi.setup import check_auth
-
-            check_auth(auth)
+        check_auth(auth)
         return Dashboard(self.intake, auth=auth, only=only, queues=queues)
 
     def metrics_collector(self) -> MetricsCollector:
@@ -1142,11 +1062,11 @@ class Landed:
         }
         runtime: Runtime
         if self._flask_database is not None:
-            from landed.flask.database import FlaskRuntime
+            from landed.frameworks.flask.database import FlaskRuntime
 
             runtime = FlaskRuntime(self.name, self._flask_database, **options)
         elif is_django_project():
-            from landed.django.runtime import create_runtime
+            from landed.frameworks.django.runtime import create_runtime
 
             runtime = create_runtime(self, sessions, options)
         elif sessions is None:
@@ -1197,12 +1117,3 @@ def _checked_timing(duplicate_wait: float, unknown_after: float) -> Timing:
         if type(seconds) not in (int, float) or not 0 <= seconds <= _DAY_S:
             raise ConfigurationError(f"{name} must be from 0 to 86400 seconds, not {seconds!r}.")
     return Timing(duplicate_wait, unknown_after)
-
-
-def _checked_caller(caller: object) -> Caller:
-    if callable(caller) or isinstance(caller, str):
-        return caller
-    raise ConfigurationError(
-        "Landed must know the caller, so that one user never receives another's response. Write "
-        'Landed(..., caller=current_user), or caller="anonymous" if callers are not told apart.'
-    )

@@ -250,7 +250,7 @@ async def test_a_job_deleted_by_retention_still_reports_its_state_and_cannot_be_
     async with opened(app_db) as shop:
         later, week = shop.export.later, timedelta(days=7)
         shop.enqueue(later, "done")
-        shop.enqueue(task.options(after=week).later, "cancelled")
+        shop.enqueue(shop.export.options(after=week).later, "cancelled")
         shop.enqueue(shop.export.cancel, "cancelled")
         await shop.wait(0)
         before = [await shop.export.get(key) for key in ("done", "cancelled")]
@@ -258,7 +258,7 @@ async def test_a_job_deleted_by_retention_still_reports_its_state_and_cannot_be_
         assert await shop.inspect(lambda db: count(db.conn, all_tasks)) == 0
         assert [await shop.export.get(key) for key in ("done", "cancelled")] == before
         with pytest.raises(KeyEndedError, match="ended as cancelled"):
-            shop.enqueue(task.options(after=week).later, "cancelled")
+            shop.enqueue(shop.export.options(after=week).later, "cancelled")
         assert [shop.enqueue(shop.export.cancel, key) for key in ("done", "cancelled")] == [
             False,
             True,
@@ -275,10 +275,10 @@ async def test_a_rejected_effect_deleted_by_retention_accepts_only_one_replaceme
             for days in (0, 15):
                 await shop.wait(days)
             assert await shop.inspect(lambda db: count(db.conn, tables.effects)) == 0
-            assert shop.enqueue(task.options(replaces="bad").later, "ok2").created is is_first
+            assert shop.enqueue(shop.pay.options(replaces="bad").later, "ok2").created is is_first
             for old, why in (("bad", "already has a replacement"), ("ok1", "executed")):
                 with pytest.raises(NotReplaceableError, match=why):
-                    shop.enqueue(task.options(replaces=old).later, "ok3")
+                    shop.enqueue(shop.pay.options(replaces=old).later, "ok3")
         assert not shop.enqueue(shop.pay.cancel, "ok1")
         assert not shop.enqueue(shop.pay.reschedule, "ok1", after=timedelta(days=1))
         assert sorted(key for kind, key in shop.executed if kind == "effect") == [

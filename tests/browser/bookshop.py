@@ -16,6 +16,7 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Operator, ReceivedEvent, Result
+from landed.fastapi import install
 from landed.outbox import Delivered
 from landed.providers import Stripe
 from tests.support import serving
@@ -76,7 +77,8 @@ class Bookshop:
         self.capture, self.invoice, self.review = capture, create_invoice, request_review
         self.expire_carts, self.sync_stock = expire_carts, sync_stock
         self.app = FastAPI()
-        landed.install(
+        install(
+            landed,
             self.app,
             auth=lambda request: (
                 Operator(name) if (name := request.headers.get("x-staff")) else None

@@ -15,6 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Key, Landed, Rejected
+from landed.fastapi import install
 from landed.providers import Stripe
 from landed.testing import FaultyApi, crash_test, deliver
 from tests.docs.shop import IMPORTS, Item, NewOrder, Order, post
@@ -308,7 +309,7 @@ async def test_the_max_event_age_example_rejects_an_old_event(shop):
 
 async def test_the_outbox_example_runs(shop):
     page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
-    shop.landed.install(page["app"])
+    install(shop.landed, page["app"])
     await page.run("async def place")
     async with shop.harness() as running:
         for _ in range(2):

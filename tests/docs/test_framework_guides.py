@@ -82,7 +82,7 @@ def test_the_flask_guide_examples_run():
         current_user=flask_login.current_user, login_required=flask_login.login_required
     )
     page.placeholders["    ...\n"] = "    configure(app)\n"
-    page.placeholders["landed.init_app(app)  "] = "add_dashboard(app)  "
+    page.placeholders["init_app(landed, app)  "] = "add_dashboard(app)  "
     page.names["add_dashboard"] = lambda app: page.run_sync("is_admin", app=app)
     page.run_sync("def create_app")
     db, landed = page["db"], page["landed"]

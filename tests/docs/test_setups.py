@@ -17,6 +17,7 @@ from starlette.testclient import TestClient
 
 from landed import Key
 from landed.cli.app import run
+from landed.fastapi import install
 from landed.providers import Stripe
 from landed.testing import harness_sync
 from tests.docs.shop import IMPORTS, Base, Order, post
@@ -94,7 +95,7 @@ def test_the_examples_of_binding_a_database_at_app_startup_and_of_a_database_per
 
 
 def create_app(shop) -> FastAPI:
-    shop.landed.install(app := FastAPI())
+    install(shop.landed, app := FastAPI())
     return app
 
 

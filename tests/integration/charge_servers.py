@@ -21,6 +21,8 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Key, Landed, Rejected, Result
+from landed.fastapi import install
+from landed.flask import init_app
 
 TABLES = """
 CREATE TABLE orders (id integer PRIMARY KEY, state text NOT NULL DEFAULT 'new');
@@ -68,7 +70,7 @@ def fastapi_app(landed):
     from fastapi import FastAPI
 
     app = FastAPI()
-    landed.install(app, worker=False)
+    install(landed, app, worker=False)
 
     def serve(listening):
         import uvicorn
@@ -167,7 +169,7 @@ def flask(url, bank):
     db = SQLAlchemy(app)
     landed = Landed("shop", db, caller="ann")
     charge = declare_charge(landed, bank)
-    landed.init_app(app)
+    init_app(landed, app)
 
     @charge.done(atomic=True)
     def charged(result: Result) -> None:

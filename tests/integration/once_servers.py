@@ -15,6 +15,7 @@ from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Landed
+from landed.fastapi import install
 
 
 class Base(DeclarativeBase): ...
@@ -63,7 +64,7 @@ def shop(url):
             die()
         return response
 
-    landed.install(app)
+    install(landed, app)
     return app
 
 

@@ -9,12 +9,13 @@ from fastapi import FastAPI
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session
 from landed import Operator, Landed
+from landed.fastapi import install
 from landed.providers import Stripe
 
 os.environ["STRIPE_WEBHOOK_SECRET"] = "whsec_" + "0123456789abcdef" * 2
 landed = Landed("shop", engine := create_engine("sqlite:///shop.db"), caller="anonymous")
 app = FastAPI()
-landed.install(app, auth=lambda request: Operator("ada"), worker=False)
+install(landed, app, auth=lambda request: Operator("ada"), worker=False)
 landed.webhooks(Stripe())
 
 @landed.job(key="{order}")

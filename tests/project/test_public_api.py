@@ -29,6 +29,8 @@ PUBLIC_MODULES = (
     "landed.aggregates",
     "landed.log.commands",
     "landed.django",
+    "landed.fastapi",
+    "landed.flask",
     "landed.idempotency",
     "landed.log",
     "landed.log.offline",

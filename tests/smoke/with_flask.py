@@ -7,6 +7,7 @@ from flask import Flask
 from flask_sqlalchemy import SQLAlchemy
 
 from landed import Landed, Operator
+from landed.flask import init_app
 from landed.providers import Stripe
 
 os.environ["STRIPE_WEBHOOK_SECRET"] = "whsec_" + "0123456789abcdef" * 2
@@ -14,7 +15,7 @@ app = Flask("shop")
 app.config.update(SQLALCHEMY_DATABASE_URI=f"sqlite:///{Path('shop.db').resolve()}", TESTING=True)
 db = SQLAlchemy(app)
 landed = Landed("shop", db, caller="anonymous")
-landed.init_app(app, auth=lambda: Operator("ada"))
+init_app(landed, app, auth=lambda: Operator("ada"))
 landed.webhooks(Stripe())
 
 

@@ -10,6 +10,7 @@ from pydantic import BaseModel
 from sqlalchemy.orm import Session
 
 import store.payments  # noqa: F401  # registers the handlers and effects
+from landed.fastapi import install
 from store import checkout
 from store.auth import current_user, staff
 from store.core import landed
@@ -18,7 +19,7 @@ from store.database import Base, Order, User, engine, get_db
 Base.metadata.create_all(engine)  # or Alembic
 
 app = FastAPI()
-landed.install(app, auth=staff)  # after any middleware
+install(landed, app, auth=staff)  # after any middleware
 app.include_router(checkout.router)
 
 

@@ -6,6 +6,7 @@ from flask import Flask
 from flask_login import current_user
 
 from landed import Operator
+from landed.flask import init_app
 from shop.charges import charges
 from shop.extensions import db, landed, login_manager
 from shop.views import orders
@@ -18,7 +19,7 @@ def create_app(**config):
     app.config.update(config)
     db.init_app(app)
     login_manager.init_app(app)
-    landed.init_app(app, auth=staff)  # after db.init_app
+    init_app(landed, app, auth=staff)  # after db.init_app
     app.register_blueprint(orders)
     app.register_blueprint(charges)
     with app.app_context():

@@ -26,3 +26,11 @@ if sys.version_info >= (3, 14):
 else:
     annotations_of = inspect.get_annotations
     signature_of = inspect.signature
+
+
+def is_instance_of(value: object, package: str, name: str) -> bool:
+    """Return whether ``value`` is an instance of an optional package's class, without importing the package."""
+    return any(
+        base.__name__ == name and base.__module__.partition(".")[0] == package
+        for base in type(value).__mro__
+    )

@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
+from typing import get_args, get_type_hints
+
+from landed._internal.annotations import is_instance_of, signature_of
+from landed._internal.errors import ConfigurationError
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,3 +33,22 @@ class Operator:
                 f"An operator's name must be a string that is not blank, but it is {self.name!r}. "
                 "Return Operator(user.email) to grant access, or None to deny it."
             )
+
+
+def check_auth(auth: Callable[..., object] | None) -> None:
+    """Raise ``ConfigurationError`` if the dashboard's ``auth`` would skip the check of a login.
+
+    With ``Depends``, the request would be passed in place of the first dependency.
+    """
+    if auth is None:
+        return
+    markers = [one.default for one in signature_of(auth).parameters.values()]
+    with suppress(NameError, TypeError):  # an annotation that only a type checker can resolve
+        hints = get_type_hints(auth, include_extras=True)
+        markers += [one for hint in hints.values() for one in get_args(hint)]
+    if any(is_instance_of(one, "fastapi", "Depends") for one in markers):
+        raise ConfigurationError(
+            f"auth={getattr(auth, '__name__', auth)} uses Depends, but the dashboard calls it with only "
+            "the request. Pass a function such as `def staff(request: Request) -> Operator | None`, "
+            "which opens its own session. See docs/start/fastapi.md."
+        )

@@ -70,7 +70,7 @@ def default_django_log_url(alias: str | None, close: Callable[[], None]) -> str:
     Raises:
         ConfigurationError: The database is neither SQLite nor PostgreSQL.
     """
-    from landed.django import connection  # noqa: PLC0415  # optional
+    from landed.frameworks.django import connection  # noqa: PLC0415  # optional
 
     connection.close_before_test_teardown(close)
     found = log_url_for(connection.database_url(alias))

@@ -161,7 +161,7 @@ def _find_web_app(target: str, app: Landed) -> Any:
         return named
     if not app._apps:
         return None
-    from landed.fastapi.setup import outermost
+    from landed.frameworks.fastapi.routes import outermost
 
     if len(found := outermost(app._apps)) > 1:
         raise ConfigurationError(

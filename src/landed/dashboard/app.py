@@ -158,7 +158,7 @@ Scope = MutableMapping[str, Any]
 _LOG: Final = logging.getLogger("landed")
 _ACCESS_DENIED: Final = (
     "Access denied. Log in to the application as an operator, then reload this page. The function "
-    "that is passed as auth= to landed.install, init_app or asgi decides who is an operator."
+    "that is passed as auth= to install, init_app or landed.asgi decides who is an operator."
 )
 _DEV_DENIED: Final = "Access denied. Add the token from the server's console to this URL."
 _DEV_COOKIE: Final = "landed_dev_token"

@@ -1,5 +1,5 @@
 """The Django integration. See docs/guides/django.md."""
 
-from landed.django.middleware import AsgiMiddleware, Middleware
+from landed.frameworks.django.middleware import AsgiMiddleware, Middleware
 
 __all__ = ["AsgiMiddleware", "Middleware"]

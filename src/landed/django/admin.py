@@ -18,8 +18,8 @@ from django.utils.html import format_html
 from landed._internal.operators import Operator
 from landed.dashboard import sync
 from landed.django.models import Incident
-from landed.django.runtime import applications
 from landed.django.urls import without_atomic_requests
+from landed.frameworks.django.runtime import applications
 
 _COMMAND: Final = re.compile(
     rb'(?<="command":")landed [^"]*|\blanded (?:worker|restore|replay) [\w -]{0,200}MODULE:APP'

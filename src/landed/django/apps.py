@@ -18,8 +18,8 @@ from django.utils.module_loading import autodiscover_modules
 
 from landed._internal.errors import ConfigurationError
 from landed.django import tables
-from landed.django.connection import check_database, is_in_memory
-from landed.django.runtime import applications
+from landed.frameworks.django.connection import check_database, is_in_memory
+from landed.frameworks.django.runtime import applications
 from landed.inbox.broker import Inbox
 from landed.worker.registry import Registry
 

@@ -11,7 +11,7 @@ from sqlalchemy import Table
 from landed.db import migrations, scripts
 from landed.db.tables import FEED_CURSOR, meta
 from landed.db.types import PREFIX, SCHEMA
-from landed.django.connection import VENDORS, Wrapper, borrow
+from landed.frameworks.django.connection import VENDORS, Wrapper, borrow
 from landed.idempotency.tables import TABLES
 
 TABLE_SETS: Final = (migrations.CORE, TABLES)

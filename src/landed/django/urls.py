@@ -10,7 +10,7 @@ from django.http import Http404, HttpRequest, HttpResponse
 from django.urls import re_path
 from django.views.decorators.csrf import csrf_exempt
 
-from landed.django.runtime import applications
+from landed.frameworks.django.runtime import applications
 from landed.ops import endpoints
 
 

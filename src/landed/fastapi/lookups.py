@@ -9,9 +9,10 @@ from fastapi import APIRouter, Response
 from fastapi.responses import JSONResponse
 from sqlalchemy import Connection
 
-from landed.fastapi.keys import depend_on
+from landed.app import Landed
+from landed.frameworks.fastapi.keys import depend_on
 from landed.idempotency.contract import WELL_KNOWN, Capabilities, describe
-from landed.idempotency.key_store import KeyStore, reporting_outages
+from landed.idempotency.key_store import reporting_outages
 from landed.idempotency.keys import is_anonymous
 from landed.idempotency.once import Caller
 from landed.idempotency.problems import Code, key_problem
@@ -24,10 +25,29 @@ _OF_TOMBSTONE: Final = {KeyState.COMPLETED: 409, KeyState.IN_PROGRESS: 503, KeyS
 
 
 def key_router(
-    store: KeyStore, capabilities: Capabilities, prefix: str, caller: Caller
+    landed: Landed,
+    capabilities: Capabilities,
+    *,
+    prefix: str = "/idempotency-keys",
+    caller: Caller | None = None,
 ) -> APIRouter:
-    """Build the routes of ``Landed.key_router``."""
-    router, who = APIRouter(), depend_on(caller)
+    """Create FastAPI routes that let a client check whether its request was executed.
+
+    ``GET PREFIX/KEY`` returns the state of an idempotency key. ``POST PREFIX/KEY/tombstone``
+    blocks an unused key, so that a delayed request with that key is never executed. The keys
+    of aggregates' commands are in the event log, and these routes do not cover them.
+
+    Args:
+        landed: Your ``Landed`` object.
+        capabilities: The service's idempotency guarantees, which are published at
+            ``/.well-known/landed-api``.
+        prefix: The URL prefix of the routes.
+        caller: Overrides the application's ``caller``. Use the same one as the idempotent
+            routes.
+    """
+    router, who = APIRouter(), depend_on(landed._choose_caller(caller))
+    _ = landed.runtime  # its pool commits the tombstones
+    store = landed._key_store
 
     async def respond(
         act: Callable[[Connection, Operation], KeyStatus],

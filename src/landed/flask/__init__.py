@@ -1,1 +1,5 @@
-"""The Flask integration. Applications use it through ``Landed.init_app``; see docs/guides/flask.md."""
+"""The Flask integration. See docs/guides/flask.md."""
+
+from landed.flask.routes import init_app
+
+__all__ = ["init_app"]

@@ -17,9 +17,8 @@ from werkzeug.exceptions import NotFound
 from landed._internal.config import environment_flag, use_flask_config
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.keys import ENVIRONMENT, read_secret, set_encryption_keys
-from landed.flask import once
-from landed.flask.database import FlaskDatabase
-from landed.idempotency.key_store import KeyStore
+from landed.app import Landed
+from landed.frameworks.flask import once
 from landed.idempotency.requests import FORM_FIELD
 from landed.inbox.source import Intake
 from landed.ops import endpoints
@@ -29,28 +28,42 @@ _END_REQUEST: Final = "landed.end_request"
 _IS_EARLY: Final = "landed.is_early"
 
 
-class Extension:
-    """The hooks, routes and command that one ``Landed`` object adds to a Flask application.
+def init_app(
+    landed: Landed,
+    app: flask.Flask,
+    *,
+    auth: Callable[[], object] | None = None,
+    url_prefix: str = "/landed",
+) -> None:
+    """Add Landed to a Flask application. Call it in your application factory, after ``db.init_app``.
+
+    This enables ``@landed.once``, serves the webhook endpoints and the dashboard, and adds the command
+    ``flask landed``. It starts no worker, so run ``flask landed worker``. Secrets and settings
+    are read from ``app.config``, then from the environment. See docs/guides/flask.md.
 
     Args:
-        landed: The ``Landed`` object that the ``flask landed`` command operates on.
-        store: The storage for idempotency keys and their responses.
-        database: The adapter for Flask-SQLAlchemy, or ``None`` if the application does not use it.
-        intake: A function that returns the receiver of incoming webhooks, or ``None`` if the
-            application has no webhooks, jobs or effects.
-        auth: A function that identifies the user who is requesting Landed's dashboard.
-    """
+        landed: Your ``Landed`` object.
+        app: The application, before or after its views and blueprints are added.
+        auth: Returns ``Operator(name)`` to grant access to the current request. Any other result
+            denies it. Without it, the dashboard is closed.
+        url_prefix: The path of the dashboard. A source's endpoint is below it, such as ``/landed/stripe``.
 
-    def __init__(
-        self,
-        landed: object,
-        store: KeyStore,
-        database: FlaskDatabase | None,
-        intake: Callable[[], Intake | None],
-        auth: Callable[[], object] | None,
-    ) -> None:
-        self.landed, self._store, self._database = landed, store, database
-        self._intake, self._auth = intake, auth
+    Raises:
+        ConfigurationError: The database is unsupported, or ``db.session`` would be unprotected.
+    """
+    _Extension(landed, auth).install(app, url_prefix)
+
+
+class _Extension:
+    """The hooks, routes and command that one ``Landed`` object adds to a Flask application."""
+
+    def __init__(self, landed: Landed, auth: Callable[[], object] | None) -> None:
+        self.landed, self._auth = landed, auth
+        self._store, self._database = landed._key_store, landed._flask_database
+
+    def _intake(self) -> Intake | None:
+        """Return the receiver of webhooks, or ``None`` if the application has no webhooks, jobs or effects."""
+        return self.landed.intake if self.landed._has_runtime else None
 
     def install(self, app: flask.Flask, url_prefix: str) -> None:
         """Add Landed's request hooks, routes, template function and CLI command to a Flask app."""

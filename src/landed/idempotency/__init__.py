@@ -3,7 +3,7 @@
 This package exports the types of key lookups, and the contract that a service publishes.
 """
 
-from landed.idempotency.contract import Capabilities, contract_from
+from landed.idempotency.contract import contract_from
 from landed.idempotency.records import KeyState, KeyStatus, StoredResponse
 
-__all__ = ["Capabilities", "KeyState", "KeyStatus", "StoredResponse", "contract_from"]
+__all__ = ["KeyState", "KeyStatus", "StoredResponse", "contract_from"]

@@ -75,7 +75,7 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
 
 
 def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
-    """Convert the document that ``Landed.key_router`` publishes to a ``Contract`` for calling that service.
+    """Convert the document that ``landed.fastapi.key_router`` publishes to a ``Contract`` for calling that service.
 
     A contract tells the client how the service handles idempotency keys and what its status codes
     mean. See rule K14 in docs/development/rules.

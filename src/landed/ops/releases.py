@@ -129,7 +129,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     if has_work and not runtime.has_secrets and migrations.read(conn, migrations.NEWEST) is None:
         _LOG.warning(
             "Enqueued work will wait, because no worker has ever run. Start `landed worker MODULE:APP`, "
-            "`flask landed worker` or `manage.py landed worker`. With FastAPI, call landed.install(app)."
+            "`flask landed worker` or `manage.py landed worker`. With FastAPI, call install(landed, app)."
         )
 
 

@@ -38,8 +38,8 @@ from landed._internal.errors import Problem
 from landed._internal.idempotency_key import key_in_path
 from landed.db.engines import open_engine
 from landed.effects.contracts import Contract
-from landed.idempotency import Capabilities, KeyState, KeyStatus, StoredResponse, records
-from landed.idempotency.contract import contract_from, describe
+from landed.idempotency import KeyState, KeyStatus, StoredResponse, records
+from landed.idempotency.contract import Capabilities, contract_from, describe
 from landed.idempotency.keys import Identity, identify
 from landed.idempotency.records import Claim, Operation, Outcome, State, Timing
 from landed.idempotency.tables import create_tables, keys

@@ -55,8 +55,8 @@ def harness_sync(
 
 
 def _borrow_django_connection(landed: Landed, stack: ExitStack) -> Connection:
-    from landed.django.connection import borrow, check_database, is_test_block  # noqa: PLC0415
-    from landed.django.runtime import import_urls  # noqa: PLC0415
+    from landed.frameworks.django.connection import borrow, check_database, is_test_block  # noqa: PLC0415
+    from landed.frameworks.django.runtime import import_urls  # noqa: PLC0415
 
     runtime: Any = landed.runtime
     wrapper = check_database(runtime.alias)

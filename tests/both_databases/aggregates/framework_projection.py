@@ -10,6 +10,7 @@ from sqlalchemy import make_url
 
 from landed import Key, Landed
 from landed.aggregates import AggregateEvent, Store
+from landed.flask import init_app
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 
 
@@ -71,7 +72,7 @@ def with_flask(url: str):
 
     app.config["SQLALCHEMY_DATABASE_URI"] = url
     db.init_app(app)
-    landed.init_app(app)
+    init_app(landed, app)
     with app.app_context():
         db.create_all()
 

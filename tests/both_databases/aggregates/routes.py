@@ -11,6 +11,8 @@ from uuid import uuid4
 
 from landed import Key, Landed, Tenants
 from landed.aggregates import Store
+from landed.fastapi import install
+from landed.flask import init_app
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue, redeem
 
 Send = Callable[[str, dict[str, str], str, dict[str, Any]], tuple[int, bytes]]
@@ -76,7 +78,7 @@ def with_fastapi(style: str, log: str) -> tuple[Service, Send]:
         return int(cents.file.read())
 
     service, app = Service(user, log), FastAPI()
-    service.landed.install(app)
+    install(service.landed, app)
     for kind, read in {"json": from_json, "form": from_form, "upload": from_upload}.items():
         cents, key = Depends(read), service.landed.idempotency_key()
 
@@ -106,7 +108,7 @@ def with_flask(_style: str, log: str) -> tuple[Service, Send]:
     from flask import Flask, request
 
     service, app = Service(lambda: request.headers.get("x-user"), log), Flask(__name__)
-    service.landed.init_app(app)
+    init_app(service.landed, app)
 
     @app.post("/<kind>/<tenant>/<action>")
     def view(kind: str, tenant: str, action: str):

@@ -48,11 +48,12 @@ DATABASES = {{"default": dict(
 from flask import Flask
 from flask_sqlalchemy import SQLAlchemy
 from landed import Landed
+from landed.flask import init_app
 
 app = Flask("shop")
 app.config["SQLALCHEMY_DATABASE_URI"] = "postgresql+psycopg://guarded:{password}@/postgres?host={host}"
 landed = Landed("shop", SQLAlchemy(app), caller="anonymous")
-landed.init_app(app)
+init_app(landed, app)
 
 @landed.job(atomic=True)
 def thank(order: int): ...

@@ -24,7 +24,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ConfigurationError, Landed, ReceivedEvent
-from landed.idempotency import Capabilities
+from landed.fastapi import Capabilities, install, key_router
 from landed.providers import StandardWebhooks
 from landed.worker.dispatcher import QueueRunner
 from tests.support import postgres
@@ -102,8 +102,8 @@ class Shop:
 
         self.app.post("/orders")(place_async if self.is_async else place)
         self.app.post("/pings")(landed.once(lambda: None))
-        self.app.include_router(landed.key_router(Capabilities(key_retention_s=60)))
-        landed.install(self.app)
+        self.app.include_router(key_router(landed, Capabilities(key_retention_s=60)))
+        install(landed, self.app)
         self.http = httpx.AsyncClient(transport=httpx.ASGITransport(self.app), base_url="http://x")
 
     def query(self, statement: str) -> list[Any]:
@@ -508,7 +508,7 @@ async def test_a_busy_pool_is_not_mistaken_for_an_unresponsive_database(
 
     app = FastAPI()
     app.post("/orders")(place)
-    landed.install(app)
+    install(landed, app)
     with engine.connect():
         async with httpx.AsyncClient(
             transport=httpx.ASGITransport(app), base_url="http://x"

@@ -25,6 +25,7 @@ from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Landed, Operator
 from landed._internal.keys import PayloadKeys
+from landed.flask import init_app
 from landed.providers import Stripe
 from landed.testing import harness
 
@@ -51,8 +52,10 @@ class Shop:
         app = Flask("shop")
         app.config.update(SQLALCHEMY_DATABASE_URI=url or self.url, SECRET_KEY="test", **config)
         self.db.init_app(app)
-        self.landed.init_app(
-            app, auth=lambda: Operator(name) if (name := request.headers.get("staff")) else None
+        init_app(
+            self.landed,
+            app,
+            auth=lambda: Operator(name) if (name := request.headers.get("staff")) else None,
         )
         app.register_blueprint(self.blueprint)
         with app.app_context():
@@ -306,7 +309,7 @@ def test_a_view_is_replayed_correctly_behind_wsgi_middleware_that_is_a_generator
     inner = app.wsgi_app
     app.wsgi_app = lambda *args: (yield from inner(*args))
     shop.db.init_app(app)
-    shop.landed.init_app(app)
+    init_app(shop.landed, app)
     with app.app_context():
         shop.db.create_all()
     assert [app.test_client().post("/", headers=KEY).text for _ in range(2)] == ["1", "1"]
@@ -319,12 +322,12 @@ def test_a_wrong_flask_setup_raises_an_error_that_shows_the_fix(small_shop):
     app = Flask("shop")
     app.config.update(SQLALCHEMY_DATABASE_URI="sqlite://", TESTING=True)
     with pytest.raises(ConfigurationError, match=r"db.init_app\(app\) before"):
-        small_shop.landed.init_app(app)
+        init_app(small_shop.landed, app)
     small_shop.db.init_app(app)
     with pytest.raises(ConfigurationError, match=r'Landed\("shop", db\)'):
-        Landed("shop", create_engine("sqlite://")).init_app(app)
+        init_app(Landed("shop", create_engine("sqlite://")), app)
     app.post("/", endpoint="place")(small_shop.landed.once(lambda: "placed"))
-    with pytest.raises(ConfigurationError, match=r"landed.init_app\(app\)"):
+    with pytest.raises(ConfigurationError, match=r"init_app\(landed, app\)"):
         app.test_client().post("/", headers=KEY)
 
 

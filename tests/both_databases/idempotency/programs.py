@@ -28,6 +28,8 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, scoped_sessio
 from starlette.middleware.gzip import GZipMiddleware
 
 from landed import Landed, Rejected
+from landed.fastapi import install
+from landed.flask import init_app
 from tests.both_databases.idempotency.sites import configure_django
 
 URL = sa.make_url(os.environ["DATABASE_URL"])
@@ -333,13 +335,13 @@ def _create_fastapi(owner: str, *, is_async: bool) -> fastapi.FastAPI:
     if owner == "middleware":
         app.middleware("http")(commit)
     app.add_middleware(GZipMiddleware, minimum_size=1)
-    landed.install(app)
+    install(landed, app)
     return app
 
 
 def _create_flask(owner: str) -> flask.Flask:
     app, db, landed = flask.Flask(__name__), scoped_session(Sessions), sync_landed
-    landed.init_app(app)
+    init_app(landed, app)
 
     def respond(value, status):
         return value, status, {"location": "/orders/1"}

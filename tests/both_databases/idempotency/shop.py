@@ -10,6 +10,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed
+from landed.fastapi import install
 
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 ON_POSTGRES = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
@@ -28,7 +29,7 @@ class Shop:
         )
         self.sessions = sessionmaker(self.engine)
         self.app, self.landed = FastAPI(), Landed("tests", self.sessions, caller=caller)
-        self.landed.install(self.app)
+        install(self.landed, self.app)
         self.once, self.route = self.landed.once, self.app.post
         self.Db = Annotated[Session, Depends(self.get_db)]
         self.sql("CREATE TABLE IF NOT EXISTS notes (what text)")

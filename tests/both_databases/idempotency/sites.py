@@ -21,6 +21,8 @@ from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.fastapi import install
+from landed.flask import init_app
 
 METHODS = ["GET", "POST", "PUT"]
 
@@ -124,7 +126,7 @@ class FastApiSite(Site):
             Landed("shop", self.sessions, caller=caller, **options),
             fastapi.FastAPI(),
         )
-        self.landed.install(self.app)
+        install(self.landed, self.app)
         self.http = self.stack.enter_context(TestClient(self.app, raise_server_exceptions=False))
         self.stack.callback(self.landed.close_sync)
 
@@ -169,7 +171,7 @@ class FlaskSite(Site):
             "shop", self.db, caller=lambda: flask.request.headers.get("User"), **options
         )
         self.db.init_app(self.app)
-        self.landed.init_app(self.app)
+        init_app(self.landed, self.app)
         with self.app.app_context():
             self.stack.callback(self.db.engine.dispose)
         self.stack.callback(self.landed.close_sync)

@@ -9,6 +9,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.fastapi import install
 from landed.testing import crash_test
 from tests.both_databases.idempotency.shop import write
 
@@ -26,7 +27,7 @@ async def test_a_retry_after_a_crash_at_each_commit_never_writes_twice(tmp_path,
         with sessions.kw["bind"].connect() as conn:
             conn.exec_driver_sql("CREATE TABLE IF NOT EXISTS notes (what text)")
         app, landed = FastAPI(), Landed("shop", sessions, caller="anonymous", unknown_after=0)
-        landed.install(app)
+        install(landed, app)
 
         @app.post("/once")
         @landed.once

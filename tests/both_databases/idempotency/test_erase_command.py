@@ -14,6 +14,7 @@ from sqlalchemy.orm import Session
 
 from landed import Key, Landed, Tenants
 from landed.cli.app import run
+from landed.fastapi import install
 from tests.both_databases.webhooks.test_encryption import stored
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
@@ -52,7 +53,7 @@ async def store_result(landed, engine):
         with Session(engine) as db:
             return landed.run_sync(read_email, key, db)
 
-    landed.install(app, worker=False)
+    install(landed, app, worker=False)
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app)) as http:
         response = await http.post("http://shop/me", headers={"idempotency-key": "k"})
     assert response.json() == EMAIL

@@ -21,7 +21,8 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from landed import ConfigurationError, Landed, Rejected
 from landed.effects.contracts import check_contract
-from landed.idempotency import Capabilities, contract_from
+from landed.fastapi import Capabilities, install, key_router
+from landed.idempotency import contract_from
 from tests.both_databases.idempotency.shop import (  # noqa: F401
     ON_POSTGRES,
     ON_SQLITE,
@@ -92,7 +93,7 @@ async def test_a_replay_has_the_cors_headers_for_its_own_origin(shop):
         middleware=[Middleware(CORSMiddleware, allow_origins=["http://a", "http://b"])]
     )
     shop.app.post("/")(shop.once(lambda: None))
-    shop.landed.install(shop.app)
+    install(shop.landed, shop.app)
     for origin in ("http://a", "http://b"):
         sent = await shop.post(headers={"origin": origin})
         assert sent.headers["access-control-allow-origin"] == origin
@@ -158,7 +159,7 @@ def test_once_works_with_a_tests_database_in_memory(url):
     engine = create(url, poolclass=StaticPool, connect_args={"check_same_thread": False})
     app, landed, numbers = FastAPI(), Landed("tests", engine, caller="anonymous"), count(1)
     app.post("/")(landed.once(lambda: next(numbers)))
-    landed.install(app)
+    install(landed, app)
     with TestClient(app) as http:
         assert [http.post("/", headers=KEY).json() for _ in "ab"] == [1, 1]
         http.portal.call(engine.dispose)
@@ -219,9 +220,9 @@ def start(landed, *, is_above=False, is_installed=True, has_later_middleware=Fal
     landed.once(router.post("/")(place)) if is_above else router.post("/")(landed.once(place))
     app.mount("/api", inner := FastAPI())
     inner.include_router(router)
-    landed.install(app)
+    install(landed, app)
     if is_installed:
-        landed.install(inner)
+        install(landed, inner)
     if has_later_middleware:
         inner.middleware("http")(lambda request, call_next: call_next(request))
     with TestClient(app) as http:
@@ -310,7 +311,7 @@ def bank(shop):
 
     shop.route("/crash")(shop.once(lambda: 1 / 0))
     shop.app.include_router(
-        shop.landed.key_router(Capabilities(key_retention_s=60, rejections=(402,)))
+        key_router(shop.landed, Capabilities(key_retention_s=60, rejections=(402,)))
     )
     with TestClient(shop.app, raise_server_exceptions=False) as http:
         yield http

@@ -16,6 +16,7 @@ from starlette.applications import Starlette
 
 from landed import ConfigurationError, Landed
 from landed.db.tables import tasks as task_rows
+from landed.fastapi import install
 from tests.both_databases.idempotency.shop import (  # noqa: F401
     ON_SQLITE,
     make_shop,
@@ -66,8 +67,8 @@ async def test_a_mounted_app_rejects_effects_unless_a_worker_is_started_or_decla
     landed, inner = Landed("tests", sessionmaker(shop.engine)), FastAPI()
     outer = Starlette(lifespan=landed.lifespan) if advice == "lifespan" else FastAPI()
     if advice == "install":
-        landed.install(outer)
-    landed.install(inner, worker=advice not in ("install", "worker=False"))
+        install(landed, outer)
+    install(landed, inner, worker=advice not in ("install", "worker=False"))
     outer.mount("/api", inner)
 
     @landed.effect(key="{order}", on_unknown="incident")
@@ -137,6 +138,7 @@ from fastapi import FastAPI
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 from landed import Landed
+from landed.fastapi import install
 
 sessions = sessionmaker(create_engine("sqlite:///shop.sqlite"))
 landed = Landed("shop", sessions)
@@ -155,8 +157,8 @@ async def lifespan(app):
 
 app, api = FastAPI(lifespan=lifespan), FastAPI()
 app.mount("/api", api)
-landed.install(app)
-landed.install(api)
+install(landed, app)
+install(landed, api)
 """
 
 

@@ -16,6 +16,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from landed import Landed, Operator
 from landed._internal import keys as payload_keys
 from landed.cli.app import run
+from landed.fastapi import install
 from tests.both_databases.webhooks.test_encryption import stored
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
@@ -49,7 +50,7 @@ class Shop:
                 raise RuntimeError(name)
             return Response(name, self.failure)
 
-        landed.install(app, auth=lambda _: Operator("bo"), worker=False)
+        install(landed, app, auth=lambda _: Operator("bo"), worker=False)
         transport = httpx.ASGITransport(app, raise_app_exceptions=False)
         self.http = httpx.AsyncClient(transport=transport, base_url="http://shop")
 

@@ -11,6 +11,7 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, Result
+from landed.flask import init_app
 from landed.outbox import Delivered, Undeliverable
 from landed.providers import Stripe
 
@@ -66,7 +67,7 @@ def create_app(url: str | None = None) -> Flask:
             shop.pack.later(db, order)
         return {"order": order}
 
-    shop.landed.init_app(app)
+    init_app(shop.landed, app)
     serve = app.wsgi_app
 
     def add_pid(environ: Any, start: Any) -> Any:

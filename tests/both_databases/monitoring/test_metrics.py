@@ -28,6 +28,7 @@ from sqlalchemy.pool import NullPool
 from landed import Api, Key, Landed
 from landed.cli.worker import serve_metrics
 from landed.db import migrations, tables
+from landed.fastapi import install
 from landed.log.server import metrics as server_metrics
 from landed.ops import health, metrics
 from landed.worker import brokers, projections
@@ -70,7 +71,7 @@ def sessions_for(url: str) -> sessionmaker:
 @asynccontextmanager
 async def serving(landed: Landed, app: FastAPI | None = None) -> AsyncIterator[httpx.AsyncClient]:
     app = app or FastAPI()
-    landed.install(app, worker=False)
+    install(landed, app, worker=False)
     try:
         async with httpx.AsyncClient(
             transport=httpx.ASGITransport(app), base_url="http://a"

@@ -15,7 +15,7 @@ from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ApiClient, Contract, Fence, Found, InProgress, Landed, NotFound, Tombstoned
-from landed.idempotency import Capabilities
+from landed.fastapi import Capabilities, install, key_router
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.sample_app import note, notes
 from tests.both_databases.stories.billing import run_worker
@@ -31,8 +31,8 @@ class Crm(httpx.AsyncBaseTransport):
         notes.create(self.engine)
         landed = Landed(APP_NAME, sessionmaker(self.engine), caller="anonymous")
         self.landed, app = landed, FastAPI()
-        landed.install(app)
-        app.include_router(landed.key_router(Capabilities(key_retention_s=86_400)))
+        install(landed, app)
+        app.include_router(key_router(landed, Capabilities(key_retention_s=86_400)))
 
         def set_plan(db: Session, plan: str) -> dict:
             db.execute(note(plan))

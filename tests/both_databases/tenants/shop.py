@@ -17,6 +17,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Found, Landed, NotFound, Result, Tenants
+from landed.fastapi import install
 from landed.outbox import Delivered
 from landed.providers import Stripe
 from tests.support.async_drivers import async_url
@@ -209,7 +210,7 @@ class Shop:
 
     def _route(self) -> None:
         self.app = FastAPI()
-        self.landed.install(self.app, worker=False)
+        install(self.landed, self.app, worker=False)
 
         async def get_db(request: Request) -> AsyncIterator[Any]:
             async with self.session(request.headers["tenant"]) as db:

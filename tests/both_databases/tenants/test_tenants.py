@@ -22,6 +22,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ConfigurationError, Contract, Fence, Landed, TenantError, Tenants
 from landed.cli.app import run
 from landed.db import tables
+from landed.flask import init_app
 from landed.inbox import Message, MessageBatch
 from landed.ops.audit import Action
 from landed.ops.replays import gaps
@@ -522,7 +523,7 @@ async def test_flask_routes_jobs_and_effects_run_under_the_tenant_stored_in_flas
         db.session.commit()
         return {"tenant": flask.g.tenant}
 
-    landed.init_app(app)
+    init_app(landed, app)
     for tenant in PAIR * 2:
         headers = {"tenant": tenant, "Idempotency-Key": "k"}
         assert app.test_client().post("/orders", headers=headers).json == {"tenant": tenant}

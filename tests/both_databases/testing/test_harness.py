@@ -19,6 +19,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Key, Landed
 from landed.aggregates import AggregateEvent, Store
 from landed.effects.effect import Result
+from landed.fastapi import install
 from landed.testing import harness
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue
@@ -59,7 +60,7 @@ async def test_the_harness_runs_an_application_in_one_transaction_whose_rollback
         await db.execute(note("reminded"))
 
     app = FastAPI()
-    landed.install(app)
+    install(landed, app)
 
     @app.post("/orders")
     @landed.once

@@ -166,7 +166,8 @@ import os
 from dataclasses import replace
 from sqlalchemy import create_engine
 from landed import Landed
-from landed.idempotency import Capabilities, contract_from
+from landed.fastapi import Capabilities
+from landed.idempotency import contract_from
 from landed.idempotency.contract import describe
 from landed import Api
 

@@ -8,6 +8,7 @@ from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 
 from landed import Key, Landed, ReceivedEvent, Result
+from landed.fastapi import install
 from landed.providers import StandardWebhooks
 
 engine = create_async_engine(DATABASE_URL, **ENGINE_OPTIONS)
@@ -59,4 +60,4 @@ if RELEASE >= 2:
         await db.execute(text("INSERT INTO surveys (ref) VALUES (:ref)"), event.object)
 
 
-landed.install(app, worker=False)
+install(landed, app, worker=False)

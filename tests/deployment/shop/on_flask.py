@@ -6,6 +6,7 @@ from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import text
 
 from landed import Landed, ReceivedEvent, Result
+from landed.flask import init_app
 from landed.providers import StandardWebhooks
 
 db = SQLAlchemy()
@@ -59,4 +60,4 @@ if RELEASE >= 2:
 
 
 db.init_app(app)
-landed.init_app(app)
+init_app(landed, app)

@@ -11,6 +11,8 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.fastapi import install
+from landed.flask import init_app
 from tests.support import growth
 
 urlpatterns = []
@@ -26,7 +28,7 @@ def with_fastapi(file: str):
         "shop", sessionmaker(create_engine(f"sqlite:///{file}")), caller=lambda: users[-1]
     )
     app = FastAPI()
-    landed.install(app, worker=False)
+    install(landed, app, worker=False)
 
     @app.post("/orders")
     @landed.once
@@ -43,7 +45,7 @@ def with_flask(file: str):
         "shop", sessionmaker(create_engine(f"sqlite:///{file}")), caller=lambda: users[-1]
     )
     app = Flask("shop")
-    landed.init_app(app)
+    init_app(landed, app)
 
     @app.post("/orders")
     @landed.once

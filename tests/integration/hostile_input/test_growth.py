@@ -22,6 +22,7 @@ from landed import Api, Landed, Operator, ReceivedEvent, providers
 from landed._internal.config import prepare_error
 from landed.aggregates import Store
 from landed.effects.transport import BufferingTransport, ConnectionPools
+from landed.fastapi import install
 from landed.inbox import Message
 from landed.inbox.admission import read_provider_events
 from landed.inbox.classification import find_differences
@@ -309,7 +310,8 @@ def test_url_masking_for_error_messages_keeps_only_the_host(url, shown):
 def test_the_cost_of_a_dashboard_request_is_linear_in_its_size(landed):
     landed.webhooks(providers.Stripe("s" * 32)).on("paid")(ignore)
     app = FastAPI()
-    landed.install(
+    install(
+        landed,
         app,
         auth=lambda request: Operator(name) if (name := request.headers.get("operator")) else None,
         worker=False,

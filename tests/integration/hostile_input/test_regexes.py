@@ -14,7 +14,7 @@ import landed
 from landed._internal.config import connection_fix
 from landed.cli.app import PROGRAM, adapt_hints
 from landed.db.commit_guard import STATEMENT_START
-from landed.flask.keys import _find_field
+from landed.frameworks.flask.keys import _find_field
 from landed.idempotency.requests import FORM_TYPES
 from landed.providers.brokers import create_reader
 from tests.support.regexes import ANCHORED, calls_in, find_slow_input

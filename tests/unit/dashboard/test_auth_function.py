@@ -12,6 +12,8 @@ from flask import Flask
 from sqlalchemy import create_engine
 
 from landed import ConfigurationError, Landed, Operator
+from landed.fastapi import install
+from landed.flask import init_app
 
 
 @pytest.fixture
@@ -27,7 +29,7 @@ def test_a_synchronous_auth_function_runs_outside_the_event_loop_thread(landed):
 
     app = FastAPI()
     landed.metrics_collector()  # enables /landed
-    landed.install(app, auth=staff)
+    install(landed, app, auth=staff)
     client = httpx.AsyncClient(transport=httpx.ASGITransport(app))
     assert asyncio.run(client.get("http://shop/landed/")).status_code == 403
     (thread,) = threads
@@ -39,10 +41,10 @@ def test_the_auth_function_is_not_called_for_static_files(landed, framework):
     calls = []
     landed.metrics_collector()  # enables /landed
     if framework == "flask":
-        landed.init_app(app := Flask("shop"), auth=lambda: calls.append(1))
+        init_app(landed, app := Flask("shop"), auth=lambda: calls.append(1))
         get = app.test_client().get
     else:
-        landed.install(app := FastAPI(), auth=lambda request: calls.append(1))
+        install(landed, app := FastAPI(), auth=lambda request: calls.append(1))
         client = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")
 
         def get(path):
@@ -66,7 +68,7 @@ def default(request: Request, db=Depends(object)): ...
 @pytest.mark.parametrize("auth", [annotated, default])
 def test_an_auth_function_that_uses_fastapi_depends_is_rejected(landed, auth):
     with pytest.raises(ConfigurationError, match=f"auth={auth.__name__} uses Depends"):
-        landed.install(FastAPI(), auth=auth)
+        install(landed, FastAPI(), auth=auth)
     with pytest.raises(ConfigurationError, match=f"auth={auth.__name__} uses Depends"):
         landed.asgi(auth=auth)
 
@@ -75,9 +77,9 @@ def sender(landed, framework, auth):
     """Return a function that sends a request to a dashboard that is protected by ``auth()``."""
     landed.metrics_collector()  # enables /landed
     if framework == "flask":
-        landed.init_app(app := Flask("shop"), auth=auth)
+        init_app(landed, app := Flask("shop"), auth=auth)
         return lambda method, path: app.test_client().open(f"/landed/{path}", method=method)
-    landed.install(app := FastAPI(), auth=lambda request: auth(), worker=False)
+    install(landed, app := FastAPI(), auth=lambda request: auth(), worker=False)
     client = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://shop")
     return lambda method, path: asyncio.run(client.request(method, f"/landed/{path}"))
 

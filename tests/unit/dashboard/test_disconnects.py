@@ -10,7 +10,7 @@ from starlette.exceptions import HTTPException
 
 from landed import Operator
 from landed.dashboard import Dashboard
-from landed.fastapi.middleware import AsgiAttempt
+from landed.frameworks.fastapi.middleware import AsgiAttempt
 
 
 async def test_disconnect_during_a_dashboard_request_is_not_an_error():

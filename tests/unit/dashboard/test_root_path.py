@@ -8,6 +8,7 @@ from fastapi import FastAPI
 from sqlalchemy import create_engine
 
 from landed import Landed
+from landed.fastapi import install
 
 
 @pytest.mark.parametrize(
@@ -18,7 +19,7 @@ def test_dashboard_files_are_served_whether_or_not_a_proxy_strips_the_root_path(
 ):
     landed = Landed("shop", create_engine(f"sqlite:///{tmp_path}/shop.db"))
     landed.metrics_collector()  # enables /landed
-    landed.install(app := FastAPI())
+    install(landed, app := FastAPI())
     client = httpx.AsyncClient(
         transport=httpx.ASGITransport(app, root_path=root_path), base_url="http://shop"
     )

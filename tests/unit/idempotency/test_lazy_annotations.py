@@ -9,6 +9,7 @@ from fastapi import Depends, FastAPI
 from sqlalchemy import create_engine
 
 from landed import Landed
+from landed.fastapi import install
 
 if TYPE_CHECKING:
     from decimal import Decimal  # noqa: TC004
@@ -24,7 +25,7 @@ def landed(tmp_path):
 @pytest.mark.real_loop
 async def test_a_dependency_may_have_a_type_that_only_the_type_checker_imports(landed):
     app, prices = FastAPI(), iter([5, 6])
-    landed.install(app)
+    install(landed, app)
 
     @app.post("/")
     @landed.once

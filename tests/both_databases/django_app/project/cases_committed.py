@@ -34,7 +34,7 @@ from trials.models import Entry, Order
 from landed import ConfigurationError, Landed
 from landed.db import tables
 from landed.django import Middleware
-from landed.django.connection import borrow
+from landed.frameworks.django.connection import borrow
 from landed.testing.app_harness import _expire_leases
 
 pytestmark = pytest.mark.django_db(transaction=True, databases="__all__")
@@ -550,7 +550,7 @@ def test_the_using_option_puts_tables_and_transactions_on_another_database():
     try:
         asyncio.run(run())
     finally:
-        from landed.django.runtime import _APPLICATIONS
+        from landed.frameworks.django.runtime import _APPLICATIONS
 
         del _APPLICATIONS[id(second)]
     assert (Order.objects.using("other").count(), failures) == (1, [])

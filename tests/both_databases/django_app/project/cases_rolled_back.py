@@ -21,7 +21,7 @@ from trials.models import Entry, Order
 
 from landed import ConfigurationError, Key, Landed
 from landed._internal import keys
-from landed.django import runtime, tables
+from landed.frameworks.django import runtime, tables
 from landed.providers import Stripe
 from landed.testing import harness_sync
 

@@ -11,7 +11,7 @@ from asgiref.sync import sync_to_async
 from django.db import IntegrityError, connection, transaction
 
 from landed import Landed
-from landed.django import connection as adapter
+from landed.frameworks.django import connection as adapter
 from landed.providers import Stripe
 from trials.models import Entry, Order
 

@@ -12,7 +12,7 @@ from django.http import HttpRequest
 
 from landed._internal.errors import ConfigurationError, KeyProblem
 from landed._internal.fingerprint import digest_file, digest_parts
-from landed.django.middleware import problem_response
+from landed.frameworks.django.middleware import problem_response
 from landed.idempotency.keys import Key, KeyedRequest, identify
 from landed.idempotency.once import Attempt, Caller, Route
 from landed.idempotency.requests import (

@@ -60,7 +60,7 @@ def protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
 
     wrapper: Any = functools.wraps(function)(call_async if _is_async(function) else call)
     if is_endpoint:
-        from landed.fastapi.keys import add_dependency
+        from landed.frameworks.fastapi.keys import add_dependency
 
         wrapper.__signature__ = add_dependency(function, route)
     if inspect.isfunction(function):
@@ -109,12 +109,12 @@ def _find_begin(
 ) -> Callable[[], Any] | None:
     """Return the blocking call that claims a Django or Flask request's key. It may return a response."""
     if "django" in sys.modules:
-        from landed.django import requests
+        from landed.frameworks.django import requests
 
         if (request := requests.find_request(args, kwargs)) is not None:
             return functools.partial(requests.begin, route, request)
     if _has_flask_request():
-        from landed.flask import once
+        from landed.frameworks.flask import once
 
         return functools.partial(once.begin, route)
     if is_required:
@@ -129,15 +129,15 @@ def _find_begin(
 def find_key(request: object, caller: Caller) -> Any:
     """Return the ``Key`` of a Django request or of the current Flask request, or a FastAPI dependency."""
     if request is not None and "django" in sys.modules:
-        from landed.django import requests
+        from landed.frameworks.django import requests
 
         return requests.find_key(request, caller)
     if request is None and _has_flask_request():
-        from landed.flask.keys import current_attempt, read_request
+        from landed.frameworks.flask.keys import current_attempt, read_request
 
         return current_attempt().key_of(read_request(caller))
     if request is None and "fastapi" in sys.modules:
-        from landed.fastapi.keys import key_dependency
+        from landed.frameworks.fastapi.keys import key_dependency
 
         return key_dependency(caller)
     raise ConfigurationError(

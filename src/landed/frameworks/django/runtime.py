@@ -27,7 +27,7 @@ from landed.db.connection import AppConnection, AppContext, as_retry
 from landed.db.database import Database
 from landed.db.roles import transaction_scoped_settings
 from landed.db.tables import meta
-from landed.django.connection import (
+from landed.frameworks.django.connection import (
     Wrapper,
     activate,
     borrow,

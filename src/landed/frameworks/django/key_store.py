@@ -13,7 +13,7 @@ from sqlalchemy import Connection
 
 from landed._internal.errors import ConfigurationError
 from landed.db.deadlines import Deadline
-from landed.django.connection import borrow, django_errors, is_isolated
+from landed.frameworks.django.connection import borrow, django_errors, is_isolated
 from landed.idempotency.key_store import KeyStore, Work
 from landed.idempotency.run import Call
 from landed.idempotency.tables import ensure_tables, remember_tables

@@ -44,7 +44,7 @@ def current_attempt() -> Attempt:
     if "landed" not in flask.current_app.extensions:
         raise ConfigurationError(
             "A view uses an idempotency key, but Landed is not installed on its application. Call "
-            "landed.init_app(app)."
+            "init_app(landed, app)."
         )
     # A test's request context has not passed the middleware.
     attempt: Attempt = flask.request.environ.setdefault(ATTEMPT, Attempt())

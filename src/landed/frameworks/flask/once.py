@@ -13,7 +13,7 @@ from werkzeug.datastructures import Headers
 from werkzeug.wsgi import ClosingIterator
 
 from landed._internal.errors import PROBLEM_TYPE, KeyProblem, Problem
-from landed.flask.keys import current_attempt, has_key, read_request, record_body
+from landed.frameworks.flask.keys import current_attempt, has_key, read_request, record_body
 from landed.idempotency import pages
 from landed.idempotency.once import ATTEMPT, Attempt, Route, check_order
 from landed.idempotency.records import STORED_BYTES_MAX

@@ -11,7 +11,7 @@ from fastapi import Depends, Header, Request
 
 from landed._internal.annotations import signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Problem
-from landed.fastapi.middleware import AsgiAttempt
+from landed.frameworks.fastapi.middleware import AsgiAttempt
 from landed.idempotency.keys import Key, KeyedRequest, identify
 from landed.idempotency.once import ATTEMPT, FASTAPI_PARAMETER, Attempt, Caller, Route
 from landed.idempotency.requests import SAFE_METHODS, hash_request
@@ -100,7 +100,7 @@ def missing_install() -> ConfigurationError:
     """Build the error for a route that needs a key, in an application without Landed's middleware."""
     return ConfigurationError(
         "A route uses an idempotency key, but Landed is not installed on its application. Write "
-        "landed.install(app) after adding all middleware. A mounted application needs its own call."
+        "install(landed, app) after adding all middleware. A mounted application needs its own call."
     )
 
 

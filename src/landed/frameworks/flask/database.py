@@ -20,7 +20,7 @@ from sqlalchemy.schema import DropTable
 
 from landed._internal.errors import ConfigurationError, LandedError
 from landed.db import migrations
-from landed.flask.contexts import find_shared, sharing
+from landed.frameworks.flask.contexts import find_shared, sharing
 from landed.idempotency.tables import TABLES, forget_tables
 from landed.worker.runtime import Runtime
 
@@ -60,7 +60,7 @@ class FlaskDatabase:
             return current
         if self._app is None:
             raise ConfigurationError(
-                "Landed has no Flask application yet. Call landed.init_app(app) after db.init_app(app), "
+                "Landed has no Flask application yet. Call init_app(landed, app) after db.init_app(app), "
                 "and run commands as `flask landed ...`."
             )
         return self._app
@@ -79,7 +79,7 @@ class FlaskDatabase:
     def add_app(self, app: flask.Flask) -> None:
         """Register a Flask application, and use its database from now on."""
         if app.extensions.get("sqlalchemy") is not self.db:
-            raise ConfigurationError("Call db.init_app(app) before landed.init_app(app).")
+            raise ConfigurationError("Call db.init_app(app) before init_app(landed, app).")
         engine = self.db._app_engines[app].get(None)  # `db.engine` would run the app's teardown
         if engine is None:
             raise ConfigurationError(

@@ -1,0 +1,1 @@
+"""The middleware and the dependency with which FastAPI routes use idempotency keys."""

@@ -1,0 +1,1 @@
+"""Idempotency keys of Flask requests, and the sessions of Flask-SQLAlchemy."""
