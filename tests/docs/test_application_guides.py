@@ -148,7 +148,7 @@ async def test_the_examples_of_debouncing_a_job_and_of_enqueuing_jobs_in_bulk_ru
 
     with sessions.begin() as db:
         await page.run("def reindex", db=db)
-        await page.run("remind.later_many", remind=remind, users=[1, 2])
+        await page.run(".later_many", remind=remind, users=[1, 2])
     assert (page["second"].key, page["second"].created) == (page["first"].key, False)
     assert [(await remind.get(job)).state for job in page["jobs"]] == ["pending"] * 2
     await landed.close()

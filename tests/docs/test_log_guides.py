@@ -16,6 +16,7 @@ from fastapi import FastAPI
 import landed
 from landed import Key, Landed, aggregates
 from landed.aggregates import Store
+from landed.fastapi import install
 from landed.log import AggregateKey, Delete, DeletePart, Event, Read, Write, commands, offline
 from landed.log.commands import NewEvent, RetryPolicy, fingerprint
 from tests.both_databases.aggregates.shop import Card, Redeemed, Shop, evolve_card, redeem
@@ -64,7 +65,7 @@ async def test_the_aggregates_examples_run():
 
 async def test_the_unique_values_example_runs():
     accounts, app = Landed("accounts", caller="anonymous"), FastAPI()
-    accounts.install(app)
+    install(accounts, app)
     names = {"landed": accounts, "app": app, "store": Store(accounts, "memory:")}
     page = Page("docs/guides/unique-values.md", **IMPORTS | AGGREGATE_IMPORTS | names)
     await page.run("class Account")

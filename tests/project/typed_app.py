@@ -44,5 +44,6 @@ async def told(event: ReceivedEvent, db: AsyncSession) -> None:
 
 async def send() -> None:
     page: Result = await refund.now(1, cents=5)
-    await refund.now(1, cents="5")  # type: ignore[call-overload]
+    await refund.now(1, cents="5")  # type: ignore[arg-type]
+    await refund.options(wait=2).now(1, cents="5")  # type: ignore[arg-type]
     print(page)

@@ -230,7 +230,8 @@ class Effect(Task[Result], Generic[P]):
             TypeError: An option is invalid, or ``after`` would delay other effects, because of ``order_by``.
         """
         self._check_delay(check_delay(after))
-        if deadline is not None and (not isinstance(deadline, datetime) or deadline.tzinfo is None):
+        given: object = deadline
+        if given is not None and not (isinstance(given, datetime) and given.tzinfo is not None):
             raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone.")
         replaced = None if replaces is None else self._stored_key(replaces)
         return self._with_options(CallOptions(after, deadline, replaced, wait))

@@ -590,3 +590,22 @@ async def test_an_effect_with_an_enum_key_can_be_rescheduled_cancelled_and_read_
             assert provision.reschedule(db, Region.EU, after=HOUR)
             assert provision.cancel(db, Region.EU)
         assert (await provision.get(Region.EU)).state == "cancelled"
+
+
+async def test_a_parameter_may_have_the_name_of_an_option(app_db: AppDb) -> None:
+    sample_app, seen = SampleApp(app_db), []
+
+    @sample_app.landed.effect(key="{after}", on_unknown="retry")
+    async def export(api, after: int, deadline: str, replaces: str, wait: int) -> None:
+        seen.append((after, deadline, replaces, wait))
+
+    delayed = export.options(after=HOUR)  # before startup
+    async with sample_app:
+        enqueue(sample_app, delayed, after=1, deadline="d", replaces="r", wait=3)
+        enqueue(sample_app, export, after=2, deadline="d", replaces="r", wait=3)
+        await sample_app.work()
+        assert seen == [(2, "d", "r", 3)]
+        with pytest.raises(TypeError, match="only the option wait="):
+            await delayed.now(3, "d", "r", 3)
+        with pytest.raises(TypeError, match="does not wait"):
+            enqueue(sample_app, export.options(wait=1), 3, "d", "r", 3)
