@@ -21,7 +21,8 @@ from trials.models import Entry, Order
 
 from landed import ConfigurationError, Key, Landed
 from landed._internal import keys
-from landed.frameworks.django import runtime, tables
+from landed.django import tables
+from landed.frameworks.django import runtime
 from landed.providers import Stripe
 from landed.testing import harness_sync
 
