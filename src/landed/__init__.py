@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from landed.effects.recording import BlockedWriteError
     from landed.idempotency.keys import Key
     from landed.log.connect import connect
+    from landed.worker.batches import Batch
     from landed.worker.registry import ReceivedEvent
     from landed.worker.tenants import Tenants
 
@@ -51,6 +52,7 @@ __version__ = "0.1.0rc2"
 __all__ = [
     "Api",
     "ApiClient",
+    "Batch",
     "BlockedWriteError",
     "ConfigurationError",
     "Contract",
@@ -87,6 +89,7 @@ __all__ = [
 
 
 _LAZY_IMPORTS = {
+    "Batch": "landed.worker.batches",
     "Key": "landed.idempotency.keys",
     "Landed": "landed.app",
     "connect": "landed.log.connect",

@@ -96,7 +96,7 @@ def grants(rights: dict[str, str]) -> Iterator[str]:
 def write_schema() -> None:
     tables = [table for one in TABLE_SETS for table in one.metadata.tables.values()]
     rights = {one.fullname: ", ".join(privileges_of(one)) for one in [migrations.applied, *tables]}
-    functions = ("claim", "begin", "has_receipt", "has_effect", "has_task")
+    functions = ("claim", "begin", "begin_batch", "has_receipt", "has_effect", "has_task")
     calls = [f"GRANT EXECUTE ON FUNCTION landed.landed_{f} TO {scripts.ROLE}" for f in functions]
     _write(SQL / "1.application.grants.sql", [*grants(rights), *calls])
     rights = {"landed.landed_schema": "SELECT", **schema.RIGHTS, **store.RIGHTS}

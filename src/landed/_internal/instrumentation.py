@@ -6,7 +6,7 @@ Logs, metrics, the simulator's history and tests all consume the same events.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
 from typing import Any, Final, Protocol
@@ -54,6 +54,17 @@ def continue_trace(
     # Not the current context: that of a worker belongs to whatever started the worker.
     parent = _propagator().extract({"traceparent": traceparent or ""})
     return _recorded(_TRACE, name, attributes, parent)
+
+
+def link_traces(
+    traceparents: Iterable[str | None], name: str, /, **attributes: object
+) -> AbstractContextManager[SpanUpdater]:
+    """Return a context manager that starts a new trace, with a link to each ``traceparent``."""
+    if not _is_traced():
+        return _UNTRACED
+    parents = [_propagator().extract({"traceparent": one}) for one in traceparents if one]
+    links = [_TRACE.Link(_TRACE.get_current_span(one).get_span_context()) for one in parents]
+    return _recorded(_TRACE, name, attributes, _CONTEXT.Context(), links)
 
 
 @contextmanager
@@ -110,12 +121,14 @@ _UNTRACED: Final = nullcontext(_ignore)
 
 @contextmanager
 def _recorded(
-    trace: Any, name: str, attributes: dict[str, object], parent: Any = None
+    trace: Any, name: str, attributes: dict[str, object], parent: Any = None, links: Any = None
 ) -> Iterator[SpanUpdater]:
     tracer = trace.get_tracer("landed")
     with (
         suppress_spans(is_suppressed=False),
-        tracer.start_as_current_span(name, parent, attributes=_named(attributes)) as current,
+        tracer.start_as_current_span(
+            name, parent, attributes=_named(attributes), links=links
+        ) as current,
     ):
 
         def update(*, error: str | None = None, **attributes: object) -> None:

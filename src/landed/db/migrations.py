@@ -227,7 +227,7 @@ def check_privileges(conn: Connection, tables: TableSet, *, is_writing: bool = T
         for table in (applied, *tables.metadata.tables.values())
         for privilege in (privileges_of(table) if is_writing else ["SELECT"])
     )
-    function = "landed_(claim|begin|has_.*)" if is_writing and tables is CORE else ""
+    function = "landed_(claim|begin.*|has_.*)" if is_writing and tables is CORE else ""
     missing = conn.execute(_MISSING_PRIVILEGES, {"needed": needed, "function": function}).all()
     if not missing:
         return

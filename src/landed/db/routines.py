@@ -188,6 +188,34 @@ BEGIN
 END
 $$"""
 
+# A batch leaves out the tasks that are locked. Waiting while it holds others could deadlock with a request
+# that cancels several.
+_BEGIN_BATCH: Final = """
+CREATE OR REPLACE FUNCTION landed.landed_begin_batch(ids uuid[], token uuid, now_us bigint)
+RETURNS uuid[]
+LANGUAGE plpgsql
+SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET lock_timeout = '1s'
+AS $$
+BEGIN
+  IF current_setting('transaction_isolation') = 'read committed' THEN
+    ids := ARRAY(SELECT t.task_id FROM landed.landed_tasks t
+      WHERE t.task_id = ANY (ids) AND t.lease_token = token FOR KEY SHARE SKIP LOCKED);
+  ELSE
+    ids := ARRAY(SELECT t.task_id FROM landed.landed_tasks t
+      WHERE t.task_id = ANY (ids) AND t.lease_token = token FOR UPDATE SKIP LOCKED);
+  END IF;
+  WITH marked AS (
+    INSERT INTO landed.landed_finished_tasks ({columns}, state, finished_at)
+    SELECT {columns}, 'done', now_us
+    FROM landed.landed_tasks t WHERE t.task_id = ANY (ids)
+    ON CONFLICT DO NOTHING RETURNING task_id
+  )
+  SELECT ARRAY(SELECT task_id FROM marked) INTO ids;
+  RETURN ids;
+END
+$$"""
+
 # Deleting the row at the commit saves a round trip, and works whatever role the function has chosen.
 _END: Final = """
 CREATE OR REPLACE FUNCTION landed.landed_end() RETURNS trigger
@@ -219,7 +247,7 @@ $$"""
 def finishing_routines(columns: Sequence[str]) -> list[str]:
     """Return the functions and triggers that move a task to ``finished_tasks`` with these columns."""
     return [
-        _BEGIN.format(columns=", ".join(columns)),
+        *(one.format(columns=", ".join(columns)) for one in (_BEGIN, _BEGIN_BATCH)),
         _END,
         _CHECK_KEY,
         "REVOKE EXECUTE ON FUNCTION landed.landed_end, landed.landed_check_key FROM PUBLIC",

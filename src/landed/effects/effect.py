@@ -70,6 +70,7 @@ from landed.effects.registry import add_definition, effects_of
 from landed.effects.transitions import OrderPolicy
 from landed.effects.transport import SendDeadline
 from landed.effects.waiting import block_on, check_no_transaction, wait_for_effect
+from landed.worker.batches import map_items
 from landed.worker.functions import (
     Arguments,
     FunctionSpec,
@@ -531,7 +532,7 @@ class Effect(Task[Result], Generic[P]):
             function: Takes ``(result, db)``: the effect's :class:`Result` and a session.
             name: Defaults to the function's name.
             aliases: Former names of the callback. Work that is stored under them runs too.
-            options: ``atomic`` and the limits, as for a job. See :class:`TaskOptions`.
+            options: ``atomic``, ``batch`` and the limits, as for a job. See :class:`TaskOptions`.
         """
         former = check_strings(f"@{self.name}.done", "aliases", aliases)
 
@@ -595,8 +596,8 @@ class Effect(Task[Result], Generic[P]):
                     f'both, or give one an order of its own, such as order_by="{self.name}/{{...}}".'
                 )
 
-    def _call_done(self, function: FunctionSpec, session: object, ended: EffectView) -> Any:
-        return function.call(session, self.result(ended))
+    def _call_done(self, function: FunctionSpec, session: object, ended: object) -> Any:
+        return function.call(session, map_items(ended, self.result))
 
     def _contract(self) -> Contract:
         """Return the API's contract, with this effect's settings added.

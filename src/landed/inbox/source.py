@@ -53,6 +53,7 @@ from landed.inbox.events import DeliveredEvent, split_query
 from landed.inbox.provider import NOTICES, Provider
 from landed.inbox.receiver import Receiver, unavailable
 from landed.inbox.registry import add_source
+from landed.worker.batches import filter_items
 from landed.worker.counters import REJECTION
 from landed.worker.functions import (
     FunctionSpec,
@@ -165,15 +166,18 @@ class _Handler:
         suffix = "" if self.version is None else f"@{self.version}"
         return f"{source}.{function}/{self.type}{suffix}"
 
-    def call(self, session: object, event: ReceivedEvent[Any]) -> Any:
-        if type(event.data) is DecodeOutageError:
-            raise event.data
-        is_wanted = event.data is not _UNWANTED and (self.when is None or self.when(event))
-        returned = self.function.call(session, event) if is_wanted else None
+    def call(self, session: object, argument: object) -> Any:
+        wanted = filter_items(argument, self._is_wanted)
+        returned = None if wanted is None else self.function.call(session, wanted)
         if self.function.is_async:
             return self._check_async(returned)
         self._check(returned)
         return None
+
+    def _is_wanted(self, event: ReceivedEvent[Any]) -> object:
+        if type(event.data) is DecodeOutageError:
+            raise event.data
+        return event.data is not _UNWANTED and (self.when is None or self.when(event))
 
     async def _check_async(self, returned: object) -> None:
         self._check(await await_result(returned))
@@ -267,7 +271,8 @@ class Source:
             versions: The values of ``event.schema_version`` that it accepts. Defaults to all. An event in a version
                 that no handler accepts is quarantined.
             options: ``atomic`` (required if the handler takes no session), ``retries`` (9), ``backoff`` (about
-                1 second), ``timeout`` (30 seconds) and ``concurrency`` (across all workers). See :class:`TaskOptions`.
+                1 second), ``timeout`` (30 seconds), ``concurrency`` (across all workers) and ``batch``.
+                See :class:`TaskOptions`.
 
         Raises:
             ConfigurationError: An option or the function's signature is invalid.

@@ -502,10 +502,10 @@ def _watched() -> Iterator[None]:
             run.wrote(conn.connection.dbapi_connection, found.group(1))
 
     @contextmanager
-    def _in_handler(job: LoadedTask) -> Iterator[Any]:
+    def _in_handler(job: LoadedTask, batch: Any) -> Iterator[Any]:
         token = _handler.set(job.handler.name)
         try:
-            with traced(job) as handle:
+            with traced(job, batch) as handle:
                 yield handle
         finally:
             _handler.reset(token)

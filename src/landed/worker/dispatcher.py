@@ -276,7 +276,7 @@ class QueueRunner(ABC, Generic[T]):
         try:
             kept = await self.limits.admit(kept)
             if len(kept) < len(claims):
-                await self.release([claim for claim in claims if claim not in kept])
+                await self.release(list({*claims} - {*kept}))
         finally:
             self._leases.difference_update(claims)
         return kept

@@ -8,8 +8,8 @@ import random
 import re
 import sysconfig
 import traceback
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -17,10 +17,11 @@ from types import FrameType
 from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from landed._internal.config import log_exception, prepare_error
 from landed._internal.errors import StorageError
-from landed._internal.instrumentation import EventCallback, SpanUpdater, continue_trace
+from landed._internal.instrumentation import EventCallback, SpanUpdater, continue_trace, link_traces
 from landed._internal.task_errors import (
     KeyEndedError,
     MisuseError,
@@ -31,10 +32,11 @@ from landed._internal.task_errors import (
 from landed.db.connection import AppConnection, is_lock_timeout, jittered_us
 from landed.db.database import Database
 from landed.worker import history, incidents, queue, tasks
+from landed.worker.batches import create_batch
 from landed.worker.dispatcher import LEASE_S
 from landed.worker.incidents import STILL_FAILING
 from landed.worker.registry import Handler, ReceivedEvent
-from landed.worker.transactions import Cause
+from landed.worker.transactions import BATCH, Cause, running_item
 
 TRIES_MAX: Final = 10
 """The failed attempts after which an incident is opened."""
@@ -85,6 +87,38 @@ class Call(Struct, frozen=True, kw_only=True):
     """The owner of an incident about it."""
 
 
+def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | None]) -> Call:
+    """Return the one call of a function with ``batch=`` that replaces calls of the same tenant.
+
+    ``traces`` has the ``traceparent`` of each call.
+    """
+    # Jobs with equal arguments cannot be told apart, so each counts from the earliest of them.
+    since_us: dict[object, int | None] = {}
+    for call in sorted(calls, key=lambda one: one.cause.since_us or 0):
+        if call.cause.kind == "job":
+            since_us.setdefault(call.argument, call.cause.since_us)
+
+    @contextmanager
+    def enter_cause(call: Call, trace: str | None) -> Iterator[None]:
+        cause = replace(call.cause, since_us=since_us[call.argument]) if since_us else call.cause
+        with running_item(cause, call.event), _trace_call(handler, call, trace):
+            yield
+
+    pairs = zip(calls, traces, strict=True)
+    return Call(
+        argument=create_batch([(one.argument, partial(enter_cause, one, at)) for one, at in pairs]),
+        cause=Cause(kind=BATCH, id=handler.name, tenant=calls[0].cause.tenant),
+        subject=handler.name,
+        span={},
+    )
+
+
+def _trace_call(
+    handler: Handler, call: Call, trace: str | None
+) -> AbstractContextManager[SpanUpdater]:
+    return continue_trace(trace, "landed.handle", handler=handler.name, **call.span)
+
+
 class LoadedTask(Struct, frozen=True):
     """A task that this worker has claimed, with its handler and argument."""
 
@@ -103,11 +137,12 @@ class LoadedTask(Struct, frozen=True):
         """The task as it was claimed."""
         return self.claim.row
 
-    def traced(self) -> AbstractContextManager[SpanUpdater]:
-        """Return a context manager that records the handler's call as a tracing span."""
-        return continue_trace(
-            self.row.traceparent, "landed.handle", handler=self.handler.name, **self.call.span
-        )
+    def traced(self, batch: Sequence[LoadedTask]) -> AbstractContextManager[SpanUpdater]:
+        """Return a context manager that records the handler's call for ``batch`` as a tracing span."""
+        if self.handler.limits.batch is None:
+            return _trace_call(self.handler, self.call, self.row.traceparent)
+        traces = (one.row.traceparent for one in batch)
+        return link_traces(traces, "landed.batch", handler=self.handler.name, size=len(batch))
 
 
 class Failure(NamedTuple):
@@ -245,6 +280,16 @@ class FailureRecorder:
                 return await self._park(task, "order_conflict", failure)
             case _:
                 return await self._retry(task, failure)
+
+    def report_batch(self, batch: Sequence[LoadedTask], error: BaseException) -> None:
+        """Log the failure of a batch. Nothing is stored, because it is not known which task caused it."""
+        text = (
+            "The handler exceeded its timeout."
+            if type(error) is TimeoutError
+            else prepare_error(error)
+        )
+        entry = FailureLogEntry(f"a batch of {len(batch)}, whose tasks now run alone", text, error)
+        self._on_event("handling.failed", {"handler": batch[0].handler.name, "error": entry})
 
     async def defer(self, task: LoadedTask, error: str) -> str:
         """Retry a task without counting an attempt, because the handler did not cause the failure."""

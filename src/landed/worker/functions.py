@@ -31,6 +31,7 @@ from sqlalchemy.orm import Session, scoped_session
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json
 from landed._internal.json_values import accepts_field_names, is_model, to_plain
+from landed.worker.batches import Batch
 
 # --- Converting one argument to JSON and back
 
@@ -119,6 +120,13 @@ class Codec:
             warnings=False,
         )
         return Encoded(dumped, [sorted(names) for names in unset] if any(unset) else None)
+
+    def example(self) -> str:
+        """Return an empty string that has the annotated type's fields, with which to check a template."""
+        bases = getattr(self._annotation, "__mro__", ())
+        fields = {name: "" for base in bases for name in inspect.get_annotations(base)}
+        example: str = type("Example", (str,), {n: "" for n in fields if n[0] != "_"})()
+        return example
 
     def _advice(self, value: Any, restored: Any) -> str:
         if type(restored) is not type(value):
@@ -229,6 +237,7 @@ Duration: TypeAlias = timedelta | float
 
 BACKOFF_MAX_S: Final = 600.0
 _JITTER: Final = 0.25
+_BATCH_MAX: Final = 1000
 # PostgreSQL stores its timeouts as 32-bit milliseconds, which is just under 25 days.
 _DURATION_MAX: Final = timedelta(days=24)
 
@@ -253,15 +262,20 @@ class LimitOptions(TypedDict, total=False):
 
 
 class TaskOptions(LimitOptions, total=False):
-    """The keywords of a job, an event handler or a ``done`` function: the limits, and ``atomic``.
+    """The keywords of a job, an event handler or a ``done`` function: the limits, ``atomic`` and ``batch``.
 
     Attributes:
         atomic: Required if the function takes no session. With ``False``, it runs at least once, outside
             any transaction, and its own commits are real. With ``True``, it runs in Landed's transaction
             through Django's ORM or Flask-SQLAlchemy's ``db.session``, and must not commit.
+        batch: The most tasks that share one call and one transaction, 1 to 1,000. The function then takes
+            a :class:`Batch`, and the limits apply to each call. A batch has only tasks that are already
+            waiting and have not failed. If it fails, nothing is committed, no attempt is counted, and the
+            function is called again with each task alone. On SQLite, every batch has one task.
     """
 
     atomic: bool
+    batch: int | None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -275,6 +289,8 @@ class Limits:
     backoff_s: float | None = None
     timeout_s: float | None = None
     concurrency: int | None = None
+    batch: int | None = None
+    """``None`` means that the function takes a single item."""
 
     @classmethod
     def parse(cls, owner: str, options: Mapping[str, object]) -> Limits:
@@ -283,6 +299,11 @@ class Limits:
         Raises:
             ConfigurationError: A keyword is unknown, or a value has the wrong type or is out of range.
         """
+        if "batch" in options:
+            raise ConfigurationError(
+                f"{owner}: batch= applies only to jobs, handlers and done functions, whose work can share "
+                "a transaction. Remove it."
+            )
         for keyword in options:
             if keyword not in LimitOptions.__optional_keys__:
                 raise ConfigurationError(
@@ -453,6 +474,38 @@ def check_atomic(spec: FunctionSpec, atomic: object, *, has_implicit_session: bo
     return dataclasses.replace(spec, is_atomic=atomic is not False)
 
 
+def check_batch(spec: FunctionSpec, batch: object) -> FunctionSpec:
+    """Return a function's spec with its ``batch=`` option applied. Its parameter gets the type of one item.
+
+    Raises:
+        ConfigurationError: The option is invalid, or does not match the function's signature.
+    """
+    size = _parse_count(spec.name, "batch", batch, minimum=1)
+    kinds = [typing.get_origin(one.annotation) or one.annotation for one in spec.parameters]
+    if size is None:
+        if Batch in kinds:
+            raise ConfigurationError(f"{spec.name} takes a Batch. Pass batch=50 to its decorator.")
+        return spec
+    if size > _BATCH_MAX:
+        raise ConfigurationError(f"{spec.name}: batch={size} is too large. Use 1 to {_BATCH_MAX}.")
+    if kinds != [Batch]:
+        raise ConfigurationError(
+            f"{spec.name} has batch={size}, so it receives several items at once. Write "
+            f"`{spec.format_signature('items: Batch[...]')}` with the type of one item, and loop over them."
+        )
+    if not spec.is_atomic:
+        raise ConfigurationError(
+            f"{spec.name} has atomic=False, so a failure could not roll back its batch. Remove batch=."
+        )
+    (parameter,) = spec.parameters
+    (item,) = typing.get_args(parameter.annotation) or (Any,)
+    return dataclasses.replace(
+        spec,
+        parameters=(parameter.replace(annotation=item, default=parameter.empty),),
+        limits=dataclasses.replace(spec.limits, batch=size),
+    )
+
+
 def calling_module() -> str:
     """Return the name of the application's module that has called into Landed."""
     frames = traceback.walk_stack(inspect.currentframe())
@@ -542,12 +595,12 @@ class Arguments:
                 f'{self._name}: {option}={template!r} is not a template. Write {option}="{{{example}}}"'
             )
         try:
-            template.format(**dict.fromkeys(self._types, ""))
+            template.format(**{name: one.example() for name, one in self._types.items()})
         except (KeyError, IndexError, AttributeError, ValueError):
             raise ConfigurationError(
                 f'{self._name}: {option}="{template}" names an unknown parameter. The parameters are: {names}.'
             ) from None
-        return [name for _, name, _, _ in Formatter().parse(template) if name]
+        return [name.partition(".")[0] for _, name, _, _ in Formatter().parse(template) if name]
 
     def template(self, option: str, template: str) -> Callable[[Mapping[str, Json]], str]:
         """Return a function that fills a template such as ``"{order}"`` with stored arguments.
@@ -631,8 +684,14 @@ def check_delay(after: object) -> timedelta | None:
 class _NoKey:
     """A placeholder that raises ``TypeError`` when it is formatted into a deduplication key.
 
-    It replaces an argument whose type has no stable string form.
+    It replaces an argument whose type has no stable string form. A key may contain one of its fields.
     """
+
+    def __init__(self, value: object) -> None:
+        self._value = value
+
+    def __getattr__(self, field: str) -> object:
+        return _in_key(getattr(self._value, field))
 
     def __format__(self, _: str) -> str:
         raise TypeError(
@@ -656,7 +715,7 @@ def normalize_key(value: object) -> object:
 
 def _in_key(value: object) -> object:
     is_stable = isinstance(value, Enum | str | int | UUID | date | Decimal)
-    return normalize_key(value) if is_stable else _NoKey()
+    return normalize_key(value) if is_stable else _NoKey(value)
 
 
 def session_class(annotation: Any) -> type | None:

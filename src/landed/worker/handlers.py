@@ -1,4 +1,4 @@
-"""Runs event handlers, jobs and ``done`` functions, each in a transaction of its own.
+"""Runs event handlers, jobs and ``done`` functions, each task or batch in a transaction of its own.
 
 A handler's changes, the tasks that it enqueues and its completion mark commit atomically (rule H21).
 A function with ``atomic=False`` runs beside that transaction, and only its mark commits in it.
@@ -13,9 +13,17 @@ import random
 import threading
 import time
 from abc import ABC, abstractmethod
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    ExitStack,
+    contextmanager,
+    nullcontext,
+    suppress,
+)
 from dataclasses import dataclass
 from functools import cache, partial
 from typing import Any, Final
@@ -23,6 +31,7 @@ from uuid import UUID
 
 from msgspec.structs import replace
 from sqlalchemy import (
+    ARRAY,
     Connection,
     TextClause,
     Uuid,
@@ -60,8 +69,16 @@ from landed.db.engines import wait_for
 from landed.db.tables import tasks as task_rows
 from landed.worker import incidents, queue, tasks
 from landed.worker.dispatcher import QueueRunner
-from landed.worker.failures import DEFER_US, Call, FailureRecorder, HandlingSettings, LoadedTask
+from landed.worker.failures import (
+    DEFER_US,
+    Call,
+    FailureRecorder,
+    HandlingSettings,
+    LoadedTask,
+    merge_calls,
+)
 from landed.worker.jobs import merge_followers
+from landed.worker.loops import report_failure
 from landed.worker.non_atomic import NonAtomicHandler
 from landed.worker.registry import Handler, Registry
 from landed.worker.slots import Slots
@@ -115,6 +132,11 @@ class CallTransaction(ABC):
     def begin(self, timeout_s: float) -> bool:
         """Record the work as done, and return ``False`` if the function must not run."""
 
+    def prepare_call(self, previous: Call, *, is_repeated: bool) -> Call:
+        """Return the call to make after ``begin``. ``is_repeated`` means that ``previous`` has been made."""
+        del is_repeated
+        return previous
+
     def configure(self, timeout_s: float) -> None:
         """Set the transaction's timeouts, and remember its role and search path."""
         if is_postgres(self._db.conn.dialect):
@@ -148,7 +170,7 @@ class CallTransaction(ABC):
         """Write what must follow the function, with Landed's own role."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Invocation:
     """One call of an application's function, with the bookkeeping that commits with it."""
 
@@ -158,8 +180,6 @@ class Invocation:
     create_transaction: Callable[[AppConnection], CallTransaction]
     timeout_s: float
     """Limits the function, and not Landed's statements before it."""
-    build_call: Callable[[], Call] | None = None
-    """Provides the argument for a repeated transaction, since the function may have changed the first."""
     has_started: bool = False
     due_s: float = math.inf
     """The monotonic time at which the timeout ends."""
@@ -170,15 +190,15 @@ class Invocation:
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
-        if self.has_started and self.build_call is not None:
-            self.call = replace(self.call, argument=self.build_call().argument)
-        self.is_committing = False
+        is_repeated, self.is_committing = self.has_started, False
         transaction = self.create_transaction(db)
         self.due_s = time.monotonic() + self.timeout_s
         self.has_started = transaction.begin(self.timeout_s)
-        if self.has_started and (deadline := current_deadline()) is not None:
-            deadline.extend(self.timeout_s)
-            self.deadline = deadline
+        if self.has_started:
+            self.call = transaction.prepare_call(self.call, is_repeated=is_repeated)
+            if (deadline := current_deadline()) is not None:
+                deadline.extend(self.timeout_s)
+                self.deadline = deadline
         return transaction, self.has_started
 
     def is_executing(self, db: AppConnection) -> bool:
@@ -193,35 +213,66 @@ def _prepare_begin(settings: str) -> TextClause:
     return text(sql).bindparams(bindparam("task", type_=Uuid), bindparam("token", type_=Uuid))
 
 
-class HandlerTransaction(CallTransaction):
-    """The writes that mark a task as done, committed together with the handler's changes."""
+@cache
+def _prepare_begin_batch(settings: str) -> TextClause:
+    sql = f"{settings}, landed.landed_begin_batch(:tasks, :token, {DATABASE_CLOCK})"
+    ids = bindparam("tasks", type_=ARRAY(Uuid))
+    return text(sql).bindparams(ids, bindparam("token", type_=Uuid))
 
-    def __init__(self, task: LoadedTask, db: AppConnection) -> None:
+
+class HandlerTransaction(CallTransaction):
+    """The writes that mark tasks as done, committed together with the handler's changes.
+
+    Args:
+        batch: One task, or several of one claim. ``begin`` removes those that it cannot mark.
+        db: The handler's connection.
+    """
+
+    def __init__(self, batch: list[LoadedTask], db: AppConnection) -> None:
         super().__init__(db)
-        self._claim = task.claim
+        self._batch = batch
         self._ends_at_commit = False
 
     def begin(self, timeout_s: float) -> bool:
-        """Record the task as finished in the still uncommitted transaction, before the handler runs.
+        """Record the tasks as finished in the still uncommitted transaction, before the handler runs.
 
-        Return ``False`` if it has finished before or this worker has lost its lease, so that the
-        handler must not run. The task stays locked, so that no other worker can claim it.
+        Return ``False`` if they have finished before or this worker has lost their leases, so that the
+        handler must not run. The tasks stay locked, so that no other worker can claim them.
         """
-        db, task, token = self._db, self._claim.task_id, self._claim.token
+        db, token, ids = self._db, self._batch[0].claim.token, self._ids()
         if not is_postgres(db.conn.dialect):
-            return tasks.mark_done(db, task, token)
+            return tasks.mark_done(db, ids[0], token)
         is_test = db.conn.in_nested_transaction()  # such a transaction never commits
-        statement = _prepare_begin(self._build_settings(timeout_s))
-        is_marked: bool = db.conn.execute(statement, {"task": task, "token": token}).one()[-1]
-        self._ends_at_commit = is_marked and not is_test
-        return is_marked
+        settings = self._build_settings(timeout_s)
+        if len(ids) == 1:
+            row = db.conn.execute(_prepare_begin(settings), {"task": ids[0], "token": token}).one()
+        else:
+            row = db.conn.execute(
+                _prepare_begin_batch(settings), {"tasks": ids, "token": token}
+            ).one()
+            if marked := set(row[-1]):
+                self._batch[:] = [one for one in self._batch if one.row.task_id in marked]
+        self._ends_at_commit = bool(row[-1]) and not is_test
+        return bool(row[-1])
+
+    def prepare_call(self, previous: Call, *, is_repeated: bool) -> Call:
+        """Return the call for the marked tasks. A repeated one decodes its arguments again."""
+        handler = self._batch[0].handler
+        if handler.limits.batch is not None:
+            calls = [one.build_call() if is_repeated else one.call for one in self._batch]
+            return merge_calls(handler, calls, [one.row.traceparent for one in self._batch])
+        if is_repeated:
+            return replace(previous, argument=self._batch[0].build_call().argument)
+        return previous
 
     def _complete(self) -> None:
-        """Delete the task's row unless a trigger does so at the commit, and close its incidents."""
-        ids = [self._claim.task_id]
-        is_finished = self._ends_at_commit or tasks.delete_finished(self._db.conn, ids)
-        if is_finished and self._claim.row.last_error is not None:
-            incidents.close_subjects(self._db, ids)
+        """Delete the tasks' rows unless a trigger does so at the commit, and close their incidents."""
+        is_finished = self._ends_at_commit or tasks.delete_finished(self._db.conn, self._ids())
+        if is_finished and self._batch[0].row.last_error is not None:  # such a task runs alone
+            incidents.close_subjects(self._db, self._ids())
+
+    def _ids(self) -> list[UUID]:
+        return [one.row.task_id for one in self._batch]
 
 
 # --- Async handlers
@@ -598,6 +649,30 @@ def _is_suspect(claim: queue.Claim) -> bool:
     return claim.expired_leases > 1
 
 
+def _assign_slots(claims: Sequence[queue.Claim], sizes: Mapping[str, int]) -> list[queue.Claim]:
+    """Return the claims, with one ``slot`` for up to a batch of each function's tasks."""
+    assigned: list[queue.Claim] = []
+    by_tenant: dict[str, dict[str | None, list[queue.Claim]]] = {}
+    for claim in claims:
+        if claim.function in sizes and not _is_suspect(claim):
+            by_tenant.setdefault(claim.function, {}).setdefault(claim.row.tenant, []).append(claim)
+        else:
+            assigned.append(claim)
+    for function, groups in by_tenant.items():
+        own, size = [claim for group in groups.values() for claim in group], sizes[function]
+        assigned += [replace(one, slot=own[at - at % size].task_id) for at, one in enumerate(own)]
+    return assigned
+
+
+def _split_batches(loaded: Sequence[LoadedTask]) -> list[list[LoadedTask]]:
+    """Divide the tasks of one slot by tenant. A task that has failed or lost a worker runs alone."""
+    batches: dict[object, list[LoadedTask]] = {}
+    for task in loaded:
+        is_new = task.row.last_error is None and not task.claim.expired_leases
+        batches.setdefault(task.call.cause.tenant if is_new else task.row.task_id, []).append(task)
+    return list(batches.values())
+
+
 def _build_job(row: tasks.TaskRow, handler: Handler) -> Call:
     arguments = readable(row.body)
     if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
@@ -618,10 +693,11 @@ def _build_job(row: tasks.TaskRow, handler: Handler) -> Call:
     return Call(argument=arguments, cause=cause, subject=subject, span={"key": subject})
 
 
-class HandlerRunner(QueueRunner[LoadedTask]):
+class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
     """The worker loop that runs event handlers and jobs, within their concurrency limits.
 
-    It serves the queue named ``handle``.
+    It serves the queue named ``handle``. Its unit of work is the tasks that take one slot: a single task,
+    or up to ``batch=`` tasks of one function.
 
     Args:
         database: The worker's database.
@@ -665,7 +741,7 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         )
         self._registry = registry
         self._loaders = loaders
-        self._attempts: dict[UUID, Invocation] = {}
+        self._attempts: dict[Invocation, list[LoadedTask]] = {}
         self._caller = HandlerCaller(database, on_event=on_event)
         self._failures = FailureRecorder(
             database,
@@ -686,7 +762,10 @@ class HandlerRunner(QueueRunner[LoadedTask]):
 
     def capacity(self) -> queue.ClaimRequest:
         """Return how many more tasks this worker may take from the queue, per handler or job."""
-        return self._slots.request(self.held)
+        if not self._slots.batches:
+            return self._slots.request(self.held)
+        slots = {(one.function, one.token, one.slot or one.task_id) for one in self._leases}
+        return self._slots.request(Counter(function for function, _, _ in slots))
 
     def choose(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
         """Select which claimed tasks to run, with at most one suspected of crashing workers.
@@ -695,26 +774,25 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         time, the least suspect first, keeps an innocent one from being interrupted again. Other tasks are not held back,
         because a job may run for hours.
         """
-        suspects = [claim for claim in claims if _is_suspect(claim)]
-        if not suspects:
-            return claims
-        allowed = (
-            None
-            if any(map(_is_suspect, self._leases))
-            else min(suspects, key=lambda claim: claim.expired_leases)
-        )
-        return [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
+        if suspects := [claim for claim in claims if _is_suspect(claim)]:
+            allowed = (
+                None
+                if any(map(_is_suspect, self._leases))
+                else min(suspects, key=lambda claim: claim.expired_leases)
+            )
+            claims = [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
+        return _assign_slots(claims, self._slots.batches) if self._slots.batches else claims
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Record whether the worker is shutting down. While it is, no new tasks start."""
         self._slots.set_closed(is_closed=is_stopping)
 
-    def claims_of(self, item: LoadedTask) -> Sequence[queue.Claim]:
-        """Return the lease that reserves a task for this worker, as a sequence of one."""
-        return [item.claim]
+    def claims_of(self, item: Sequence[LoadedTask]) -> Sequence[queue.Claim]:
+        """Return the leases that reserve the tasks of one slot for this worker."""
+        return [task.claim for task in item]
 
-    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[LoadedTask]:
-        """Load the handler and argument of each claimed task, and return the tasks that can run.
+    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[Sequence[LoadedTask]]:
+        """Load the handler and argument of each claimed task, and return those that can run, by slot.
 
         The others are requeued for later.
         """
@@ -724,7 +802,10 @@ class HandlerRunner(QueueRunner[LoadedTask]):
             loaded, writes = await self.database.read(partial(self._read, claims))
         if writes:
             await self.database.transact(lambda db: [write(db) for write in writes])
-        return loaded
+        by_slot: dict[UUID, list[LoadedTask]] = {}
+        for task in loaded:
+            by_slot.setdefault(task.claim.slot or task.row.task_id, []).append(task)
+        return list(by_slot.values())
 
     def _is_self_contained(self, claim: queue.Claim) -> bool:
         """Return whether a task can be prepared from its claim, without another query."""
@@ -765,29 +846,90 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         queue.requeue(db, claim, delay_us=DEFER_US)
         self._on_event("handling.deferred", {"row": str(claim.task_id)})
 
-    async def work(self, item: LoadedTask) -> None:
-        """Wait until the concurrency limit allows the task, then run it.
+    async def work(self, item: Sequence[LoadedTask]) -> None:
+        """Run the tasks of one slot, in as few transactions as possible."""
+        if len(item) == 1:
+            await self._run_alone(item[0])
+            return
+        # The other workers count these tasks as one against `concurrency=`, so they must take turns.
+        turn = asyncio.Lock() if self.limits.apply_to(item[0].claim) else nullcontext()
+        await self._run_together(_split_batches(item), turn)
+
+    async def _run_together(
+        self, batches: Sequence[list[LoadedTask]], turn: AbstractAsyncContextManager[object]
+    ) -> None:
+        """Run batches side by side. The tasks that one of them does not complete then run alone."""
+
+        async def run(batch: list[LoadedTask]) -> None:
+            try:
+                async with turn:
+                    if len(batch) == 1:
+                        await self._run_alone(batch[0])
+                        return
+                    rest = await self._run_batch(batch)
+                await self._run_together([[task] for task in rest], turn)
+            except Exception as e:  # noqa: BLE001  # the other batches must continue
+                report_failure(self._on_event, self.name, e)
+                self.abandon(self.claims_of(batch), e)
+
+        async with asyncio.TaskGroup() as group:
+            for batch in batches:
+                group.create_task(run(batch))
+
+    async def _may_start(self, batch: Sequence[LoadedTask], *, has_slot: bool) -> bool:
+        """Put tasks back in the queue if the worker is stopping or their function is paused."""
+        if has_slot and not self.is_paused(batch[0].claim.function):
+            return True
+        await self.release(self.claims_of(batch))
+        return False
+
+    async def _run_batch(self, batch: list[LoadedTask]) -> list[LoadedTask]:
+        """Run several tasks in one transaction, and return those that it has not completed."""
+        marked = list(batch)
+        async with self._slots.occupy(batch[0].handler) as has_slot:
+            if not await self._may_start(batch, has_slot=has_slot):
+                return []
+            started_ms, attempt = self.database.monotonic_ms(), self._create_attempt(marked)
+            try:
+                if not await self._call(attempt, marked):
+                    return batch
+            except Exception as e:  # noqa: BLE001  # each task's own run shows whose failure it is
+                self._failures.report_batch(marked, e.cause if isinstance(e, HandlerError) else e)
+                with suppress(StorageError):  # above READ COMMITTED, a lock has replaced the leases
+                    await super().renew()
+                # The function may have changed its items, and used up their derived ids.
+                now_ms = self.database.monotonic_ms()
+                return [replace(one, call=one.build_call(), claimed_ms=now_ms) for one in batch]
+        self._report_ended(marked, "done", started_ms)
+        done = {task.row.task_id for task in marked}
+        return [task for task in batch if task.row.task_id not in done]
+
+    async def _run_alone(self, task: LoadedTask) -> None:
+        """Wait until the concurrency limit allows a task, then run it.
 
         If the wait was too long, the task goes back to the queue instead.
         """
-        async with self._slots.occupy(item.handler) as has_slot:
-            if not has_slot or self.is_paused(item.claim.function):
-                await self.release([item.claim])
+        async with self._slots.occupy(task.handler) as has_slot:
+            if not await self._may_start([task], has_slot=has_slot):
                 return
-            if item.claim.expired_leases:
-                count = partial(queue.count_expired_leases, claims=[item.claim])
-                item = replace(item, claim=(await self.database.transact(count))[0])
+            if task.claim.expired_leases:
+                count = partial(queue.count_expired_leases, claims=[task.claim])
+                task = replace(task, claim=(await self.database.transact(count))[0])
             started_ms = self.database.monotonic_ms()
-            if (started_ms - item.claimed_ms) / 1000 > self._settings.limit_s:
-                await self._failures.requeue(item)
+            if (started_ms - task.claimed_ms) / 1000 > self._settings.limit_s:
+                await self._failures.requeue(task)
                 return
-            outcome = await self._attempt(item, started_ms)
+            outcome = await self._attempt(task, started_ms)
+        self._report_ended([task], outcome, started_ms)
+
+    def _report_ended(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
         seconds = (self.database.monotonic_ms() - started_ms) / 1000
-        kind = "job" if item.row.kind == "job" else "handler"
-        self._on_event(
-            "handling.ended",
-            {"handler": item.handler.name, "kind": kind, "outcome": outcome, "seconds": seconds},
-        )
+        name, kind = batch[0].handler.name, "job" if batch[0].row.kind == "job" else "handler"
+        for _ in batch:
+            self._on_event(
+                "handling.ended",
+                {"handler": name, "kind": kind, "outcome": outcome, "seconds": seconds},
+            )
 
     async def _attempt(self, task: LoadedTask, started_ms: float) -> str:
         """Run a task's handler once, and record the failure if it fails.
@@ -796,19 +938,31 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         """
         if self._failures.keeps_crashing(task):
             return await self._failures.record_crashes(task)
-        timeout_s = task.handler.limits.timeout_s or self._settings.limit_s
-        marking = partial(HandlerTransaction, task)
-        attempt = Invocation(
-            task.handler, task.call, task.traced, marking, timeout_s, task.build_call
-        )
-        self._attempts[task.row.task_id] = attempt
+        attempt = self._create_attempt(batch := [task])
         try:
-            with running_task(task.call.cause):
-                return "done" if await self._caller.run(attempt) else "done_before"
+            return "done" if await self._call(attempt, batch) else "done_before"
         except Exception as e:  # noqa: BLE001  # every failure is classified
             return await self._record_failure(task, attempt, e, started_ms)
+
+    def _create_attempt(self, batch: list[LoadedTask]) -> Invocation:
+        first, handler = batch[0], batch[0].handler
+        # A batch gets its items once they are marked.
+        call = (
+            first.call
+            if handler.limits.batch is None
+            else merge_calls(handler, [first.call], [None])
+        )
+        marking = partial(HandlerTransaction, batch)
+        timeout_s = handler.limits.timeout_s or self._settings.limit_s
+        return Invocation(handler, call, partial(first.traced, batch), marking, timeout_s)
+
+    async def _call(self, attempt: Invocation, batch: list[LoadedTask]) -> bool:
+        self._attempts[attempt] = batch
+        try:
+            with running_task(attempt.call.cause):
+                return await self._caller.run(attempt)
         finally:
-            self._attempts.pop(task.row.task_id, None)
+            del self._attempts[attempt]
 
     async def _record_failure(
         self, task: LoadedTask, attempt: Invocation, error: BaseException, started_ms: float
@@ -859,8 +1013,8 @@ class HandlerRunner(QueueRunner[LoadedTask]):
         await super().renew()
         before_s = time.monotonic() - self.database.server.timeout_s
         running = {
-            id: one.deadline
-            for id, one in self._attempts.items()
+            batch[0].row.task_id: one.deadline
+            for one, batch in self._attempts.items()
             if one.deadline is not None and one.deadline.created_at_s < before_s
         }
         if running and self.database.is_postgres:

@@ -34,6 +34,7 @@ from landed._internal.tenants import scoped, unscoped
 from landed.db.connection import AppConnection
 from landed.db.lineage import read_restores
 from landed.worker import incidents, tasks
+from landed.worker.batches import Batch, map_items
 from landed.worker.debounce import DebounceLoop
 from landed.worker.derived_ids import Call
 from landed.worker.functions import (
@@ -51,6 +52,7 @@ from landed.worker.transactions import Tx
 
 P = ParamSpec("P")
 S = TypeVar("S")
+T = TypeVar("T")
 D = TypeVar("D", AsyncSession, Session)
 Calls = Iterable[tuple[Any, ...] | dict[str, Any]]
 JobState = Literal["pending", "done", "cancelled", "parked"]
@@ -271,10 +273,10 @@ class Job(Task[JobStatus], Generic[P]):
         self._is_debounced = debounce
         if schedule is not None:
             is_tick = [parameter.annotation in (datetime, Any) for parameter in parameters]
-            if key is not None or is_tick not in ([], [True]):
+            if key is not None or is_tick not in ([], [True]) or spec.limits.batch:
                 raise ConfigurationError(
                     f"The key of cron job {spec.name} is its tick (the scheduled time), so "
-                    "the job cannot have key= or other parameters. Write "
+                    "the job cannot have key=, batch= or other parameters. Write "
                     f"`{spec.format_signature()}` or `{spec.format_signature('tick: datetime')}`, "
                     "without key=."
                 )
@@ -479,15 +481,21 @@ class Job(Task[JobStatus], Generic[P]):
         if self._is_debounced:
             registry.loop_factories.append(partial(DebounceLoop, self.name))
 
-    def run(self, session: Any, arguments: bytes) -> Any:
+    def run(self, session: Any, arguments: bytes | Batch[bytes]) -> Any:
         """Run the job's function in ``session``, with arguments decoded from their stored JSON.
 
         :meta private:
         """
+        if isinstance(arguments, Batch):
+            return self.function.call(session, map_items(arguments, self._decode_item))
         typed = self._arguments.decode(json.loads(arguments))
         if self.schedule is not None:
             return self.function.call(session, typed["tick"].astimezone(self.schedule.timezone))
         return self.function.call(session, **typed)
+
+    def _decode_item(self, arguments: bytes) -> object:
+        (item,) = self._arguments.decode(json.loads(arguments)).values()
+        return item
 
     def _find(self, key: str, tenant: str | None, db: AppConnection) -> JobStatus | None:
         row = tasks.find(db, "job", self.name, scoped(key, tenant))
@@ -504,9 +512,16 @@ class Job(Task[JobStatus], Generic[P]):
 class JobDecorator(Protocol):
     """The type of the decorator that ``landed.job(...)`` returns.
 
-    The decorated function takes a session as its first parameter, unless it states ``atomic=``.
+    The decorated function takes a session as its first parameter, unless it states ``atomic=``. One
+    that takes a ``Batch`` is enqueued with a single item.
     """
 
+    @overload
+    def __call__(self, function: Callable[[Batch[T], D], Any], /) -> Job[[T]]: ...
+    @overload
+    def __call__(self, function: Callable[[D, Batch[T]], Any], /) -> Job[[T]]: ...
+    @overload
+    def __call__(self, function: Callable[[Batch[T]], Any], /) -> Job[[T]]: ...
     @overload
     def __call__(self, function: Callable[Concatenate[D, P], Any], /) -> Job[P]: ...
     @overload

@@ -98,6 +98,12 @@ class _Holder(NamedTuple):
     token: UUID
     host: int = 0
     """A checksum of the host that it calls. Each host has its own slots."""
+    batch: UUID | None = None
+    """The tasks of a batch share a slot, until the last of their leases ends."""
+
+    @property
+    def slot(self) -> tuple[UUID, UUID]:
+        return self.batch or self.id, self.token
 
 
 _HOLDERS: Final = _Usage(queues.c.holders, _Holder)
@@ -125,7 +131,7 @@ class ConcurrencyLimit:
         self._share_until_ms = 0.0
 
     def room(self) -> int:
-        """Return how many more tasks are worth claiming now."""
+        """Return how many more slots are worth claiming tasks for now."""
         most = self._slots if self.wait_s() is None else self._share
         return max(0, most - self._count_running())
 
@@ -163,23 +169,27 @@ class ConcurrencyLimit:
             return False
 
     def _count_running(self) -> int:
-        return sum(not own.host and self._is_running(claim) for claim, own in self._own.items())
+        own = self._own.items()
+        return len({one.slot for claim, one in own if not one.host and self._is_running(claim)})
 
     async def _enter(
         self, claims: Sequence[Claim], *, host: int = 0, is_queuing: bool = False
     ) -> Sequence[Claim]:
         """Return the claims that are among the first holders of ``host``, after adding them."""
-        wanted = {claim: _Holder(claim.task_id, claim.token, host) for claim in claims}
+        wanted = {claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims}
         # The runner knows about its own tasks, so only those of other workers need a query.
         own = {holder[:2]: self._is_running(claim) for claim, holder in self._own.items()}
 
         def decide(db: AppConnection, _: int, stored: list[_Holder]) -> tuple[list[_Holder], Any]:
             holders = [one for one in stored if own.get(one[:2], True)]
-            added = [one for one in wanted.values() if one not in holders]
-            if len(holders) + len(added) > self._slots:
+            known = set(holders)
+            added = [one for one in wanted.values() if one not in known]
+            if len({one.slot for one in (*holders, *added)}) > self._slots:
                 leases = find_leases(db, [one.id for one in holders if one[:2] not in own])
                 holders = [one for one in holders if one[:2] in own or one[:2] in leases]
-            first = [one for one in (*holders, *added) if one.host == host][: self._slots]
+            waiting = [one for one in (*holders, *added) if one.host == host]
+            slots = set(list(dict.fromkeys(one.slot for one in waiting))[: self._slots])
+            first = {one for one in waiting if one.slot in slots}
             added = [one for one in added if is_queuing or one in first]
             moved = {one.id for one in added}
             return [*(one for one in holders if one.id not in moved), *added], first
@@ -215,7 +225,9 @@ class ConcurrencyLimits:
         limits = dict(request.limits)
         for name in names:
             if found := [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]:
-                limits[name] = min(request.limit_of(name), *found)
+                limits[name] = min(
+                    request.limit_of(name), min(found) * request.batches.get(name, 1)
+                )
         return replace(
             request, limit=min(request.limit, rooms.get(queue, request.limit)), limits=limits
         )

@@ -97,6 +97,8 @@ class Claim(Struct, frozen=True, gc=False, eq=False):
 
     They may be outdated, so a write must still check the state.
     """
+    slot: UUID | None = None
+    """The same for the tasks of a function with ``batch=`` that together take one slot."""
 
     def __eq__(self, other: object) -> bool:
         """Compare the leases, so that a claim with a newer row still holds its slot."""
@@ -119,6 +121,8 @@ class ClaimRequest(Struct, frozen=True, kw_only=True):
     tenants: Mapping[str, Sequence[str]] = {}
     """By function, the tenants that get equal shares of its limit. Its oldest tasks fill the rest."""
     lease_us: int = LEASE_US
+    batches: Mapping[str, int] = {}
+    """The tasks per slot, by function. The default is 1."""
 
     def limit_of(self, function: str) -> int:
         """Return the maximum number of tasks to claim for the function ``function``."""

@@ -43,7 +43,7 @@ from landed.db.notifications import Notifier
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import within, write_bind, write_connection
 from landed.worker.counters import Counters
-from landed.worker.functions import FunctionSpec, check_atomic, inspect_function
+from landed.worker.functions import FunctionSpec, check_atomic, check_batch, inspect_function
 from landed.worker.loops import Wakeup
 from landed.worker.non_atomic import NonAtomicHandler
 from landed.worker.other_databases import (
@@ -55,7 +55,14 @@ from landed.worker.other_databases import (
 from landed.worker.progress import Progress
 from landed.worker.registry import Registry
 from landed.worker.tenants import Tenants
-from landed.worker.transactions import Sessions, Tx, attached_tx, in_transaction, local_cause
+from landed.worker.transactions import (
+    Sessions,
+    Tx,
+    attached_tx,
+    in_transaction,
+    local_cause,
+    with_item_cause,
+)
 from landed.worker.waiters import Waiters
 
 R = TypeVar("R")
@@ -402,9 +409,10 @@ class Runtime:
             ConfigurationError: An option or the function's signature is invalid.
         """
         limits = dict(options)
-        atomic = limits.pop("atomic", None)
+        atomic, batch = limits.pop("atomic", None), limits.pop("batch", None)
         spec = inspect_function(function, name=name, limits=limits)
-        return check_atomic(spec, atomic, has_implicit_session=self.has_implicit_session)
+        spec = check_atomic(spec, atomic, has_implicit_session=self.has_implicit_session)
+        return check_batch(spec, batch)
 
     def wrap_task(
         self, function: FunctionSpec, call: Callable[[Any, Any], Any]
@@ -461,6 +469,7 @@ class Runtime:
 
         With an ``AsyncSession``, return an awaitable.
         """
+        work = with_item_cause(work)
         return within(db, lambda session: self._run_with_own_rights(work, self.join(session)))
 
     def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:

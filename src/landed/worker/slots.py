@@ -27,6 +27,8 @@ _QUICK_S: Final = 0.4
 class _Function:
     concurrency: int | None
     """``None`` if the function uses the shared slots."""
+    batch: int
+    """The most tasks that one slot runs together."""
     names: list[str] = field(default_factory=list)
     depth: int = _DEPTH
     """Depends on the duration of the function's last task."""
@@ -36,7 +38,7 @@ class _Function:
 
 
 class Slots:
-    """The concurrency limiter for handlers and jobs. Each running task occupies one slot.
+    """The concurrency limiter for handlers and jobs. Each running task or batch occupies one slot.
 
     A function registered with ``concurrency=`` has that many slots of its own, which ``limits.py`` divides
     among the workers. All other functions share a pool of slots. A free shared slot goes to the function with the fewest
@@ -52,9 +54,17 @@ class Slots:
         # A function has one Handler for each event type. They share one Limits object.
         self._functions: dict[int, _Function] = {}
         for handler in handlers:
-            function = _Function(handler.limits.concurrency)
+            batch = 1 if is_serial else handler.limits.batch or 1
+            function = _Function(handler.limits.concurrency, batch)
             function = self._functions.setdefault(id(handler.limits), function)
             function.names += handler.names
+        self.batches = {
+            name: one.batch
+            for one in self._functions.values()
+            if one.batch > 1
+            for name in one.names
+        }
+        """The batch size of each function whose tasks can share a slot, by name."""
         sharing = sum(function.concurrency is None for function in self._functions.values())
         self._concurrency = concurrency
         self._reserved = int(sharing > 1 and concurrency >= _RESERVE_FROM)
@@ -82,8 +92,8 @@ class Slots:
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
         """Return how many more tasks the worker may take from the queue, per function.
 
-        ``held`` maps each function's name to the number of its tasks that the worker has already
-        taken.
+        ``held`` maps each function's name to the number of its tasks or batches that the worker has
+        already taken.
         """
         counts = {
             function: sum(held.get(name, 0) for name in function.names) if held else 0
@@ -97,13 +107,19 @@ class Slots:
         for function, count_ in counts.items():
             if function.concurrency is not None:
                 room = max(0, function.concurrency - count_)
-                total += room
+                total += room * function.batch
+            elif (
+                function.batch > 1
+            ):  # claimed only for free slots, so that tasks accumulate meanwhile
+                room = max(0, max(1, self._concurrency // (active + (not count_))) - count_)
+                total += room * function.batch
             else:
                 share = max(2, function.depth * self._concurrency // (active + (not count_)))
                 refill_at = share * (function.depth - 1) // function.depth  # refill in batches
                 room = share - count_ if count_ <= refill_at else 0
-            limits |= dict.fromkeys(function.names, room)
-        return ClaimRequest(limit=total if any(limits.values()) else 0, limits=limits)
+            limits |= dict.fromkeys(function.names, room * function.batch)
+        total = total if any(limits.values()) else 0
+        return ClaimRequest(limit=total, limits=limits, batches=self.batches)
 
     @asynccontextmanager
     async def occupy(self, handler: Handler) -> AsyncIterator[bool]:

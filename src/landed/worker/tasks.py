@@ -491,12 +491,14 @@ def _change(conn: Connection, is_chosen: Any, *conditions: Any, **values: Any) -
 def reschedule(db: AppConnection, function: str, key: str, *, after_us: int) -> bool:
     """Reschedule a queued job to run ``after_us`` microseconds from now. Return whether it was found.
 
-    A worker that has claimed the job and not started it loses its lease.
+    A worker that has claimed the job and not started it loses its lease. A job of the caller's own
+    batch has started, so it is not found.
     """
-    is_job = has_key(tasks, {"kind": "job", "function": function, "key": key})
+    job = {"kind": "job", "function": function, "key": key}
     due = db.now + after_us
     values = {"not_before": due, "ready_at": due, "expired_leases": 0, **NO_LEASE}
-    return _change(db.conn, is_job, _IS_QUEUED, **values) == 1
+    has_started = exists().where(has_key(finished_tasks, job))
+    return _change(db.conn, has_key(tasks, job), _IS_QUEUED, ~has_started, **values) == 1
 
 
 def is_claimed_on_sqlite(conn: Connection, function: str, key: str) -> bool:

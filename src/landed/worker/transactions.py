@@ -27,6 +27,7 @@ from sqlalchemy.util import await_only
 
 from landed._internal.config import log_exception
 from landed._internal.errors import ConfigurationError
+from landed._internal.task_errors import MisuseError
 from landed.db.commit_guard import CommitGuard
 from landed.db.connection import AppConnection, as_retry
 from landed.db.lineage import read_restores
@@ -51,6 +52,8 @@ _LOGGER: Final = logging.getLogger("landed")
 # --- The origin of a row: live traffic or a replay
 
 LIVE: Final = "live"
+BATCH: Final = "batch"
+"""The kind of a batch function's ``Cause``, under which nothing can be enqueued."""
 
 
 # --- The transaction in which tasks are enqueued
@@ -118,6 +121,9 @@ class _Running(NamedTuple):
     since_us: int | None = None
     task: Cause | None = None
     is_repeatable: bool = False
+    is_item: bool = False
+    """Whether ``task`` is one item of a batch. ``event`` is then its event, if it has one."""
+    event: ReceivedEvent[Any] | None = None
 
 
 _RUNNING: Final = ContextVar("landed_running", default=_Running())  # noqa: B039  # immutable
@@ -140,6 +146,34 @@ def running_task(cause: Cause) -> AbstractContextManager[None]:
     return _running(_Running(cause.since_us, cause))
 
 
+def running_item(cause: Cause, event: ReceivedEvent[Any] | None) -> AbstractContextManager[None]:
+    """Make one task of a batch the cause of the work that the block enqueues."""
+    return _running(_Running(cause.since_us, cause, is_item=True, event=event))
+
+
+def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
+    """Return ``work`` with the cause that a batch function has stated now, since it may run later.
+
+    Raises:
+        MisuseError: A batch function is running, and has not stated a cause.
+    """
+    running = _RUNNING.get()
+    if (cause := running.task) is not None and cause.kind == BATCH:
+        raise MisuseError(
+            f"{cause.id} handles a batch, so Landed cannot tell which item this call belongs to. Write "
+            "`with batch.cause(item):` around it, where `batch` is the function's parameter."
+        )
+    if cause is None or not running.is_item:
+        return work
+
+    def caused(tx: Tx) -> R:
+        tx = copy.copy(tx)
+        tx.cause, tx.event = cause, running.event
+        return work(tx)
+
+    return caused
+
+
 def running_non_atomic(cause: Cause) -> AbstractContextManager[None]:
     """Make a task with ``atomic=False`` the cause of the work that the block enqueues."""
     # No derived ids. A retry may skip what it has committed, so its first call can be another one.
@@ -159,7 +193,7 @@ def is_repeatable() -> bool:
 
 def local_cause(kind: str, id: UUID) -> Cause:
     """Return the cause of work that is enqueued in a transaction of the application's own."""
-    since_us, task, is_repeated = _RUNNING.get()
+    since_us, task, is_repeated, *_ = _RUNNING.get()
     # A call of `now` keeps its own cause, which shows that a caller is waiting for the result.
     if task is not None and (kind == "local" or is_repeated):
         return task

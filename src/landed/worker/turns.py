@@ -10,6 +10,7 @@ An application without tenants, or without a backlog, runs no query here.
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
@@ -42,7 +43,8 @@ class Turns:
         """Return the request with the tenants whose turn it is."""
         tenants = {}
         for function, last in self._last.items():
-            if limit := request.limit_of(function):
+            # A batch has one tenant, so each turn is a whole batch.
+            if limit := math.ceil(request.limit_of(function) / request.batches.get(function, 1)):
                 probed = await database.read(partial(self._probe, function, last))
                 if probed and probed[0].is_oldest_unowned and function not in self._oldest_first:
                     self._oldest_first.add(function)

@@ -40,6 +40,8 @@ GRANT EXECUTE ON FUNCTION landed.landed_claim TO :"role";
 
 GRANT EXECUTE ON FUNCTION landed.landed_begin TO :"role";
 
+GRANT EXECUTE ON FUNCTION landed.landed_begin_batch TO :"role";
+
 GRANT EXECUTE ON FUNCTION landed.landed_has_receipt TO :"role";
 
 GRANT EXECUTE ON FUNCTION landed.landed_has_effect TO :"role";

@@ -799,6 +799,31 @@ BEGIN
 END
 $$;
 
+CREATE OR REPLACE FUNCTION landed.landed_begin_batch(ids uuid[], token uuid, now_us bigint)
+RETURNS uuid[]
+LANGUAGE plpgsql
+SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET plan_cache_mode = force_generic_plan SET lock_timeout = '1s'
+AS $$
+BEGIN
+  IF current_setting('transaction_isolation') = 'read committed' THEN
+    ids := ARRAY(SELECT t.task_id FROM landed.landed_tasks t
+      WHERE t.task_id = ANY (ids) AND t.lease_token = token FOR KEY SHARE SKIP LOCKED);
+  ELSE
+    ids := ARRAY(SELECT t.task_id FROM landed.landed_tasks t
+      WHERE t.task_id = ANY (ids) AND t.lease_token = token FOR UPDATE SKIP LOCKED);
+  END IF;
+  WITH marked AS (
+    INSERT INTO landed.landed_finished_tasks (task_id, created_at, not_before, delay_us, attempts, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, order_key, origin, tenant, state, finished_at)
+    SELECT task_id, created_at, not_before, delay_us, attempts, order_seq, cause_id, kind, function, key, type, body, arguments_digest, cause_digest, order_key, origin, tenant, 'done', now_us
+    FROM landed.landed_tasks t WHERE t.task_id = ANY (ids)
+    ON CONFLICT DO NOTHING RETURNING task_id
+  )
+  SELECT ARRAY(SELECT task_id FROM marked) INTO ids;
+  RETURN ids;
+END
+$$;
+
 CREATE OR REPLACE FUNCTION landed.landed_end() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan

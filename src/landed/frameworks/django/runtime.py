@@ -43,7 +43,13 @@ from landed.frameworks.django.connection import (
 from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import activate_tenant, read_tenant
-from landed.worker.transactions import Sessions, Tx, check_finished, in_managed_transaction
+from landed.worker.transactions import (
+    Sessions,
+    Tx,
+    check_finished,
+    in_managed_transaction,
+    with_item_cause,
+)
 
 R = TypeVar("R")
 
@@ -205,7 +211,7 @@ class DjangoRuntime(_ProjectRuntime):
                 "With Django, Landed uses the current transaction. Omit the session argument "
                 "from this call."
             )
-        wrapper, running = connections[self.alias], _RUNNING.get()
+        wrapper, running, work = connections[self.alias], _RUNNING.get(), with_item_cause(work)
         if running is not None:
             if wrapper is not running[0]:
                 raise ConfigurationError(

@@ -26,10 +26,11 @@ from landed.ops.audit import Action, perform
 from landed.ops.replays.backfill import Backfill, Line, store
 from landed.ops.replays.retained import Replay, choose_handlers, load_single, result_of
 from landed.worker.derived_ids import DerivedIds
+from landed.worker.failures import Call, merge_calls
 from landed.worker.handlers import run_discarded
 from landed.worker.non_atomic import NonAtomicHandler
 from landed.worker.registry import Registry
-from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx
+from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx, running_task
 
 _CallHandler = Callable[[Any, Tx, Any], None]
 
@@ -149,7 +150,13 @@ class DryRun:
                 cause = Cause(
                     kind="receipt", id=receipt_id, handler=name, tenant=event.tenant, ids=ids
                 )
-                call(handler.function, Tx(db, cause=cause, event=event), event)
+                if handler.limits.batch is None:
+                    call(handler.function, Tx(db, cause=cause, event=event), event)
+                else:
+                    single = Call(argument=event, event=event, cause=cause, subject="", span={})
+                    batch = merge_calls(handler, [single], [None])
+                    with running_task(batch.cause):
+                        call(handler.function, Tx(db, cause=batch.cause), batch.argument)
                 savepoint.commit()
                 # New effects are listed separately.
                 self.tasks += [line for line in ids.report if not line.startswith("new effect ")]

@@ -1,0 +1,88 @@
+"""``Batch``: the argument of a job, handler or ``done`` function that has ``batch=``."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from typing import Any, TypeVar, overload
+
+T_co = TypeVar("T_co", covariant=True)
+
+EnterCause = Callable[[], AbstractContextManager[object]]
+"""Makes one task the cause of the work that a block enqueues."""
+
+
+class Batch(Sequence[T_co]):
+    """The items that a function with ``batch=`` handles in one transaction: one or more, of one tenant.
+
+    Annotate the function's parameter as ``Batch[Item]`` in a job, ``Batch[ReceivedEvent[Model]]`` in a
+    handler, and ``Batch[Result]`` in a ``done`` function. No two items have the same ordering key.
+
+    Args:
+        items: The items. Create a batch yourself only to call the function in a unit test.
+    """
+
+    def __init__(self, items: Iterable[T_co]) -> None:
+        self._items = tuple(items)
+        self._causes: Sequence[EnterCause] = [nullcontext] * len(self._items)
+        self._uses: Counter[int] = Counter()
+
+    def cause(self, item: object, /) -> AbstractContextManager[object]:
+        """Return a context manager that makes an item the cause of the work that its block enqueues.
+
+        In a batch function, ``later``, ``publish``, ``cancel`` and ``reschedule`` raise outside such a
+        block. The cause keeps a replay from enqueuing the same work again, lets an erasure find
+        that work, and continues the item's trace. Equal items take turns as the cause.
+
+        Raises:
+            ValueError: The item is not in this batch.
+        """
+        places = [at for at, one in enumerate(self._items) if one is item]
+        places = places or [at for at, one in enumerate(self._items) if one == item]
+        if not places:
+            raise ValueError(
+                f"This {type(item).__name__} is not in the batch. Pass one of the batch's own items: "
+                "`for item in batch: with batch.cause(item): …`."
+            )
+        turn = self._uses[places[0]] % len(places)
+        self._uses[places[0]] += 1
+        return self._causes[places[turn]]()
+
+    @overload
+    def __getitem__(self, index: int) -> T_co: ...
+    @overload
+    def __getitem__(self, index: slice) -> Sequence[T_co]: ...
+    def __getitem__(self, index: int | slice) -> T_co | Sequence[T_co]:
+        return self._items[index]
+
+    def __iter__(self) -> Iterator[T_co]:
+        return iter(self._items)
+
+    def __len__(self) -> int:
+        return len(self._items)
+
+    def __repr__(self) -> str:
+        return f"Batch({list(self._items)!r})"
+
+
+def create_batch(members: Sequence[tuple[object, EnterCause]]) -> Batch[Any]:
+    """Return a batch of items, each with its cause."""
+    batch = Batch(item for item, _ in members)
+    batch._causes = [cause for _, cause in members]
+    return batch
+
+
+def map_items(argument: Any, convert: Callable[[Any], object]) -> Any:
+    """Convert a function's argument, or each of its items if it is a batch."""
+    if not isinstance(argument, Batch):
+        return convert(argument)
+    return create_batch(list(zip(map(convert, argument), argument._causes, strict=True)))
+
+
+def filter_items(argument: Any, is_wanted: Callable[[Any], object]) -> Any:
+    """Return a function's argument, or the wanted items of a batch. Return ``None`` if nothing remains."""
+    if not isinstance(argument, Batch):
+        return argument if is_wanted(argument) else None
+    members = zip(argument, argument._causes, strict=True)
+    return create_batch([one for one in members if is_wanted(one[0])]) or None
