@@ -17,7 +17,11 @@ from landed.worker.jobs import Enqueued
 
 def test_the_top_level_package_shares_only_two_exception_exports_with_landed_log() -> None:
     """Guards against types of the log beside names that look like them: ``Event`` and ``event``."""
-    assert set(landed.log.__all__) & set(landed.__all__) == {"NotSentError", "OutcomeUnknownError"}
+    assert set(landed.log.__all__) & set(landed.__all__) == {
+        "Batch",
+        "NotSentError",
+        "OutcomeUnknownError",
+    }
 
 
 def test_every_public_name_exists_and_is_visible_to_type_checkers() -> None:

@@ -398,7 +398,9 @@ async def test_a_worker_reuses_the_database_connections_of_jobs_that_finish_at_t
 
 
 async def test_a_worker_prefetches_more_tasks_for_a_function_that_finishes_quickly(monkeypatch):
-    handler: Any = SimpleNamespace(limits=SimpleNamespace(concurrency=None), names=["job"])
+    handler: Any = SimpleNamespace(
+        limits=SimpleNamespace(concurrency=None, batch=None), names=["job"]
+    )
     limiter = slots.Slots([handler], 8, is_serial=False)
     assert limiter.request({}).limit_of("job") == 16
     for quick_s, expected in (NEVER_S, 32), (0, 16):

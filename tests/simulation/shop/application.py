@@ -23,6 +23,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import (
     Api,
+    Batch,
     ConfigurationError,
     Contract,
     Fence,
@@ -53,6 +54,13 @@ tenant_var: Final[ContextVar[str | None]] = ContextVar("tenant", default=None)
 
 class Card(Struct):
     card: str
+
+
+class Call(Struct):
+    """The item of a batch job."""
+
+    item: str
+    user: str
 
 
 class Plan(Struct):
@@ -220,7 +228,7 @@ class Shop:
             self._history.names[str(id)] = work
             details |= {"id": str(id), "order": key and (work.function, work.tenant, key)}
         elif work.kind == "job":
-            handle = handle or (yield task.later(db, f"i{work.item}", work.customer))
+            handle = handle or (yield task.later(db, *self._job_arguments(work)))
             if function.options.get("debounce"):
                 details |= {"is_debounced": True, "created": handle.created}
             details["handle"], self._history.names[handle.key] = handle.key, work
@@ -239,6 +247,10 @@ class Shop:
         if "deadline" in options:
             details["deadline_s"] = options["deadline"].timestamp()
         yield self.record(db, "enqueued", work, **details)
+
+    def _job_arguments(self, work: Work) -> tuple[Any, ...]:
+        arguments = f"i{work.item}", work.customer
+        return (Call(*arguments),) if "batch" in self.app.get(work.function).options else arguments
 
     def _enqueue_keyless(self, db: Any, work: Work, cause: object, options: Any) -> Calls:
         """Enqueue an effect with ``key=None``, and return its handle unless the call was undone.
@@ -262,7 +274,7 @@ class Shop:
         return None
 
     def enqueue_many(self, db: Any, works: list[Work], cause: object, **options: Any) -> Calls:
-        calls = [(f"i{work.item}", work.customer) for work in works]
+        calls = [self._job_arguments(work) for work in works]
         handles = yield self.tasks[works[0].function].options(**options).later_many(db, calls)
         for work, handle in zip(works, handles, strict=True):
             yield from self.enqueue(db, work, cause, handle, **options)
@@ -341,6 +353,16 @@ class Shop:
             def body(*values: Any) -> Calls:
                 return with_session(db=None, **dict(zip(names, values, strict=True)))
 
+        elif "batch" in function.options:
+            (name,), for_item = parameters.keys() - {"db"}, body
+            parameters = {name: Batch[parameters[name]], "db": parameters["db"]}
+
+            def body(batch: Batch[Any], db: Any) -> Calls:
+                self._history.record("batch", size=len(batch))
+                for item in batch:
+                    with batch.cause(item):
+                        yield from for_item(db=db, **{name: item})
+
         return _define(function.name or function.id, body, parameters, is_async=self.is_async)
 
     def _add_handler(self, function: Function) -> None:
@@ -367,6 +389,17 @@ class Shop:
         if "cron" in function.options:
             job = self._function(function, tick, db=self._session, tick=datetime)
             self.landed.job(**function.options)(job)
+        elif "batch" in function.options:
+            options = dict(function.options)
+            if key := options.get("key"):
+                options["key"] = key.replace("{", "{call.")
+            job = self._function(
+                function,
+                lambda db, call: run(db, call.item, call.user),
+                call=Call,
+                db=self._session,
+            )
+            self.tasks[function.id] = self.landed.job(**options)(job)
         else:
             job = self._function(function, run, db=self._session, item=str, user=str)
             self.tasks[function.id] = self.landed.job(**function.options)(job)

@@ -123,11 +123,14 @@ def main(
         reproduce(generate(seed), database.value)
         return
     failures: Counter[str] = Counter()
+    batches: list[int] = []
     runs, began_s = 0, time.process_time()
     with open_database(database.value) as opened:
         for runs, number in enumerate(range(start, start + seeds), start=1):  # noqa: B007
             scenario = generate(number)
-            found = dict(reversed(run(scenario, opened).violations))
+            history = run(scenario, opened)
+            batches += [fact.size for fact in history.find("batch") if fact.size > 1]
+            found = dict(reversed(history.violations))
             failures.update(list(found))
             for invariant, message in found.items():
                 print(f"seed {number}: {invariant}: {message}", flush=True)
@@ -136,5 +139,6 @@ def main(
                 break
     each_s = (time.process_time() - began_s) / runs
     print(f"{runs} runs on {database.value} from seed {start}, {each_s:.2f} CPU-seconds each")
+    print(f"{len(batches)} batches of two or more, with {sum(batches)} tasks")
     print(f"Violations: {dict(failures)}" if failures else "No violations")
     raise typer.Exit(1 if failures else 0)

@@ -64,7 +64,32 @@ def generate(seed: int) -> Scenario:
     generator = _Generator(seed)
     app = generator.app
     scenario = _choose_sender(_add_controls(Scenario(app, tuple(generator.steps()), seed)))
-    return _loosen_guarantees(scenario)
+    return _add_batches(_loosen_guarantees(scenario))
+
+
+def _add_batches(scenario: Scenario) -> Scenario:
+    """Give some scenarios functions with ``batch=``, and a backlog for each that builds up in a pause."""
+    rng, app, steps = Random(f"batches {scenario.seed}"), scenario.app, list(scenario.steps)
+    if rng.random() >= 0.5:
+        return scenario
+    for number, function in enumerate(app.functions):
+        if function.kind in ("effect", "outbox") or {"cron", "atomic"} & function.options.keys():
+            continue
+        options = function.options | {"batch": rng.choice((2, 4, 8))}
+        app = app.with_function(replace(function, options=options))
+        id, backlog = function.id, []
+        for tenant in (0, 1):
+            item, count = 400 + 20 * number + 10 * tenant, rng.randint(2, 8)
+            if function.kind == "handler":
+                backlog.append(Deliver(item, count, tenant=tenant))
+            else:
+                backlog.append(Enqueue(id.replace("d", "e"), item, count, tenant=tenant))
+        faults = Fail(id, "raise", rng.choice((1, 3))), Fail(id, "kill"), Crash(rng.randint(1, 4))
+        backlog += [Wait(2), *rng.sample((*faults, Cancel(id, item, 1)), rng.randint(0, 2))]
+        ending = [Replay()] * (function.kind == "handler" and rng.random() < 0.3)
+        start = rng.randint(len(steps) // 2, len(steps))
+        steps[start:start] = Pause(id), Wait(3), *backlog, Resume(), Wait(2), *ending
+    return replace(scenario, app=app, steps=tuple(steps))
 
 
 def _loosen_guarantees(scenario: Scenario) -> Scenario:
