@@ -33,7 +33,7 @@ from landed.ops.worker import LOADERS
 from landed.outbox.sinks import LogSink
 from landed.providers import StandardWebhooks
 from landed.worker.failures import HandlingSettings
-from landed.worker.handlers import HandlerRunner
+from landed.worker.runner import HandlerRunner
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import APP_NAME, AppDb
 from tests.both_databases.delivering import TYPE, prepare, whsec

@@ -9,9 +9,9 @@ from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection
 from landed.effects.records import claimed_views
 from landed.worker.failures import Call
-from landed.worker.handlers import CallBuilder
 from landed.worker.queue import Claim
 from landed.worker.registry import Handler, Registry
+from landed.worker.runner import CallBuilder
 from landed.worker.tasks import TaskRow
 from landed.worker.transactions import Cause
 

@@ -24,10 +24,10 @@ from landed.inbox.registry import sources_of
 from landed.worker import tasks
 from landed.worker.derived_ids import DerivedIds
 from landed.worker.failures import Call
-from landed.worker.handlers import CallBuilder
 from landed.worker.queue import Claim
 from landed.worker.registry import Handler, ReceivedEvent, Registry, TransportRef
 from landed.worker.restores import Recovery, read_recoveries
+from landed.worker.runner import CallBuilder
 from landed.worker.transactions import LIVE, Cause
 
 

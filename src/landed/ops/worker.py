@@ -33,10 +33,10 @@ from landed.outbox.publisher import publishers
 from landed.worker.context import WorkerContext
 from landed.worker.dispatcher import Dispatcher
 from landed.worker.failures import HandlingSettings
-from landed.worker.handlers import HandlerRunner
 from landed.worker.loops import GRACE_S, POLL_S, Loop, Wakeup, WorkerRun, silent
 from landed.worker.progress import Progress
 from landed.worker.restores import RestoreWatcher
+from landed.worker.runner import HandlerRunner
 from landed.worker.runtime import Runtime
 from landed.worker.scheduler import Scheduler
 from landed.worker.waiters import WAITING

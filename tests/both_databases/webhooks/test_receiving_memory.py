@@ -14,7 +14,7 @@ from landed.inbox.registry import routes_of, sources_of
 from landed.ops import audit as actions
 from landed.ops.audit import Action
 from landed.ops.worker import LOADERS
-from landed.worker.handlers import HandlerRunner
+from landed.worker.runner import HandlerRunner
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import TYPE, door
 from tests.both_databases.webhooks.test_retention import event_ids, expire

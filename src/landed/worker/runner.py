@@ -1,0 +1,446 @@
+"""The worker loop of the ``handle`` queue: which handlers, jobs and ``done`` functions run, and when.
+
+handlers.py runs one transaction, and failures.py decides what follows a failure.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import time
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import (
+    AbstractAsyncContextManager,
+    nullcontext,
+    suppress,
+)
+from functools import partial
+from typing import Final
+from uuid import UUID
+
+from msgspec.structs import replace
+
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.keys import PayloadUnreadableError, readable
+from landed._internal.task_errors import RetryTransactionError
+from landed._internal.tenants import format_subject, unscoped
+from landed.db.connection import (
+    AppConnection,
+    is_outage,
+    is_retryable,
+)
+from landed.db.database import Database
+from landed.worker import incidents, queue, tasks
+from landed.worker.dispatcher import QueueRunner
+from landed.worker.failures import (
+    DEFER_US,
+    Call,
+    FailureRecorder,
+    HandlingSettings,
+    LoadedTask,
+    merge_calls,
+)
+from landed.worker.handlers import HandlerCaller, HandlerError, HandlerTransaction, Invocation
+from landed.worker.jobs import merge_followers
+from landed.worker.loops import report_failure
+from landed.worker.registry import Handler, Registry
+from landed.worker.slots import Slots
+from landed.worker.transactions import (
+    AsyncHandler,
+    Cause,
+    running_task,
+)
+
+_OUTAGES_MAX: Final = 10
+"""After this many claims without a counted attempt, a failure in the handler always counts."""
+_CONFLICTS_MAX: Final = 100
+"""The same for deadlocks and serialization failures on PostgreSQL, where correct handlers have many."""
+
+CallBuilder = Callable[[tasks.TaskRow, Handler], Call]
+"""Builds one task's call. Raises ``PayloadUnreadableError``, or ``ConfigurationError`` if this release cannot."""
+Loader = Callable[[AppConnection | None, Registry, Sequence[queue.Claim]], CallBuilder]
+"""Reads the inputs of several tasks of one kind. It gets a connection unless their claims have them."""
+_Write = Callable[[AppConnection], object]
+
+
+def _is_suspect(claim: queue.Claim) -> bool:
+    """Return whether a task may be crashing the workers that run it.
+
+    One expired lease is not enough, because that is usual after a deployment.
+    """
+    return claim.expired_leases > 1
+
+
+def _assign_slots(claims: Sequence[queue.Claim], sizes: Mapping[str, int]) -> list[queue.Claim]:
+    """Return the claims, with one ``slot`` for up to a batch of each function's tasks."""
+    assigned: list[queue.Claim] = []
+    by_tenant: dict[str, dict[str | None, list[queue.Claim]]] = {}
+    for claim in claims:
+        if claim.function in sizes and not _is_suspect(claim):
+            by_tenant.setdefault(claim.function, {}).setdefault(claim.row.tenant, []).append(claim)
+        else:
+            assigned.append(claim)
+    for function, groups in by_tenant.items():
+        own, size = [claim for group in groups.values() for claim in group], sizes[function]
+        assigned += [replace(one, slot=own[at - at % size].task_id) for at, one in enumerate(own)]
+    return assigned
+
+
+def _split_batches(loaded: Sequence[LoadedTask]) -> list[list[LoadedTask]]:
+    """Divide the tasks of one slot by tenant. A task that has failed or lost a worker runs alone."""
+    batches: dict[object, list[LoadedTask]] = {}
+    for task in loaded:
+        is_new = task.row.last_error is None and not task.claim.expired_leases
+        batches.setdefault(task.call.cause.tenant if is_new else task.row.task_id, []).append(task)
+    return list(batches.values())
+
+
+def _build_job(row: tasks.TaskRow, handler: Handler) -> Call:
+    arguments = readable(row.body)
+    if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
+        raise ConfigurationError(mismatch)
+    # A postponed job counts from its first time, because the postponement may be repeated work.
+    since_us = row.triggered_at
+    if since_us is None:
+        since_us = row.created_at + max(0, row.delay_us or 0)
+    since_us = min(since_us, row.not_before or since_us)
+    cause = Cause(
+        kind="job",
+        id=f"{row.function}/{row.key}",
+        handler=row.function,
+        tenant=row.tenant,
+        since_us=since_us,
+    )
+    subject = format_subject(unscoped(cause.id), row.tenant)
+    return Call(argument=arguments, cause=cause, subject=subject, span={"key": subject})
+
+
+class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
+    """The worker loop that runs event handlers and jobs, within their concurrency limits.
+
+    It serves the queue named ``handle``. Its unit of work is the tasks that take one slot: a single task,
+    or up to ``batch=`` tasks of one function.
+
+    Args:
+        database: The worker's database.
+        registry: The application's registered handlers and jobs.
+        loaders: The functions that read a handler's inputs, by kind of task. Jobs need
+            none.
+        owner: The worker's name, stored with each task that it claims.
+        on_event: The callback that receives log events.
+        rng: The source of random jitter for retry delays.
+        settings: The default concurrency, retry and timeout settings.
+    """
+
+    def __init__(
+        self,
+        database: Database,
+        registry: Registry,
+        loaders: Mapping[str, Loader],
+        *,
+        owner: str,
+        on_event: EventCallback = ignore_event,
+        rng: random.Random,
+        settings: HandlingSettings | None = None,
+    ) -> None:
+        self._settings = settings = settings or HandlingSettings()
+        handlers = registry.all_handlers()
+        self._handlers = {name: handler for handler in handlers for name in handler.names}
+        super().__init__(
+            tasks.HANDLE_QUEUE,
+            database,
+            owner=owner,
+            lease_s=settings.takeover_s,
+            on_event=on_event,
+            scopes={name: handler.scopes for name, handler in self._handlers.items()},
+        )
+        is_serial = not database.is_postgres
+        # Above READ COMMITTED, a long task's lease ends with its rollback, just before its failure is stored.
+        self.takeover_wait_s = 0.0 if is_serial else settings.takeover_s / 20
+        self._slots = Slots(handlers, settings.concurrency, is_serial=is_serial)
+        self.limits = self.create_limits(
+            {one.scopes[0]: one.limits.concurrency for one in handlers}
+        )
+        self._registry = registry
+        self._loaders = loaders
+        self._attempts: dict[Invocation, list[LoadedTask]] = {}
+        self._caller = HandlerCaller(database, on_event=on_event)
+        self._failures = FailureRecorder(
+            database,
+            owner=owner,
+            settings=settings,
+            rng=rng,
+            on_event=on_event,
+            abandon=self.abandon,
+        )
+
+    def connections_needed(self) -> int:
+        """Return the maximum number of Landed's own connections that handlers use at once."""
+        return self._slots.count_for(
+            handler
+            for handler in self._handlers.values()
+            if not isinstance(handler.function, AsyncHandler)
+        )
+
+    def capacity(self) -> queue.ClaimRequest:
+        """Return how many more tasks this worker may take from the queue, per handler or job."""
+        if not self._slots.batches:
+            return self._slots.request(self.held)
+        slots = {(one.function, one.token, one.slot or one.task_id) for one in self._leases}
+        return self._slots.request(Counter(function for function, _, _ in slots))
+
+    def choose(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
+        """Select which claimed tasks to run, with at most one suspected of crashing workers.
+
+        A task is suspected if its lease expired more than once in a row. Running suspects one at a
+        time, the least suspect first, keeps an innocent one from being interrupted again. Other tasks are not held back,
+        because a job may run for hours.
+        """
+        if suspects := [claim for claim in claims if _is_suspect(claim)]:
+            allowed = (
+                None
+                if any(map(_is_suspect, self._leases))
+                else min(suspects, key=lambda claim: claim.expired_leases)
+            )
+            claims = [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
+        return _assign_slots(claims, self._slots.batches) if self._slots.batches else claims
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Record whether the worker is shutting down. While it is, no new tasks start."""
+        self._slots.set_closed(is_closed=is_stopping)
+
+    def claims_of(self, item: Sequence[LoadedTask]) -> Sequence[queue.Claim]:
+        """Return the leases that reserve the tasks of one slot for this worker."""
+        return [task.claim for task in item]
+
+    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[Sequence[LoadedTask]]:
+        """Load the handler and argument of each claimed task, and return those that can run, by slot.
+
+        The others are requeued for later.
+        """
+        if all(map(self._is_self_contained, claims)):
+            loaded, writes = self._read(claims, None)
+        else:
+            loaded, writes = await self.database.read(partial(self._read, claims))
+        if writes:
+            await self.database.transact(lambda db: [write(db) for write in writes])
+        by_slot: dict[UUID, list[LoadedTask]] = {}
+        for task in loaded:
+            by_slot.setdefault(task.claim.slot or task.row.task_id, []).append(task)
+        return list(by_slot.values())
+
+    def _is_self_contained(self, claim: queue.Claim) -> bool:
+        """Return whether a task can be prepared from its claim, without another query."""
+        is_async = isinstance(self._handlers[claim.function].function, AsyncHandler)
+        return is_async and (claim.row.kind == "job" or claim.subject is not None)
+
+    def _read(
+        self, claims: Sequence[queue.Claim], db: AppConnection | None
+    ) -> tuple[list[LoadedTask], list[_Write]]:
+        """Return the claimed tasks that can run, and the writes that postpone the others."""
+        builders: dict[str, CallBuilder] = {"job": _build_job}
+        for kind, loader in self._loaders.items():
+            if of_kind := [claim for claim in claims if claim.row.kind == kind]:
+                builders[kind] = loader(db, self._registry, of_kind)
+        claimed_ms = self.database.monotonic_ms()
+        loaded: list[LoadedTask] = []
+        writes: list[_Write] = []
+        for claim in claims:
+            handler = self._handlers[claim.function]
+            build = partial(builders[claim.row.kind], claim.row, handler)
+            try:
+                call = build()
+            except PayloadUnreadableError as e:
+                writes.append(partial(incidents.wait_for_key, claim=claim, why=e.why))
+            except ConfigurationError as e:
+                writes.append(partial(self._defer_unrunnable, claim, str(e)))
+            else:
+                loaded.append(LoadedTask(claim, handler, call, claimed_ms, build))
+                if claim.row.kind == "job" and claim.row.order_key is not None:
+                    writes.append(partial(merge_followers, claim=claim))
+        return loaded, writes
+
+    def _defer_unrunnable(self, claim: queue.Claim, error: str, db: AppConnection) -> None:
+        is_queued = tasks.record_failure(db.conn, claim.task_id, error, attempts=0)
+        # During a rolling deploy another worker may be able to run it. Only a repeat opens an incident.
+        if is_queued and claim.row.last_error == error:
+            incidents.report_unrunnable(db, claim.task_id, claim.function, error)
+        queue.requeue(db, claim, delay_us=DEFER_US)
+        self._on_event("handling.deferred", {"row": str(claim.task_id)})
+
+    async def work(self, item: Sequence[LoadedTask]) -> None:
+        """Run the tasks of one slot, in as few transactions as possible."""
+        if len(item) == 1:
+            await self._run_alone(item[0])
+            return
+        # The other workers count these tasks as one against `concurrency=`, so they must take turns.
+        turn = asyncio.Lock() if self.limits.apply_to(item[0].claim) else nullcontext()
+        await self._run_together(_split_batches(item), turn)
+
+    async def _run_together(
+        self, batches: Sequence[list[LoadedTask]], turn: AbstractAsyncContextManager[object]
+    ) -> None:
+        """Run batches side by side. The tasks that one of them does not complete then run alone."""
+
+        async def run(batch: list[LoadedTask]) -> None:
+            try:
+                async with turn:
+                    if len(batch) == 1:
+                        await self._run_alone(batch[0])
+                        return
+                    rest = await self._run_batch(batch)
+                await self._run_together([[task] for task in rest], turn)
+            except Exception as e:  # noqa: BLE001  # the other batches must continue
+                report_failure(self._on_event, self.name, e)
+                self.abandon(self.claims_of(batch), e)
+
+        async with asyncio.TaskGroup() as group:
+            for batch in batches:
+                group.create_task(run(batch))
+
+    async def _may_start(self, batch: Sequence[LoadedTask], *, has_slot: bool) -> bool:
+        """Put tasks back in the queue if the worker is stopping or their function is paused."""
+        if has_slot and not self.is_paused(batch[0].claim.function):
+            return True
+        await self.release(self.claims_of(batch))
+        return False
+
+    async def _run_batch(self, batch: list[LoadedTask]) -> list[LoadedTask]:
+        """Run several tasks in one transaction, and return those that it has not completed."""
+        marked = list(batch)
+        async with self._slots.occupy(batch[0].handler) as has_slot:
+            if not await self._may_start(batch, has_slot=has_slot):
+                return []
+            started_ms, attempt = self.database.monotonic_ms(), self._create_attempt(marked)
+            try:
+                if not await self._call(attempt, marked):
+                    return batch
+            except Exception as e:  # noqa: BLE001  # each task's own run shows whose failure it is
+                self._failures.report_batch(marked, e.cause if isinstance(e, HandlerError) else e)
+                with suppress(StorageError):  # above READ COMMITTED, a lock has replaced the leases
+                    await super().renew()
+                # The function may have changed its items, and used up their derived ids.
+                now_ms = self.database.monotonic_ms()
+                return [replace(one, call=one.build_call(), claimed_ms=now_ms) for one in batch]
+        self._report_ended(marked, "done", started_ms)
+        done = {task.row.task_id for task in marked}
+        return [task for task in batch if task.row.task_id not in done]
+
+    async def _run_alone(self, task: LoadedTask) -> None:
+        """Wait until the concurrency limit allows a task, then run it.
+
+        If the wait was too long, the task goes back to the queue instead.
+        """
+        async with self._slots.occupy(task.handler) as has_slot:
+            if not await self._may_start([task], has_slot=has_slot):
+                return
+            if task.claim.expired_leases:
+                count = partial(queue.count_expired_leases, claims=[task.claim])
+                task = replace(task, claim=(await self.database.transact(count))[0])
+            started_ms = self.database.monotonic_ms()
+            if (started_ms - task.claimed_ms) / 1000 > self._settings.limit_s:
+                await self._failures.requeue(task)
+                return
+            outcome = await self._attempt(task, started_ms)
+        self._report_ended([task], outcome, started_ms)
+
+    def _report_ended(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
+        seconds = (self.database.monotonic_ms() - started_ms) / 1000
+        name, kind = batch[0].handler.name, "job" if batch[0].row.kind == "job" else "handler"
+        for _ in batch:
+            self._on_event(
+                "handling.ended",
+                {"handler": name, "kind": kind, "outcome": outcome, "seconds": seconds},
+            )
+
+    async def _attempt(self, task: LoadedTask, started_ms: float) -> str:
+        """Run a task's handler once, and record the failure if it fails.
+
+        Return a label for metrics, such as ``"done"`` or ``"failed"``.
+        """
+        if self._failures.keeps_crashing(task):
+            return await self._failures.record_crashes(task)
+        attempt = self._create_attempt(batch := [task])
+        try:
+            return "done" if await self._call(attempt, batch) else "done_before"
+        except Exception as e:  # noqa: BLE001  # every failure is classified
+            return await self._record_failure(task, attempt, e, started_ms)
+
+    def _create_attempt(self, batch: list[LoadedTask]) -> Invocation:
+        first, handler = batch[0], batch[0].handler
+        # A batch gets its items once they are marked.
+        call = (
+            first.call
+            if handler.limits.batch is None
+            else merge_calls(handler, [first.call], [None])
+        )
+        marking = partial(HandlerTransaction, batch)
+        timeout_s = handler.limits.timeout_s or self._settings.limit_s
+        return Invocation(handler, call, partial(first.traced, batch), marking, timeout_s)
+
+    async def _call(self, attempt: Invocation, batch: list[LoadedTask]) -> bool:
+        self._attempts[attempt] = batch
+        try:
+            with running_task(attempt.call.cause):
+                return await self._caller.run(attempt)
+        finally:
+            del self._attempts[attempt]
+
+    async def _record_failure(
+        self, task: LoadedTask, attempt: Invocation, error: BaseException, started_ms: float
+    ) -> str:
+        is_timeout = isinstance(error, TimeoutError)
+        if isinstance(error, StorageError) and not error.is_outcome_known:
+            # The next run either finds the done mark or runs the handler again (crash-8).
+            self.abandon([task.claim], error)
+            return "unknown"
+        if isinstance(error, HandlerError):
+            error = error.cause
+        elif isinstance(error, RetryTransactionError) or is_retryable(error.__cause__):
+            most = _CONFLICTS_MAX if self.database.is_postgres else _OUTAGES_MAX
+            if not attempt.has_started or task.claim.claims - task.row.attempts <= most:
+                return await self._failures.defer(
+                    task, f"The database requested a retry of the transaction: {error}"
+                )
+        if await self._is_infrastructure(task, attempt, error, is_timeout=is_timeout):
+            return await self._failures.record_outage(task, error)
+        if is_timeout:
+            # PostgreSQL continues the statement of a disconnected attempt, for up to its timeout.
+            if self.database.is_postgres and await self.database.read(attempt.is_executing):
+                until_ms = self.database.monotonic_ms() + attempt.timeout_s * 1000
+                task = replace(task, locked_until_ms=until_ms)
+            return await self._failures.record_timeout(task, attempt.timeout_s, started_ms)
+        return await self._failures.record_error(task, error, started_ms)
+
+    async def _is_infrastructure(
+        self, task: LoadedTask, attempt: Invocation, error: BaseException, *, is_timeout: bool
+    ) -> bool:
+        """Return whether a failure was caused by an outage of the database, and not by the task."""
+        if not attempt.has_started:
+            return is_timeout or is_outage(error)
+        # A handler can also cause such errors itself, for example by ending its own connection.
+        if task.claim.claims - task.row.attempts > _OUTAGES_MAX:
+            return False
+        if is_timeout:
+            server = self.database.server
+            await server.wait_for_responses()  # the timeout can end before an outage is detected
+            return server.has_failed_within(time.monotonic() - attempt.due_s + attempt.timeout_s)
+        return is_outage(error)
+
+    async def renew(self) -> None:
+        """Extend the leases, and disconnect the long handlers whose transaction no longer exists.
+
+        Such a handler may be waiting for a server that is gone, until its own timeout.
+        """
+        await super().renew()
+        before_s = time.monotonic() - self.database.server.timeout_s
+        running = {
+            batch[0].row.task_id: one.deadline
+            for one, batch in self._attempts.items()
+            if one.deadline is not None and one.deadline.created_at_s < before_s
+        }
+        if running and self.database.is_postgres:
+            for id in await self.database.read(lambda db: tasks.find_unlocked(db.conn, running)):
+                running[id].disconnect()
