@@ -1,7 +1,7 @@
 """Run a selection of the tests on the oldest and newest supported Python and dependencies.
 
-Each of the four environments is created with uv in .venv/versions. Deprecation warnings are errors,
-in subprocesses too.
+Each of the four environments is created with uv in .venv/versions. "Newest" is what the package index
+offers today, whatever constraints.txt pins. Deprecation warnings are errors, in subprocesses too.
 """
 
 import argparse
@@ -41,6 +41,7 @@ TESTS = [
     f"{_BOTH}/database/test_alembic.py",
     f"{_BOTH}/aggregates/test_routes.py",
     f"{_BOTH}/aggregates/test_values.py",
+    "tests/project/test_no_patches.py",
     "tests/unit/internal/test_encryption_keys.py",
     "tests/unit/internal/test_fingerprint.py",
     "tests/unit/internal/test_http_server.py",
@@ -108,23 +109,25 @@ def read_lower_bounds(python: str) -> dict[str, Version]:
     return bounds
 
 
-def pin_lowest(python: str, executable: Path) -> str:
-    """Return constraints that pin each dependency to its lowest version that has a wheel.
+def pin_dependencies(python: str, executable: Path, *, is_lowest: bool) -> str:
+    """Return requirements that pin each dependency to its lowest or newest version that has a wheel.
 
-    They are resolved without the test tools, whose own requirements would raise them unnoticed.
+    They are resolved without the test tools, whose own requirements would raise or cap them unnoticed.
     """
     resolved = run_uv(
         *("pip", "compile", "pyproject.toml", "--extra", "all", "--python", executable),
-        *("--resolution", "lowest-direct", "--only-binary", ":all:"),
-        *("--no-header", "--no-annotate"),
+        *(("--resolution", "lowest-direct") if is_lowest else ("--upgrade",)),
+        *("--only-binary", ":all:", "--no-header", "--no-annotate", "--no-strip-extras"),
     )
-    versions = dict(line.split("==") for line in resolved.split())
+    pins = {Requirement(line).name: line for line in resolved.splitlines()}
+    versions = {name: line.partition("==")[2] for name, line in pins.items()}
     bounds = read_lower_bounds(python)
     untested = [name for name, bound in bounds.items() if Version(versions[name]) != bound]
-    if untested and python == PYTHONS[0]:  # old releases have no wheels for a new Python
+    # Old releases have no wheels for a new Python.
+    if is_lowest and untested and python == PYTHONS[0]:
         lowest = ", ".join(f"{name}>={versions[name]}" for name in untested)
         sys.exit(f"Some lower bounds in pyproject.toml cannot be installed. Raise them: {lowest}")
-    return "".join(f"{name}=={versions[name]}\n" for name in bounds)
+    return "".join(f"{pins[name]}\n" for name in bounds)
 
 
 def create_environment(name: str) -> None:
@@ -133,9 +136,9 @@ def create_environment(name: str) -> None:
     executable = folder / "bin" / "python"
     run_uv("venv", "--clear", "--python", find_python(python), folder)
     pins = folder / "pins.txt"
-    pins.write_text(pin_lowest(python, executable) if which == "lowest" else "# none\n")
+    pins.write_text(pin_dependencies(python, executable, is_lowest=which == "lowest"))
     run_uv(
-        *("pip", "install", "--python", executable, "--constraints", pins),
+        *("pip", "install", "--python", executable, "--overrides", pins),
         *("--editable", ".[all]", "--group", "versions"),
     )
     bounds = read_lower_bounds(python)

@@ -5,6 +5,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "0 5 * * 1" # a new release of a dependency can break `make test-versions`
 
 permissions:
   contents: read

@@ -6,6 +6,7 @@ before your ``Landed`` object is created. Otherwise, pass ``include_name`` to ``
 
 from __future__ import annotations
 
+import functools
 import sys
 from collections.abc import Iterator, Mapping
 from types import ModuleType
@@ -79,13 +80,24 @@ def install_without_plugins() -> None:
 
     :meta private:
     """
-    # The public decorator appends a comparator, which would run after the tables were compared.
-    comparators = getattr(sys.modules.get("alembic.autogenerate"), "comparators", None)
-    if comparators is None or "alembic.runtime.plugins" in sys.modules:
-        return
-    registered = comparators._registry.setdefault(("schema", "default"), [])
-    if _exclude_landed_tables not in registered:
-        registered.insert(0, _exclude_landed_tables)
+    if "alembic.autogenerate" in sys.modules and "alembic.runtime.plugins" not in sys.modules:
+        _register_once(sys.modules["alembic.autogenerate"].comparators)
+
+
+@functools.cache
+def _register_once(comparators: Any) -> None:
+    comparators.dispatch_for("schema")(_discard_operations)
+
+
+def _discard_operations(context: Any, operations: Any, *_: object) -> None:
+    """Remove the operations on Landed's tables, since this runs only after they were compared."""
+
+    def is_kept(operation: Any) -> bool:
+        name, schema = getattr(operation, "table_name", None), getattr(operation, "schema", None)
+        is_declared = name in context.table_key_to_table
+        return not name or is_declared or include_name(name, "table", {"schema_name": schema})
+
+    operations.ops[:] = filter(is_kept, operations.ops)
 
 
 def _exclude_landed_tables(context: Any, *_: object) -> None:

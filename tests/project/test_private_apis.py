@@ -1,4 +1,4 @@
-"""Each use of another library's private API is listed, and the libraries' versions are bounded."""
+"""Each use of another library's private API is listed, and no dependency is capped because of one."""
 
 from __future__ import annotations
 
@@ -8,9 +8,8 @@ import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
 from packaging.requirements import Requirement
-from tools.versions import read_lower_bounds
+from packaging.version import Version
 
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "src/landed"
@@ -56,33 +55,41 @@ def find_foreign_names() -> set[tuple[str, str]]:
     }
 
 
-def read_listed_names() -> set[tuple[str, str]]:
+def read_rows() -> list[tuple[str, str]]:
     page = (ROOT / "docs/development/private-apis.md").read_text("utf-8")
-    return {
-        (file, name)
-        for file, names in re.findall(r"^\| `(\S+\.py)` \| (.*?) \|", page, re.MULTILINE)
+    return re.findall(r"^\| (`\S+\.py`.*?) \| (.*?) \| .+ \|$", page, re.MULTILINE)
+
+
+def read_listed_names() -> list[tuple[list[str], str]]:
+    """Return each listed name, with the files of its row."""
+    return [
+        (re.findall(r"`(.+?)`", files), span.rpartition(".")[2])
+        for files, names in read_rows()
         for span in re.findall(r"`(.+?)`", names)
-        for name in span.split(".")[-1:]
-    }
+    ]
 
 
 def test_every_use_of_a_third_party_private_api_is_documented() -> None:
-    assert find_foreign_names() - read_listed_names() == set()
+    listed = {(file, name) for files, name in read_listed_names() for file in files}
+    assert find_foreign_names() - listed == set()
+    assert len(read_rows()) <= 15
 
 
 def test_every_third_party_private_api_listed_in_the_docs_is_still_used() -> None:
     assert [] == [
-        (file, name)
-        for file, name in read_listed_names()
-        if not re.search(rf"\b{name}\b", (SOURCE / file).read_text("utf-8"))
+        (files, name)
+        for files, name in read_listed_names()
+        if not any(re.search(rf"\b{name}\b", (SOURCE / file).read_text("utf-8")) for file in files)
     ]
 
 
-@pytest.mark.parametrize("name", ["sqlalchemy", "fastapi"])
-def test_each_dependencys_upper_bound_is_the_release_after_the_tested_version(name: str) -> None:
+def test_no_dependency_has_an_upper_bound_below_its_next_major_version() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    texts = [*project["dependencies"], *project["optional-dependencies"]["fastapi"]]
-    [requirement] = [each for each in map(Requirement, texts) if each.name == name]
-    tested = re.search(rf"(?im)^{name}==(\d+)\.(\d+)", (ROOT / "constraints.txt").read_text())
-    lowest = read_lower_bounds("3.11")[name]
-    assert requirement.specifier == f">={lowest},<{tested[1]}.{int(tested[2]) + 1}"
+    extras = [text for texts in project["optional-dependencies"].values() for text in texts]
+    assert [] == [
+        str(requirement)
+        for requirement in map(Requirement, [*project["dependencies"], *extras])
+        for bound in requirement.specifier
+        if bound.operator != ">="
+        if bound.operator != "<" or any(Version(bound.version).release[1:])
+    ]

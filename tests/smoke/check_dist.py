@@ -31,6 +31,7 @@ SCRIPTS = {
     "": [[HERE / "core.py"], [EXAMPLES / "lost_response.py"]],
     "celeriant": [[HERE / "with_celeriant.py"]],
     "django": [[EXAMPLES / "django_shop/manage.py", "test", "shop"]],
+    "encryption": [[HERE / "core.py"]],
     "fastapi": [[HERE / "with_fastapi.py"]],
     "flask": [[HERE / "with_flask.py"]],
     "speed": [[HERE / "with_speed.py"]],

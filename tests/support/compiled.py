@@ -30,6 +30,7 @@ def _of_any_engine(key: tuple[Any, ...]) -> tuple[Any, ...]:
     writes_as = (
         type(dialect),
         dialect.paramstyle,
+        "quote_schema" in vars(dialect.identifier_preparer),  # after use_main_schema
         dialect.server_version_info,
         getattr(dialect, "_json_serializer", None),
         getattr(dialect, "_json_deserializer", None),

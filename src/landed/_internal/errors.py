@@ -252,6 +252,7 @@ EXTRA_OF: Final = {
     "aio_pika": ("rabbitmq", "aio-pika"),
     "aiohttp": ("speed", "aiohttp"),
     "aiokafka": ("kafka", "aiokafka[lz4,snappy,zstd]"),
+    "cryptography": ("encryption", "cryptography"),
     "django": ("django", "django"),
     "fastapi": ("fastapi", "fastapi"),
     "flask": ("flask", "flask"),
@@ -277,6 +278,16 @@ def install_hint(module: str) -> str:
         f"{package} is required but not installed. Install Landed with the {extra} extra, or run: "
         f'pip install "{requirement}"'
     )
+
+
+def require_package(module: str, purpose: str) -> None:
+    """Import an optional package that is needed for ``purpose``, such as ``"encrypt payloads"``.
+
+    Raises:
+        ConfigurationError: The package is not installed. The message names its extra.
+    """
+    if import_optional(module) is None:
+        raise ConfigurationError(f"Cannot {purpose}: {install_hint(module)}")
 
 
 def import_optional(module: str) -> Any:

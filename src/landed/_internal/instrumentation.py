@@ -5,7 +5,6 @@ Logs, metrics, the simulator's history and tests all consume the same events.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cache
@@ -30,7 +29,6 @@ def ignore_event(_name: str, _fields: Mapping[str, object]) -> None:
 
 _TRACE: Final = import_optional("opentelemetry.trace")
 _CONTEXT: Final = import_optional("opentelemetry.context")
-_IS_NAMED: Final = "OTEL_PYTHON_TRACER_PROVIDER" in os.environ
 
 
 class SpanUpdater(Protocol):
@@ -107,8 +105,7 @@ def record_effect_enqueued(effect_id: object, key: str) -> None:
 
 def _is_traced() -> bool:
     """Return whether a tracer provider is configured, not merely installed."""
-    # get_tracer_provider() reads the environment on every call while no provider is set.
-    if _TRACE is None or not (_IS_NAMED or getattr(_TRACE, "_TRACER_PROVIDER", True)):
+    if _TRACE is None:
         return False
     return not isinstance(_TRACE.get_tracer_provider(), _TRACE.ProxyTracerProvider)
 

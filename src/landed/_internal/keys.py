@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from landed._internal.config import read_setting, unwrap_setting
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, require_package
 
 if TYPE_CHECKING:
     from cryptography.fernet import Fernet
@@ -204,7 +204,8 @@ def key_named(beginning: bytes | str) -> str:
 
 
 def _cipher(key: str) -> tuple[bytes, Fernet]:
-    from cryptography.fernet import Fernet  # noqa: PLC0415  # slow to import
+    require_package("cryptography", f"encrypt payloads with {ENVIRONMENT}")
+    from cryptography.fernet import Fernet  # noqa: PLC0415  # an extra
 
     try:
         secret = base64.b64decode(key.strip(), altchars=_ALTCHARS[bool({*"-_"} & {*key})])

@@ -6,7 +6,6 @@ import dataclasses
 import inspect
 import math
 import re
-import sys
 import typing
 from collections import abc
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -107,7 +106,8 @@ class _ValueType(type):
                 setattr(plain, field, dataclasses.field(default_factory=factory))
         made = dataclasses.dataclass(frozen=True, slots=True, kw_only=kw_only)(plain)
         made.__landed_name__, made.__landed_upcasts__ = name, tuple(upcasts)
-        made.__landed_fields__ = _compile_fields(made, sys._getframe(1).f_locals)
+        frame: Any = inspect.currentframe()
+        made.__landed_fields__ = _compile_fields(made, frame.f_back.f_locals)
         return made
 
 

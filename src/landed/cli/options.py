@@ -87,7 +87,6 @@ def parse_address(text: str, flag: str) -> ListenAddress:
 # --- Loading the application
 
 _FRAMEWORKS: Final = ("fastapi", "starlette", "flask")
-_URL_PARSERS: Final = {("sqlalchemy.engine.url", name) for name in ("make_url", "_get_entrypoint")}
 
 AppArgument = Annotated[
     str,
@@ -129,7 +128,7 @@ def _explaining_errors(module_name: str) -> Iterator[None]:
 
     Any other exception is a bug in that code, and keeps its traceback.
     """
-    from sqlalchemy.exc import OperationalError
+    from sqlalchemy.exc import NoSuchModuleError, OperationalError
 
     from landed.db.database import unreachable
 
@@ -153,7 +152,7 @@ def _explaining_errors(module_name: str) -> Iterator[None]:
             message = install_hint("psycopg")
         elif isinstance(e, KeyError) and ("os", "__getitem__") in callers:
             message = f"{module_name} needs the environment variable {e.args[0]}. Set it."
-        elif callers & _URL_PARSERS:
+        elif ("sqlalchemy.engine.url", "make_url") in callers or isinstance(e, NoSuchModuleError):
             message = INVALID_URL
         elif isinstance(e, OperationalError) and e.statement is None:
             raise unreachable(e) from None

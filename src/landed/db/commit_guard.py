@@ -1,12 +1,13 @@
 """The guard that keeps a function from ending a transaction that Landed commits.
 
-It uses only SQLAlchemy's public events. It cannot see a commit on the driver's connection, after a
+It affects only the connection and the session that it is given. It cannot see a commit on the driver's connection, after a
 semicolon, or inside a stored procedure.
 """
 
 from __future__ import annotations
 
 import re
+from contextlib import ExitStack
 from typing import Any, Final, NoReturn, Self
 
 from sqlalchemy import Connection, event
@@ -15,6 +16,7 @@ from sqlalchemy.orm import Session, SessionTransaction
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.task_errors import MisuseError
+from landed.db.connection import listening
 
 STATEMENT_START: Final = r"(?>\s|--[^\n]*|/\*.*?\*/)*"
 ENDS_TRANSACTION: Final = re.compile(
@@ -62,6 +64,7 @@ class CommitGuard:
         self._session_begun = None if session is None else session.get_transaction()
         self._is_sqlite = conn.dialect.name == "sqlite"
         self._was_open = False
+        self._listeners = ExitStack()
         self._mistake: ConfigurationError | None = None
 
     @property
@@ -82,18 +85,27 @@ class CommitGuard:
 
     def __enter__(self) -> Self:
         self._check_sqlite()
-        event.listen(self._conn, "before_cursor_execute", self._check_statement, retval=True)
-        event.listen(self._conn, "commit", self._roll_back)
-        if self._session is not None:
-            assert not is_guarded(self._session), "the caller rejects a nested use"
-            self._session.info[_GUARD] = self
+        listen, conn = self._listeners.enter_context, self._conn
+        listen(listening(conn, "before_cursor_execute", self._check_statement, retval=True))
+        listen(listening(conn, "commit", self._roll_back))
+        if (session := self._session) is not None:
+            assert not is_guarded(session), "the caller rejects a nested use"
+            event.listen(session, "before_commit", self._check_commit, insert=True)
+            event.listen(session, "after_begin", self._check_begin, insert=True)
+            session.info[_GUARD] = True
+            # A rejected commit must not reach the application's before_commit listeners, and those of
+            # a class or a sessionmaker precede all of an instance's. A test's own replacement stays.
+            vars(session).setdefault("commit", self._reject_commit)
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        event.remove(self._conn, "before_cursor_execute", self._check_statement)
-        event.remove(self._conn, "commit", self._roll_back)
-        if self._session is not None:
-            self._session.info.pop(_GUARD, None)
+        self._listeners.close()
+        if (session := self._session) is not None:
+            event.remove(session, "before_commit", self._check_commit)
+            event.remove(session, "after_begin", self._check_begin)
+            session.info.pop(_GUARD, None)
+            if vars(session).get("commit") == self._reject_commit:
+                del session.commit
         if error is None:
             self._check_active()
         elif self._mistake is not None:
@@ -141,7 +153,11 @@ class CommitGuard:
             self._reject_commit(f"execute {statement.strip()[:40]!r}")
         return statement, parameters
 
-    def _check_begin(self, conn: Connection) -> None:
+    def _check_commit(self, session: Session) -> None:
+        if not session.in_nested_transaction():  # the event also precedes a savepoint's release
+            self._reject_commit()
+
+    def _check_begin(self, _session: Session, _begun: SessionTransaction, conn: Connection) -> None:
         self._check_active()
         if self._is_single_engine and conn is not self._conn:
             self._reject(
@@ -166,22 +182,3 @@ class CommitGuard:
 def is_guarded(session: Session) -> bool:
     """Return whether a session is in the block of a ``CommitGuard``."""
     return _GUARD in session.info
-
-
-# These are on the class, because that costs nothing for each block, and because a rejected commit
-# must not reach the application's own before_commit listeners.
-
-
-@event.listens_for(Session, "before_commit", insert=True)
-def _check_commit(session: Session) -> None:
-    guard: CommitGuard | None = session.info.get(_GUARD)
-    # The event also precedes the release of a savepoint.
-    if guard is not None and not session.in_nested_transaction():
-        guard._reject_commit()
-
-
-@event.listens_for(Session, "after_begin", insert=True)
-def _check_begin(session: Session, _transaction: SessionTransaction, conn: Connection) -> None:
-    guard: CommitGuard | None = session.info.get(_GUARD)
-    if guard is not None:
-        guard._check_begin(conn)

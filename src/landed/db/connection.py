@@ -6,6 +6,8 @@ import os
 import random
 import sqlite3
 import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import lru_cache, reduce
 from typing import Any, Final
@@ -35,6 +37,7 @@ from sqlalchemy.engine import ExceptionContext
 from sqlalchemy.exc import (
     DBAPIError,
     IntegrityError,
+    InvalidRequestError,
     OperationalError,
 )
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
@@ -45,8 +48,9 @@ from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import keyed_digest
 from landed._internal.process import OwnedByProcess, keep_open
 from landed._internal.task_errors import RetryTransactionError
-from landed.db.deadlines import Deadline
+from landed.db.deadlines import Deadline, server_of
 from landed.db.drivers import CancellableConnection
+from landed.db.types import use_main_schema
 
 # --- Engines in forked processes
 
@@ -142,6 +146,7 @@ class AppContext:
 
     def on(self, conn: Connection) -> AppConnection:
         """Wrap a SQLAlchemy connection in an ``AppConnection`` for this application."""
+        use_main_schema(conn.dialect)
         return AppConnection(conn, self)
 
     def now_us(self) -> int:
@@ -221,6 +226,31 @@ def is_postgres(dialect: Dialect) -> bool:
     return dialect.name == "postgresql"
 
 
+@contextmanager
+def listening(
+    conn: Connection, name: str, listener: Callable[..., Any], **options: bool
+) -> Iterator[None]:
+    """Add an event listener to one connection for the block."""
+
+    def apply(change: Callable[..., None], **options: bool) -> None:
+        try:
+            change(conn, name, listener, **options)
+        except InvalidRequestError:
+            # Old releases of SQLAlchemy 2.0 reject a connection whose engine is derived from another.
+            joined: Any = conn.dispatch
+            conn.dispatch = joined.local
+            try:
+                change(conn, name, listener, **options)
+            finally:
+                conn.dispatch = joined.local._join(joined.parent)
+
+    apply(event.listen, **options)
+    try:
+        yield
+    finally:
+        apply(event.remove)
+
+
 def insert_into(conn: Connection, table: Table) -> postgresql.Insert | sqlite.Insert:
     """Return the dialect's INSERT, which supports ``ON CONFLICT``."""
     insert = postgresql.insert if is_postgres(conn.dialect) else sqlite.insert
@@ -274,7 +304,7 @@ def _recycle(context: ExceptionContext) -> None:
     if state == _READ_ONLY and conn is not None and not conn.invalidated:
         # Not is_disconnect: the transaction may be read-only on purpose, and must stay usable after a
         # rollback to a savepoint. The connections are replaced at their next checkout.
-        conn.engine.pool._invalidate(conn.connection, _checkin=False)
+        server_of(conn.engine).replace_connections()
 
 
 def roll_back_failed_commits(engine: Engine) -> None:

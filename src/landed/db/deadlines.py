@@ -18,11 +18,12 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
-from functools import cached_property, partial
+from functools import cached_property
 from typing import Any, Final, Self
 from weakref import WeakKeyDictionary, WeakSet
 
 from sqlalchemy import Connection, Dialect, Engine, Integer, QueuePool, bindparam, event, text
+from sqlalchemy.pool import ConnectionPoolEntry
 from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal.config import read_setting
@@ -32,6 +33,8 @@ SETTING: Final = "LANDED_DATABASE_TIMEOUT"
 TIMEOUT_S: Final = 20.0
 """The default time for a response. Two of them and a lease must fit in the minute that recovery may take."""
 _TICK_S: Final = 0.25
+_PING_S: Final = 0.5
+"""How long a ping must last to show that a full pool is silent, and not merely busy."""
 _TCP_OPTIONS: Final = {
     "TCP_KEEPIDLE": 30,
     "TCP_KEEPINTVL": 10,
@@ -65,6 +68,8 @@ class Server:
 
     def __init__(self) -> None:
         self.engines: WeakSet[Engine] = WeakSet()
+        self._entries: WeakKeyDictionary[ConnectionPoolEntry, object] = WeakKeyDictionary()
+        """The entries of their pools. From a checkin to the next checkout, each has a unique token."""
         self.failed_at_s = -math.inf
         """The monotonic time of the last outage."""
         self.blocked_at_s = -math.inf
@@ -79,6 +84,39 @@ class Server:
     def idle_s(self) -> float:
         """How long a transaction that holds one of Landed's locks may wait for its client."""
         return 3 * self.timeout_s
+
+    def watch(self, engine: Engine) -> None:
+        """Keep track of the connections of a PostgreSQL engine's pool."""
+
+        def on_checkout(connection: object, entry: ConnectionPoolEntry, *_: object) -> None:
+            self._entries[entry] = None
+            _attach(connection)
+
+        def on_checkin(_connection: object, entry: ConnectionPoolEntry) -> None:
+            self._entries[entry] = object()
+
+        event.listen(engine.pool, "connect", on_checkout, insert=True)
+        event.listen(engine.pool, "checkout", on_checkout, insert=True)
+        event.listen(engine.pool, "checkin", on_checkin, insert=True)
+        event.listen(engine.pool, "close", _attach, insert=True)
+
+    def _list_entries(self) -> list[ConnectionPoolEntry]:
+        # Iterating over the dictionary itself would fail if another thread added an entry.
+        return [entry for ref in self._entries.keyrefs() if (entry := ref()) is not None]
+
+    def replace_connections(self) -> None:
+        """Make the pools replace each of their connections at its next checkout."""
+        for entry in self._list_entries():
+            entry.invalidate(soft=True)
+
+    def find_pings(self) -> dict[object, object]:
+        """Return the DBAPI connections that a pool is pinging, by a token that identifies the ping."""
+        # A ping has no event. It happens after the entry is taken, and before the checkout event.
+        return {
+            token: entry.dbapi_connection
+            for entry in self._list_entries()
+            if (token := self._entries[entry]) and entry.in_use and self._entries[entry] is token
+        }
 
     def record_failure(self) -> None:
         """Remember that the database was unavailable just now."""
@@ -112,16 +150,13 @@ _SERVERS: Final[WeakKeyDictionary[Dialect, Server]] = WeakKeyDictionary()
 
 def server_of(engine: Engine) -> Server:
     """Return the state of an engine's database. The first call lets deadlines see its connections."""
-    dialect, is_postgres = engine.dialect, engine.dialect.name == "postgresql"
-    server = _SERVERS.get(dialect)
+    server = _SERVERS.get(engine.dialect)
     if server is None:
-        server = _SERVERS[dialect] = Server()
-        if is_postgres:  # a pool's ping precedes all of its events
-            vars(dialect)["do_ping"] = partial(_ping, dialect.do_ping)
+        server = _SERVERS[engine.dialect] = Server()
     if engine not in server.engines:
         server.engines.add(engine)
-        for name in ("connect", "checkout", "close") if is_postgres else ():
-            event.listen(engine.pool, name, _attach, insert=True)
+        if engine.dialect.name == "postgresql":
+            server.watch(engine)
     return server
 
 
@@ -129,11 +164,6 @@ def _attach(connection: object, *_: object) -> None:
     deadline = _CURRENT.get()
     if deadline is not None and not deadline.is_fixed:
         deadline.connection = connection
-
-
-def _ping(do_ping: Callable[[Any], bool], connection: object) -> bool:
-    _attach(connection)
-    return do_ping(connection)
 
 
 def restart_at_each_statement(engine: Engine) -> None:
@@ -170,6 +200,7 @@ class Deadline:
         self.is_waiting: Callable[[], bool] = lambda: True
         """Whether the block still waits for the database. A commit's listeners may take any time."""
         self.has_expired = self._is_extended = False
+        self._suspects: set[object] = set()
         self.created_at_s = time.monotonic()
         self.restart()
 
@@ -206,22 +237,35 @@ class Deadline:
         self.restart()
         if not self.is_waiting():
             return
-        pool = self._engine.pool
-        is_full = isinstance(pool, QueuePool) and 0 <= pool._max_overflow <= pool.overflow()
-        if is_full and self.connection is None:
+        pings = {} if self.is_fixed else self.server.find_pings()
+        if self.connection is None and self._may_wait_for_pool(set(pings)):
             return  # a busy pool is no outage, and has its own timeout
         if not self._is_extended:  # otherwise the application's code may be what is slow
             self.has_expired = True
             self.server.record_failure()
             _LOG.warning("%s Its connections are replaced.", self.describe())
-            for engine in list(self.server.engines):
-                engine.pool._invalidate(None, _checkin=False)  # type: ignore[arg-type]
+            self.server.replace_connections()
+        for connection in pings.values():  # this block's own cannot be told from the others
+            _disconnect(connection)
         self.disconnect()
+
+    def _may_wait_for_pool(self, pings: set[object]) -> bool:
+        """Return whether the pool is fully used, with no ping that has lasted since the last call."""
+        pool, suspects, self._suspects = self._engine.pool, self._suspects, pings
+        if not isinstance(pool, QueuePool) or pool.overflow() < 0 or suspects & pings:
+            return False
+        if pings and not suspects:
+            self.expires_at_s = time.monotonic() + _PING_S
+        return True
 
     def disconnect(self) -> None:
         """Make every current and later call on the connection fail."""
-        with suppress(Exception), _socket_of(self.connection) as sock:  # it may be closed already
-            sock.shutdown(socket.SHUT_RDWR)
+        _disconnect(self.connection)
+
+
+def _disconnect(connection: object) -> None:
+    with suppress(Exception), _socket_of(connection) as sock:  # it may be closed already
+        sock.shutdown(socket.SHUT_RDWR)
 
 
 def deadline_for(conn: Connection) -> Deadline:

@@ -16,7 +16,7 @@ import inspect
 import os
 import sqlite3
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, suppress
 from functools import cache, partial
@@ -29,7 +29,6 @@ from sqlalchemy.exc import ArgumentError, DisconnectionError, MissingGreenlet
 from sqlalchemy.ext.asyncio import AsyncEngine
 from sqlalchemy.pool import ConnectionPoolEntry
 from sqlalchemy.util import await_only, greenlet_spawn
-from sqlalchemy.util.concurrency import in_greenlet
 
 from landed._internal.config import INVALID_URL, redacted
 from landed._internal.errors import ConfigurationError, StorageError, install_hint
@@ -45,6 +44,7 @@ from landed.db.connection import (
 )
 from landed.db.deadlines import Deadline, connect_in_time, restart_at_each_statement, server_of
 from landed.db.drivers import CancellableConnection
+from landed.db.types import use_main_schema
 
 R = TypeVar("R")
 E = TypeVar("E", bound=Engine)
@@ -110,6 +110,7 @@ def watch_errors(engine: Engine) -> None:
     It is safe to call this more than once.
     """
     server_of(engine)
+    use_main_schema(engine.dialect)
     discard_read_only_connections(engine)
     roll_back_failed_commits(engine)
     dialect = engine.dialect
@@ -213,6 +214,7 @@ def adopt(engine: Engine) -> Engine:
         reconnect_after_fork(engine)
         restart_at_each_statement(engine)
     else:
+        use_main_schema(engine.dialect)
         configure_sqlite(engine)  # last, so that no listener makes a commit less durable
         forbid_use_after_fork(engine)
     return engine
@@ -503,6 +505,11 @@ def _loop_ended() -> StorageError:
     return StorageError(message, is_outcome_known=False)
 
 
+def start_in_background(coroutine: Coroutine[Any, Any, object]) -> None:
+    """Start a coroutine on Landed's private event loop, without the caller's context variables."""
+    contextvars.Context().run(asyncio.run_coroutine_threadsafe, coroutine, _private_loop())
+
+
 def _private_loop() -> Loop:
     with _STARTING:
         return _start_loop(os.getpid())
@@ -549,6 +556,18 @@ async def run_on_this_loop(engine: Engine, function: Callable[[Engine], R]) -> R
     if not isinstance(engine, _LoopEngine) or engine.needs_twin:
         return await run_async(engine, function)
     return await greenlet_spawn(function, engine.twin_on(asyncio.get_running_loop()))
+
+
+def in_greenlet() -> bool:
+    """Return whether the caller is synchronous code that SQLAlchemy runs on an event loop."""
+
+    async def do_nothing() -> None: ...
+
+    try:
+        await_only(do_nothing())
+    except MissingGreenlet:
+        return False
+    return True
 
 
 def call_blocking(function: Callable[[], R]) -> R:

@@ -54,7 +54,15 @@ from landed.db.tables import (
     receipts,
     tasks,
 )
-from landed.db.types import PREFIX, SCHEMA, begin_migration, privileges_of, schema_on, withhold
+from landed.db.types import (
+    PREFIX,
+    SCHEMA,
+    begin_migration,
+    privileges_of,
+    schema_on,
+    use_main_schema,
+    withhold,
+)
 
 # --- Migrations
 
@@ -137,6 +145,7 @@ def migrate_within(conn: Connection, tables: TableSet) -> int:
 
 
 def _apply_missing(conn: Connection, tables: TableSet) -> int:
+    use_main_schema(conn.dialect)
     begin_migration(conn)
     conn.execute(CreateTable(applied, if_not_exists=True))
     # Deletes nothing, but acquires SQLite's write lock.
@@ -157,6 +166,7 @@ def _apply_missing(conn: Connection, tables: TableSet) -> int:
 
 def version(conn: Connection, tables: TableSet = CORE) -> int:
     """Return the schema version of Landed's tables, or 0 if they do not exist."""
+    use_main_schema(conn.dialect)
     if not inspect(conn).has_table(applied.name, schema_on(conn)):
         return 0
     newest = select(func.max(applied.c.version)).where(applied.c.tables == tables.name)

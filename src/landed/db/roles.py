@@ -7,9 +7,10 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any, Final
 
-from sqlalchemy import Connection, Table, event, text
+from sqlalchemy import Connection, Table, text
 from sqlalchemy.exc import SQLAlchemyError
 
+from landed.db.connection import listening
 from landed.db.tables import tasks
 
 # --- Roles
@@ -99,11 +100,8 @@ def transaction_scoped_settings(conn: Connection) -> Iterator[None]:
             if is_shared or not is_local:
                 restored[name] = None
 
-    event.listen(conn, "before_cursor_execute", watch)
-    try:
+    with listening(conn, "before_cursor_execute", watch):
         yield
-    finally:
-        event.remove(conn, "before_cursor_execute", watch)
     for name, value in restored.items():
         current = None if is_shared else conn.scalar(_READ, {"name": name})
         conn.execute(_WRITE, {"name": name, "value": value, "is_local": False})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
 import re
 import sys
@@ -83,7 +84,8 @@ class Uncommitted:
             event.listen(session, "after_commit", self._on_commit)
             event.listen(session, "after_rollback", self._on_rollback)
             event.listen(session, "after_transaction_end", self._on_end)
-        frame, call = sys._getframe(1), object()
+        frame, call = inspect.currentframe(), object()
+        assert frame is not None
         while frame.f_back and frame.f_globals.get("__name__", "").startswith("landed."):
             frame = frame.f_back
         line = f"{frame.f_code.co_filename}:{frame.f_lineno}"
@@ -126,9 +128,9 @@ class Uncommitted:
 
 
 def _is_joined(session: Session) -> bool:
-    """Return whether the session joined a connection's transaction, which outlives ``close()``."""
-    transaction = session.get_transaction()
-    return transaction is not None and not all(e[2] for e in transaction._connections.values())
+    """Return whether the session may have joined a connection's transaction, which outlives ``close()``."""
+    can_outlive = session.join_transaction_mode in ("conditional_savepoint", "rollback_only")
+    return can_outlive and isinstance(write_bind(session), Connection)
 
 
 # --- Deferred writes

@@ -28,7 +28,6 @@ from sqlalchemy import (
     inspect,
     text,
 )
-from sqlalchemy.dialects.sqlite.base import SQLiteIdentifierPreparer
 from sqlalchemy.schema import CreateSchema
 from sqlalchemy.types import TypeDecorator
 
@@ -194,28 +193,17 @@ def begin_migration(conn: Connection) -> None:
         conn.execute(CreateSchema(SCHEMA))
 
 
-def _is_landed(named: Any) -> bool:
-    return bool(named.schema == SCHEMA and named.name.startswith(PREFIX))
+def use_main_schema(dialect: Dialect) -> None:
+    """Make one SQLite engine find Landed's tables in its main database. Does nothing on PostgreSQL.
 
-
-def _schema_on_sqlite(named: Any) -> Any:
-    return "main" if _is_landed(named) else named.schema
-
-
-def _with_schema_translate(preparer: Any, schemas: Any) -> Any:
-    """Exempt Landed's tables from the application's ``schema_translate_map`` on SQLite."""
-    translating = _translate(preparer, schemas)
-    translated = translating.schema_for_object
-    translating.schema_for_object = lambda named: "main" if _is_landed(named) else translated(named)
-    return translating
-
-
-# SQLAlchemy calls this only when it compiles a statement, and caches the result. A
-# schema_translate_map would add a cost to every execution, and would have to be set on the
-# application's connections.
-SQLiteIdentifierPreparer.schema_for_object = staticmethod(_schema_on_sqlite)
-_translate: Final[Any] = SQLiteIdentifierPreparer._with_schema_translate
-SQLiteIdentifierPreparer._with_schema_translate = _with_schema_translate  # type: ignore[method-assign]
+    Call it before the engine first runs a statement on them. It is safe to call this more than once.
+    """
+    # SQLAlchemy calls this only when it compiles a statement, and caches the result. A
+    # schema_translate_map would add a cost to every execution, and the application may replace it.
+    preparer = dialect.identifier_preparer
+    if dialect.name == "sqlite" and "quote_schema" not in vars(preparer):
+        quote = preparer.quote_schema
+        vars(preparer)["quote_schema"] = lambda name: "main" if name == SCHEMA else quote(name)
 
 
 # --- Triggers and storage parameters

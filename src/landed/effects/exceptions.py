@@ -29,7 +29,7 @@ _CONNECT_TIMEOUTS: Final = frozenset(
 _SMTP_BEFORE_DATA: Final = frozenset(
     {"connect", "ehlo", "helo", "starttls", "login", "mail", "rcpt"}
 )
-_CONNECTING: Final = _SMTP_BEFORE_DATA | {"_new_conn", "connect_tcp", "start_tls"}
+_CONNECTING: Final = _SMTP_BEFORE_DATA | {"connect_tcp", "start_tls"}
 _NETWORK_MODULES: Final = frozenset(
     {"aiohttp", "http", "httpcore", "httpcore2", "smtplib", "urllib3"}
 )
@@ -63,13 +63,16 @@ def has_lost_response(error: BaseException | None) -> bool:
     connecting: set[FrameType] = set()
     for one in iter_causes(error):
         is_connecting = False
-        for frame, _ in traceback.walk_tb(one.__traceback__):
+        frames = [frame for frame, _ in traceback.walk_tb(one.__traceback__)]
+        for frame in frames:
             is_connecting |= frame in connecting or (
                 frame.f_code.co_name in _CONNECTING
                 and str(frame.f_globals.get("__name__")).partition(".")[0] in _NETWORK_MODULES
             )
             if is_connecting:  # a cause's traceback begins at the frame that caught it
                 connecting.add(frame)
+        if any(kind.__name__ == "ConnectTimeoutError" for kind in type(one).__mro__):
+            connecting.update(frames[-1:])  # urllib3 wraps every failure to connect in one
         if _is_lost(type(one)) and not is_connecting:
             return True
     return False

@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, require_package
 from landed._internal.keys import SigningKey, check_secret
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 
@@ -360,7 +360,8 @@ def _hex(text: str) -> bytes | None:
 @functools.cache
 def find_ed25519_check() -> Ed25519Check:
     """Return a function that verifies Ed25519 signatures."""
-    from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # slow to import
+    require_package("cryptography", "verify webhooks with a public key (whpk_…)")
+    from cryptography.exceptions import InvalidSignature  # noqa: PLC0415  # an extra
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey  # noqa: PLC0415
 
     def check(public: bytes, signature: bytes, message: bytes) -> bool:

@@ -10,7 +10,7 @@ from typing import Any, Final, Literal
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from landed._internal.config import unwrap_setting
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, require_package
 from landed._internal.keys import SigningKey
 from landed.effects.api import Api
 from landed.inbox import signatures
@@ -461,7 +461,7 @@ class Zendesk(Provider):
 
 
 class SendGrid(Provider):
-    """SendGrid's Event Webhook. The secret is its verification key.
+    """SendGrid's Event Webhook. The secret is its verification key. Needs the ``encryption`` extra.
 
     A delivery contains many events. Each is deduplicated by its ``sg_event_id`` and handled
     separately. The verification key is a public key and cannot sign, so use ``with_test_secret`` in
@@ -474,6 +474,7 @@ class SendGrid(Provider):
     time_member = "timestamp"
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        require_package("cryptography", "verify SendGrid's webhooks")
         for key in keys:
             _public_key(key.secret)
         return HmacScheme(
@@ -489,6 +490,7 @@ class SendGrid(Provider):
         )
 
     def _test_secret(self) -> str:
+        require_package("cryptography", "sign SendGrid's webhooks")
         from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
         from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
 

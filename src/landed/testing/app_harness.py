@@ -23,14 +23,14 @@ from typing import Any, Final, NamedTuple, TypeVar, Unpack, cast
 from unittest.mock import patch
 
 import httpx
-from sqlalchemy import Connection, delete, event, false, func, select, true, update
+from sqlalchemy import Connection, delete, false, func, select, true, update
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from landed._internal.clock import MonotonicMs, SystemClock, WallMs
 from landed._internal.errors import ConfigurationError
 from landed.app import Landed
 from landed.db import migrations
-from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext
+from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, listening
 from landed.db.database import Database, Options, Work
 from landed.db.roles import restricted_role, set_role
 from landed.db.tables import DIGEST_KEY, effects
@@ -222,8 +222,9 @@ class Harness:
     async def _start(self, stack: ExitStack) -> None:
         """Set up the test harness: Landed's tables, a fake clock and network, and a worker."""
         conn = _sync(self._conn)
-        event.listen(conn, "before_cursor_execute", self._clock.rewrite, retval=True)
-        stack.callback(event.remove, conn, "before_cursor_execute", self._clock.rewrite)
+        stack.enter_context(
+            listening(conn, "before_cursor_execute", self._clock.rewrite, retval=True)
+        )
         runtime = self._landed.runtime
         context = await _run(self._conn, self._create_tables)
         self._database = _SavepointDatabase(

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import inspect
 import os
 import re
 import signal
-import sys
 import threading
 from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -558,7 +558,7 @@ def _users_line() -> str:
     Frames of Landed and of libraries are skipped. Return an empty string if there is no such
     caller.
     """
-    frame: FrameType | None = sys._getframe(1)
+    frame = inspect.currentframe()
     while frame is not None:
         if not frame.f_code.co_filename.startswith(_NOT_THE_USERS):
             return "" if frame.f_code.co_filename.startswith("<") else _line_of(frame)

@@ -22,12 +22,10 @@ def crash_test() -> Callable[..., list[Boundary]]:
     """
 
     def run(make_app: Any, scenario: Any, check: Any) -> list[Boundary]:
-        import asyncio  # noqa: PLC0415  # see above
-
-        from landed._internal.process import run_coroutine  # noqa: PLC0415
+        from landed._internal.process import run_coroutine, running_loop  # noqa: PLC0415
         from landed.testing import boundaries  # noqa: PLC0415
 
-        if asyncio._get_running_loop() is not None:
+        if running_loop() is not None:
             pytest.fail(
                 "An event loop is running. Use `await landed.testing.crash_test(...)` instead.",
                 pytrace=False,

@@ -32,14 +32,12 @@ from sqlalchemy import (
     Uuid,
     bindparam,
     delete,
-    event,
     false,
     text,
 )
 from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
-from sqlalchemy.util.concurrency import in_greenlet
 
 from landed._internal.config import prepare_error
 from landed._internal.errors import StorageError
@@ -54,10 +52,11 @@ from landed.db.connection import (
     failure_of,
     is_outage,
     is_postgres,
+    listening,
 )
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, current_deadline
-from landed.db.engines import wait_for
+from landed.db.engines import in_greenlet, wait_for
 from landed.db.tables import tasks as task_rows
 from landed.worker import incidents, tasks
 from landed.worker.failures import (
@@ -563,11 +562,10 @@ class _Cancellation:
                 self._abort = getattr(driver, "cancel", driver.interrupt)
             elif (deadline := current_deadline()) is not None:
                 self._abort = deadline.disconnect
-        event.listen(conn, "before_cursor_execute", self._check)
         try:
-            yield
+            with listening(conn, "before_cursor_execute", self._check):
+                yield
         finally:
-            event.remove(conn, "before_cursor_execute", self._check)
             with self._lock:
                 self._abort = None
 

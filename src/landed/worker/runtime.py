@@ -17,7 +17,7 @@ from typing import Any, Final, NamedTuple, Protocol, TypeVar
 from sqlalchemy import Connection, Engine, event
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 from sqlalchemy.orm import Session
-from sqlalchemy.util.concurrency import await_only, in_greenlet
+from sqlalchemy.util import await_only
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import environment_flag
@@ -32,6 +32,7 @@ from landed.db.engines import (
     close_engine,
     derive_engine,
     grow_pool,
+    in_greenlet,
     pool_limit,
     reject_autocommit,
     sync_engine_of,

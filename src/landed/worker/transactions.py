@@ -359,13 +359,45 @@ def call_in_session(
             event.remove(session, "before_commit", before_commit)
 
 
-@event.listens_for(Session, "after_commit", insert=True)
 def _detach(session: Session) -> None:
     """Make a handler's committed session an ordinary one, before the application's listeners see it."""
     if _OWN_BIND in session.info and not session.in_nested_transaction():
         session.bind = session.info.pop(_OWN_BIND)
         del session.info[HANDLER_TX], vars(session)["get_bind"]
         session.info[COMMITTED] = True
+
+
+def _detaching(sessions: Any) -> Any:
+    """Return a copy of a session factory, whose sessions call ``_detach`` first after a commit."""
+    if isinstance(sessions, type):
+        return _detaching_class(sessions)
+    if isinstance(sessions, sessionmaker | async_sessionmaker):
+        derived = copy.copy(sessions)
+        derived.class_ = _detaching_class(cast("Any", sessions.class_))
+        return derived
+
+    def create(*args: Any, **options: Any) -> Any:  # sync_session_class may be any callable
+        session = sessions(*args, **options)
+        event.listen(session, "after_commit", _detach, insert=True)
+        return session
+
+    return create
+
+
+@functools.cache
+def _detaching_class(base: Any) -> Any:
+    # A subclass, because the listeners of a class or a sessionmaker precede all of an instance's.
+    derived: Any = type(base.__name__, (base,), {})
+    if issubclass(base, Session):
+        event.listen(derived, "after_commit", _detach, insert=True)
+        return derived
+
+    def initialize(self: Any, *args: Any, sync_session_class: Any = None, **options: Any) -> None:
+        create = _detaching(sync_session_class or base.sync_session_class)
+        base.__init__(self, *args, sync_session_class=create, **options)
+
+    derived.__init__ = initialize
+    return derived
 
 
 def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
@@ -490,7 +522,7 @@ def in_transaction(
     Raises:
         ConfigurationError: The function is async and the sessions are not, or the reverse.
     """
-    sessions = session_factory(sessions, function.session_class)
+    sessions = _detaching(session_factory(sessions, function.session_class))
     if isinstance(sessions, async_sessionmaker):
         if not function.is_async:
             raise _mismatch_error(function, "an async", "async def")

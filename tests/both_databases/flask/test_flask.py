@@ -12,6 +12,7 @@ from datetime import timedelta
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import flask
 import flask_migrate
@@ -522,16 +523,17 @@ def test_flask_migrate_leaves_landeds_tables_alone(shop, tmp_path, monkeypatch):
 
 
 def test_alembic_without_plugins_leaves_landeds_tables_alone(monkeypatch):
-    def compare_tables(context, _operations, _schemas):
-        names = ("obsolete", "landed_idempotency_keys")
-        dropped.extend(name for name in names if context.run_name_filters(name, "table", {}))
+    from alembic.operations import ops
 
-    dropped, registered = [], [compare_tables]
-    comparators = SimpleNamespace(_registry={("schema", "default"): registered})  # as in 1.12
+    registered = []
+    comparators = Mock(dispatch_for={"schema": registered.append}.get)  # as in Alembic 1.12
     monkeypatch.setattr("alembic.autogenerate.comparators", comparators)
     monkeypatch.delitem(sys.modules, "alembic.runtime.plugins", raising=False)
     Landed("shop", SQLAlchemy())
-    context = SimpleNamespace(run_name_filters=lambda *_: True, table_key_to_table={})
-    for comparator in registered:
-        comparator(context, None, {None})
+    Landed("shop", SQLAlchemy())
+    found = ops.UpgradeOps([ops.ModifyTableOps("landed_idempotency_keys", [])])
+    found.ops += map(ops.DropTableOp, ("obsolete", "landed_idempotency_keys"))
+    [comparator] = registered
+    comparator(SimpleNamespace(table_key_to_table={}), found, {None})
+    dropped = [one.table_name for one in found.ops]
     assert dropped == ["obsolete"]

@@ -27,6 +27,7 @@ from landed.db.deadlines import connect_in_time, read_timeout_s
 from landed.db.drivers import CancellableConnection, CancellableCursor
 from landed.db.engines import adopt
 from landed.db.migrations import MIGRATE_COMMAND
+from landed.db.types import use_main_schema
 
 Wrapper = Any
 """Django's ``DatabaseWrapper``: what ``connections[alias]`` returns."""
@@ -236,6 +237,7 @@ def _create_engine(url: URL, **options: Any) -> Engine:
         options["use_native_hstore"] = False
     commands = {MIGRATE_COMMAND: "manage.py migrate"}
     engine = create_engine(url, execution_options=commands, **options)
+    use_main_schema(engine.dialect)
     # Django has set the connection up. The dialect would replace its FLOOR and REGEXP functions on
     # SQLite, and add a notice handler at every checkout on PostgreSQL.
     for listener in list(engine.pool.dispatch.connect):

@@ -10,7 +10,7 @@ from functools import cached_property, partial
 from typing import Any, Final, TypeVar
 from weakref import WeakValueDictionary
 
-from asgiref.sync import SyncToAsync, sync_to_async
+from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.db import DEFAULT_DB_ALIAS, Error, close_old_connections, connections, transaction
 from django.urls import get_resolver
@@ -25,6 +25,7 @@ from landed.db import migrations
 from landed.db.commit_guard import CommitGuard
 from landed.db.connection import AppConnection, AppContext, as_retry
 from landed.db.database import Database
+from landed.db.engines import start_in_background
 from landed.db.roles import transaction_scoped_settings
 from landed.db.tables import meta
 from landed.frameworks.django.connection import (
@@ -311,8 +312,8 @@ class DjangoRuntime(_ProjectRuntime):
 
         Only the connections of the thread on which Django runs async ORM queries are closed.
         """
-        # The async ORM runs on this shared thread, where a broken connection would stay forever.
-        SyncToAsync.single_thread_executor.submit(close_old_connections)
+        # The async ORM runs on one shared thread, where a broken connection would stay forever.
+        start_in_background(sync_to_async(close_old_connections)())
 
 
 def _check_uses_orm(function: FunctionSpec, alternative: str = "") -> None:

@@ -109,9 +109,17 @@ async def _read(request: Request, attempt: AsgiAttempt, user: object) -> KeyedRe
     path, query = scope["path"], scope["query_string"].decode("latin-1")
     host, kind, length = (request.headers.get(name, "") for name in _HASHED)
     fingerprint = hash_request(method, host, path, query, kind, await attempt.read_prefix(), length)
-    # Newer FastAPI versions keep the prefix of an including router apart from the route.
-    route = scope.get("fastapi", {}).get("effective_route_context") or scope.get("route")
-    return KeyedRequest(identity, fingerprint, f"{method} {getattr(route, 'path', '')}", path)
+    return KeyedRequest(identity, fingerprint, f"{method} {_name_route(request)}", path)
+
+
+def _name_route(request: Request) -> str:
+    """Return the path of the request's route, such as ``/shops/{shop}/orders``."""
+    # In newer FastAPI versions, it lacks the prefixes of including routers. The URL has them.
+    scope, own = request.scope, getattr(request.scope.get("route"), "path", "")
+    names = {str(value): f"{{{name}}}" for name, value in request.path_params.items()}
+    segments = scope["path"].removeprefix(scope.get("root_path", "")).split("/")
+    own_count = own.count("/") + sum(value.count("/") for value in names)
+    return "/".join(names.get(one, one) for one in segments[: len(segments) - own_count]) + own
 
 
 def describe_keys(document: dict[str, Any]) -> dict[str, Any]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextvars
 import shutil
 import sqlite3
 import tempfile
@@ -80,7 +81,7 @@ class FlaskDatabase:
         """Register a Flask application, and use its database from now on."""
         if app.extensions.get("sqlalchemy") is not self.db:
             raise ConfigurationError("Call db.init_app(app) before init_app(landed, app).")
-        engine = self.db._app_engines[app].get(None)  # `db.engine` would run the app's teardown
+        engine = contextvars.Context().run(self._find_engine, app)
         if engine is None:
             raise ConfigurationError(
                 "Landed stores its rows in the default database. Set SQLALCHEMY_DATABASE_URI."
@@ -98,6 +99,12 @@ class FlaskDatabase:
         self._on_switch()
         flask.appcontext_pushed.connect(self._follow, app)
         flask.appcontext_popped.connect(self._follow, app)
+
+    def _find_engine(self, app: flask.Flask) -> Engine | None:
+        # Discarded with its context variables. Popping it would run the app's teardown functions.
+        app.app_context().push()
+        engine: Engine | None = self.db.engines.get(None)
+        return engine
 
     def count_request(self) -> Callable[[], None]:
         """Record that a Flask request has started, and return a function to call when it ends.

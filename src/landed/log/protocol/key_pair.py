@@ -8,7 +8,12 @@ from hashlib import sha256
 from typing import Any, Final
 from uuid import UUID
 
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import (
+    ConfigurationError,
+    import_optional,
+    install_hint,
+    require_package,
+)
 from landed.log.ids import ClientId
 from landed.log.protocol.messages import Failure, Identify
 
@@ -30,11 +35,12 @@ class KeyPair:
         pem: The private key, or only the public key.
 
     Raises:
-        ConfigurationError: The key is not an RSA key of at most 2048 bits.
+        ConfigurationError: The key is not an RSA key of at most 2048 bits, or the ``encryption`` extra is missing.
     """
 
     def __init__(self, pem: bytes) -> None:
-        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # slow to import
+        require_package("cryptography", "use a key pair")
+        from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
         from cryptography.hazmat.primitives.asymmetric import rsa  # noqa: PLC0415
 
         self._private: Any = None
@@ -86,6 +92,9 @@ def verify_proof(identify: Identify, now_ms: int) -> bytes | Failure:
     Return the client's DER-encoded public key, or an error response if the signature is invalid or
     the timestamp is too far from ``now_ms``.
     """
+    if import_optional("cryptography") is None:
+        detail = f"the server cannot verify a key pair: {install_hint('cryptography')}"
+        return Failure(WRONG_SIGNATURE, {"detail": detail})
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm  # noqa: PLC0415
     from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415
     from cryptography.hazmat.primitives.asymmetric import padding, rsa  # noqa: PLC0415

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import sys
 from contextlib import redirect_stdout
 from typing import Any
 from unittest.mock import patch
@@ -18,6 +19,13 @@ class Command(BaseCommand):  # type: ignore[misc]
     """The management command that forwards its arguments to Landed's command line."""
 
     help = "Run a command of Landed, such as `worker` or `incidents list`. Without one, list them."
+
+    _is_from_shell = False
+
+    def run_from_argv(self, argv: list[str]) -> None:
+        """Run the command for ``manage.py``, as opposed to ``call_command``."""
+        self._is_from_shell = True
+        super().run_from_argv(argv)
 
     def add_arguments(self, parser: argparse.ArgumentParser) -> None:
         """Collect all remaining arguments without parsing them."""
@@ -36,10 +44,10 @@ class Command(BaseCommand):  # type: ignore[misc]
                 wrapper.close()  # one that was opened at import would stay idle for the worker's life
         with (
             patch.dict(os.environ, LANDED_APP=target),
-            redirect_stdout(options.get("stdout") or self.stdout._out),
+            redirect_stdout(options.get("stdout") or sys.stdout),
         ):
             code = run(arguments or ["--help"], name="manage.py landed")
-        if code and self._called_from_command_line:
+        if code and self._is_from_shell:
             raise SystemExit(code)  # the reason is printed already
         if code:
             raise CommandError(f"landed exited with status {code}.", returncode=code)

@@ -1,0 +1,36 @@
+"""A feature that needs an extra says so when it is configured, and not at its first use."""
+
+import base64
+import sys
+
+import pytest
+
+from landed import ConfigurationError, Landed
+from landed.log.protocol.key_pair import KeyPair, verify_proof
+from landed.log.protocol.messages import Identify
+from landed.providers import PayPal, SendGrid, StandardWebhooks
+
+KEY = base64.b64encode(bytes(range(32))).decode()
+USES = {
+    "encryption": lambda: Landed("shop", encryption_keys=[KEY]),
+    "paypal": lambda: PayPal("4JH86294D6297924G").load({}),
+    "sendgrid": lambda: SendGrid(KEY).load({}),
+    "sendgrid in a test": lambda: SendGrid().with_test_secret(),
+    "ed25519": lambda: StandardWebhooks(f"whpk_{KEY}", name="shop").load({}),
+    "key pair": lambda: KeyPair(b""),
+}
+
+
+@pytest.fixture(autouse=True)
+def without_cryptography(monkeypatch):
+    monkeypatch.setitem(sys.modules, "cryptography", None)
+
+
+@pytest.mark.parametrize("use", USES)
+def test_a_feature_that_needs_cryptography_names_the_extra(use):
+    with pytest.raises(ConfigurationError, match="with the encryption extra"):
+        USES[use]()
+
+
+def test_a_log_server_without_cryptography_rejects_a_key_pair_and_names_the_extra():
+    assert "with the encryption extra" in str(verify_proof(Identify(), now_ms=0))
