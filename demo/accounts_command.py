@@ -119,7 +119,7 @@ def accounts(
     _require_caller_identity(address, caller_header, trust_network=trust_network)
     shared = _shared_database(projection)
     from demo.accounts.settings import Settings
-    from landed.log.commands import RetryPolicy, ServiceIdentity
+    from landed.log import RetryPolicy, ServiceIdentity
 
     settings = Settings(
         identity=ServiceIdentity.from_config(client_id, other_client_ids=other_client_id or ()),

@@ -6,8 +6,15 @@ python examples/append_and_read.py
 import asyncio
 from uuid import UUID, uuid4
 
-from landed import connect
-from landed.log import AggregateKey, Event, Read, SequenceTakenError, VersionConflictError, Write
+from landed.log import (
+    AggregateKey,
+    Event,
+    Read,
+    SequenceTakenError,
+    VersionConflictError,
+    Write,
+    connect,
+)
 
 ACCOUNT = AggregateKey(org=UUID(int=1), type=UUID(int=2), id=UUID(int=3))
 SERVICE = UUID("c0013700-0000-4000-8000-000000000001")  # the same after every restart

@@ -11,9 +11,8 @@ Without arguments, it runs a short demonstration. Notes are stored in ./field-no
 import sys
 from uuid import UUID
 
-import landed
-from landed.log import AggregateKey
-from landed.log.offline import DeviceQueue, QueueTransaction
+import landed.log
+from landed.log import AggregateKey, DeviceQueue, QueueTransaction
 
 WEIR = AggregateKey(org=UUID(int=1), type=UUID(int=6), id=UUID(int=1))
 NOTED = 1
@@ -44,7 +43,7 @@ def show(queue: DeviceQueue) -> None:
 
 
 def sync(queue: DeviceQueue, url: str = "sqlite:///log.sqlite") -> None:
-    synced = queue.sync(lambda: landed.connect(url), timeout_s=30)
+    synced = queue.sync(lambda: landed.log.connect(url), timeout_s=30)
     print(f"{synced.landed} landed, {synced.left} left")
 
 

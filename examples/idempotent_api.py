@@ -16,8 +16,8 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 from landed import Key, Landed, Rejected
+from landed.effects import Contract
 from landed.fastapi import Capabilities, install, key_router
-from landed.idempotency import contract_from
 
 engine = create_engine("sqlite:///payments.sqlite")
 ACCOUNTS = {"Bearer 5ecret": "shop"}
@@ -73,7 +73,7 @@ async def main() -> None:
         await http.post("/idempotency-keys/invoice-482/tombstone")
         await send("invoice-482", 500)
         document = (await http.get("/.well-known/landed-api")).json()
-        contract = contract_from(document, source="http://bank, just read")
+        contract = Contract.from_document(document, source="http://bank, just read")
         print("a sender's contract:", contract.statuses)
     with engine.connect() as conn:
         count = conn.exec_driver_sql("SELECT count(*) FROM charges").scalar_one()

@@ -7,13 +7,15 @@ write the booking again under a new sequence number.
 """
 
 import asyncio
+from typing import NoReturn
 from uuid import UUID, uuid4
 
-import landed
-from landed.log import AggregateKey, Appended, Event
-from landed.log.commands import (
+import landed.log
+from landed.log import (
+    AggregateKey,
     Command,
     Done,
+    Event,
     NewEvent,
     Reject,
     SafeLoop,
@@ -54,13 +56,13 @@ def book(person: str, event_id: UUID) -> Command[str | None, str]:
 
 
 async def main() -> None:
-    log = await landed.connect("memory:")
+    log = await landed.log.connect("memory:")
     write = log.write
 
-    async def write_and_lose_response(*args: object, **options: object) -> Appended:
+    async def write_and_lose_response(*args: object, **options: object) -> NoReturn:
         log.write = write  # type: ignore[method-assign]  # only the first response is lost
         await write(*args, **options)  # type: ignore[arg-type]
-        raise landed.OutcomeUnknownError("timeout")
+        raise landed.log.OutcomeUnknownError("timeout")
 
     log.write = write_and_lose_response  # type: ignore[method-assign]
     loop = SafeLoop(log, identity=IDENTITY, domain=Theatre())

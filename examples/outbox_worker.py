@@ -8,12 +8,11 @@ already written row a new sequence, which the log would accept as a new event.
 
 import asyncio
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from uuid import UUID
 
-import landed
-from landed.log import AggregateKey, Log
-from landed.log.offline import SequencedWriter, WorkerFunction, assert_restart_stable, from_upstream
+import landed.log
+from landed.log import AggregateKey, Log, Sequence, SequencedWriter, assert_restart_stable
 
 ORDERS = AggregateKey(org=UUID(int=1), type=UUID(int=8), id=UUID(int=1))
 SERVICE = UUID("c0013700-0000-4000-8000-000000000008")  # a fixed value from your configuration
@@ -36,7 +35,7 @@ async def send_all(sql: sqlite3.Connection, log: Log) -> None:
     writer = SequencedWriter(log, client_id=SERVICE)
     for number, key, body in sql.execute("SELECT * FROM outbox ORDER BY id").fetchall():
         written = await writer.write(
-            ORDERS, 1, body.encode(), sequence=from_upstream(number), event_id=UUID(key)
+            ORDERS, 1, body.encode(), sequence=Sequence.from_upstream(number), event_id=UUID(key)
         )
         print(written.sequence, "landed" if written.version else "was there already")
         with sql:
@@ -45,7 +44,7 @@ async def send_all(sql: sqlite3.Connection, log: Log) -> None:
 
 async def main() -> None:
     sql = open_shop()
-    async with await landed.connect("memory:") as log:
+    async with await landed.log.connect("memory:") as log:
         backup = sql.execute("SELECT * FROM outbox").fetchall()
         await send_all(sql, log)
         with sql:  # simulate a crash before the rows were deleted
@@ -53,7 +52,7 @@ async def main() -> None:
         await send_all(sql, log)
 
     # Check the same relay with a kill at every possible point.
-    def make_state() -> Callable[[], WorkerFunction]:
+    def make_state() -> Callable[[], Callable[[Log], Awaitable[None]]]:
         fresh = open_shop()
         return lambda: lambda log: send_all(fresh, log)
 

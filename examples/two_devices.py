@@ -14,8 +14,7 @@ from uuid import UUID
 
 import landed
 import landed.log
-from landed.log import AggregateKey, Event, Log, Read
-from landed.log.offline import AsyncQueue
+from landed.log import AggregateKey, AsyncQueue, Event, Log, Read
 
 TRIP = AggregateKey(org=UUID(int=1), type=UUID(int=7), id=UUID(int=1))
 RENAMED, PACKED, UNPACKED = 1, 2, 3
@@ -81,7 +80,7 @@ async def main() -> None:
     folder = Path()
     ann = await AsyncQueue.open(folder / "ann.db")
     ben = await AsyncQueue.open(folder / "ben.db")
-    async with await landed.connect("memory:") as log, ann, ben:
+    async with await landed.log.connect("memory:") as log, ann, ben:
         rope = await edit(ann, PACKED, 1, item="rope")
         await ann.sync(log)  # both devices now go offline
         await edit(ann, RENAMED, 10, title="To the glacier")

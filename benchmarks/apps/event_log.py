@@ -8,7 +8,7 @@ from uuid import UUID, uuid4
 import asyncpg
 from benchmarks.apps.common import DATABASE_URL
 
-import landed
+import landed.log
 from landed.log import AggregateKey, Event, Write
 
 PAYLOAD = b"x" * 200
@@ -30,7 +30,7 @@ class Writers(ABC):
 class LandedWriters(Writers):
     async def open(self) -> None:
         url = os.environ.get("BENCH_LOG_URL", DATABASE_URL)
-        self.log, self.id = await landed.connect(url), uuid4()
+        self.log, self.id = await landed.log.connect(url), uuid4()
 
     async def append(self, aggregate: UUID, version: int) -> None:
         key = AggregateKey(self.id, self.id, aggregate)

@@ -20,13 +20,14 @@ from demo.accounts.settings import Settings
 from landed import LandedError
 from landed._internal.clock import Clock
 from landed._internal.instrumentation import EventCallback, ignore_event
-from landed.log.commands import Done, Fault, StateAt, Unavailable
+from landed.log import Done
+from landed.log.commands.models import Fault, StateAt, Unavailable
 from landed.log.errors import AggregateMissingError
 from tests.simulation.fleet.bank.decide import AccountResponse, command_of, response_of
 from tests.simulation.fleet.bank.domain import BankOrder, account_key
 
 if TYPE_CHECKING:
-    from landed.log.projections.postgres import PostgresProjection
+    from landed.log import PostgresProjection
 
 COMMENT_EVERY_S: Final = 15.0
 """The heartbeat interval of a live stream, which keeps proxies from closing it."""
@@ -44,7 +45,7 @@ class AccountService:
     """One replica of the service. It can end its live streams before the server stops.
 
     Args:
-        log: A URL for ``landed.connect``, or a function that opens a log.
+        log: A URL for ``landed.log.connect``, or a function that opens a log.
         settings: The replica's configuration.
         clock: The clock of an in-memory projection. Defaults to the system clock.
         on_event: Receives log events and metrics.
@@ -226,7 +227,7 @@ class AccountService:
 
 def _shared_states(settings: Settings, on_event: EventCallback) -> "PostgresProjection[int]":
     """Create the projection that all replicas share."""
-    from landed.log.projections.postgres import PostgresProjection  # optional: an extra
+    from landed.log import PostgresProjection  # optional: an extra
 
     assert settings.projection is not None
     return PostgresProjection(

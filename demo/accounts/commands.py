@@ -35,8 +35,9 @@ from demo.accounts.problems import (
     respond,
 )
 from landed._internal.idempotency_key import BadKeyError
-from landed.log.commands import Command, CommandOutcome, Done, ResponseSource, SafeLoop
-from landed.log.connect import connect
+from landed.log import Command, Done, SafeLoop
+from landed.log.commands.models import CommandOutcome, ResponseSource
+from landed.log.factory import connect
 from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.bank.domain import Accounts
 
@@ -59,7 +60,7 @@ class Commands:
     """One replica's command loop, and the mapping of its outcomes to HTTP responses.
 
     Args:
-        log: A URL for ``landed.connect``, or a function that opens a log.
+        log: A URL for ``landed.log.connect``, or a function that opens a log.
         settings: The replica's configuration.
         projection: The store of states. Defaults to an in-memory projection.
         clock: The clock of the in-memory projection. Defaults to the system clock.

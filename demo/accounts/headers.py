@@ -10,7 +10,7 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from landed._internal.idempotency_key import BadKeyError, key_text, parse_key_header
-from landed.log.commands import ServiceIdentity
+from landed.log import ServiceIdentity
 from landed.log.ids import EventId
 
 KEY_HEADER: Final = "idempotency-key"

@@ -9,7 +9,7 @@ from uuid import UUID
 import msgspec
 
 from landed.log.client.base import Log
-from landed.log.commands import StateAt
+from landed.log.commands.models import StateAt
 from landed.log.errors import TrimmedError
 from landed.log.model import Batch, Read, ReadFilters
 from tests.simulation.fleet.bank.domain import BankEventType, account_key, decode

@@ -12,16 +12,14 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from fastapi import Response
 
-from landed.log.commands import (
+from landed.log import CommandRejected, Done, Reject
+from landed.log.commands.models import (
     Applied,
     CommandOutcome,
-    CommandRejected,
     Conflicted,
-    Done,
     Fault,
     FaultKind,
     KeyReused,
-    Reject,
     Unavailable,
     Unresolved,
 )

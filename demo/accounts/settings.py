@@ -9,7 +9,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log.commands import RetryPolicy, ServiceIdentity
+from landed.log import RetryPolicy, ServiceIdentity
 from landed.log.commands.models import FINGERPRINT_VERSION
 from tests.simulation.fleet.bank.domain import ACCOUNT, ORG
 

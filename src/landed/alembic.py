@@ -18,7 +18,7 @@ from landed.db import migrations, scripts, tables
 from landed.db.types import SCHEMA
 from landed.idempotency.tables import metadata as key_metadata
 
-__all__ = ["include_name", "setup", "upgrade"]
+__all__ = ["include_name", "upgrade"]
 
 _LANDED_TABLES: Final = frozenset(
     table.name

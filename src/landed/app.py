@@ -587,7 +587,7 @@ class Landed:
         Args:
             name: Part of each message's identity and of the consumer group, so it must not change.
             url_or_reader: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/QUEUE``, ``nats://HOST/SUBJECT``, or your own
-                :class:`landed.inbox.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
+                :class:`landed.inbox.reader.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
             decode: For Avro, Protobuf or another format: a function of the :class:`landed.inbox.Message`
                 that returns its data. The other options and the handlers see the result. It is called
                 several times for a message, and not for one whose content type is JSON. If it raises,
@@ -649,7 +649,7 @@ class Landed:
             name: Stored with each message, so it must not change after deployment.
             url_or_sink: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/EXCHANGE``, ``nats://HOST/SUBJECT``, an HTTP URL
                 that receives CloudEvents signed as Standard Webhooks, or your own
-                :class:`landed.outbox.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
+                :class:`landed.outbox.sinks.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
             secret: The ``whsec_…`` signing secret for HTTP, or several during a rotation. By default,
                 ``STOCK_SECRET`` and ``STOCK_SECRET_OLD``.
             on_failure: What a message that cannot be delivered does to later messages with its key.
@@ -1026,7 +1026,7 @@ class Landed:
                 gets a 403. Without it, the dashboard is closed.
             only: Serve only ``"webhooks"`` or only the ``"dashboard"``, for example to keep the
                 dashboard on an internal port.
-            queues: Paths of ``landed.log.offline.DeviceQueue`` files on this machine. The dashboard
+            queues: Paths of ``landed.log.DeviceQueue`` files on this machine. The dashboard
                 lists their blocked events.
         """
         from landed.dashboard import Dashboard

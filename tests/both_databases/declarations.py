@@ -23,8 +23,6 @@ from landed.effects.contracts import (
     Fence,
     KeySupport,
     Lookup,
-    PayloadEquality,
-    SameKey,
     StatusMap,
 )
 from landed.effects.models import Success
@@ -42,7 +40,7 @@ from tests.both_databases.worker_lives import arrival, attempted
 ACME = Contract(
     source="tests",
     key=KeySupport(
-        same_key=SameKey.REPLAYS, payload_equality=PayloadEquality.REJECTED, retention_s=86_400.0
+        same_key="replays_first_result", payload_equality="rejects_difference", retention_s=86_400.0
     ),
     statuses=StatusMap(success=("200",), is_success_durable=True, rejections=("402",)),
     lookup=Lookup(lag_s=0.0),

@@ -34,7 +34,8 @@ from landed.inbox import receipts
 from landed.inbox.classification import TYPE_IGNORED
 from landed.ops import invariants, retention, timeline
 from landed.providers import Stripe
-from landed.testing import Harness, harness
+from landed.testing import harness
+from landed.testing.app_harness import Harness
 from landed.worker import tasks
 from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives

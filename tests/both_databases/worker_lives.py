@@ -26,8 +26,6 @@ from landed.effects.contracts import (
     Fence,
     KeySupport,
     Lookup,
-    PayloadEquality,
-    SameKey,
     StatusMap,
     Tombstone,
 )
@@ -45,7 +43,7 @@ API = "acme"
 
 REPLAYS = Contract(
     key=KeySupport(
-        same_key=SameKey.REPLAYS, payload_equality=PayloadEquality.REJECTED, retention_s=86_400.0
+        same_key="replays_first_result", payload_equality="rejects_difference", retention_s=86_400.0
     ),
     statuses=StatusMap(
         success=("200", "201"),

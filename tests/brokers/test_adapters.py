@@ -19,9 +19,9 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed, ReceivedEvent
 from landed._internal.clock import SystemClock
-from landed.outbox import Delivered, NotDelivered, OutgoingMessage, Unavailable, Undeliverable
+from landed.outbox import Delivered, OutgoingMessage
 from landed.providers.brokers import BATCH_SIZE, create_reader, create_sink
-from landed.testing import check_broker, check_broker_outage
+from landed.testing import check_broker
 from tests.support.broker_peers import Raw, cloudevent, peer_of
 from tests.support.brokers import free_ports
 
@@ -92,13 +92,13 @@ async def test_the_broker_adapter_passes_the_conformance_tests(broker, name):
 
 async def test_the_adapter_reports_an_unreachable_broker(broker, name):
     url = broker.url(name).replace(str(broker.port), str(free_ports(1)[0]))
-    await check_broker_outage(reader(url), sink(url))
+    await check_broker(reader(url), sink(url), is_down=True)
 
 
 async def test_a_missing_topic_or_queue_is_reported_as_a_broker_outage(broker, name):
     options = {"request_timeout_ms": 2000} if broker.kind == "kafka" else {}
     url = broker.url(name)
-    await check_broker_outage(reader(url, **options), sink(url, **options))
+    await check_broker(reader(url, **options), sink(url, **options), is_down=True)
 
 
 @pytest.mark.parametrize("is_acknowledging", [False, True])
@@ -121,7 +121,7 @@ async def test_the_reader_and_sink_detect_a_broker_killed_while_their_connection
             with pytest.raises(Exception):  # noqa: B017  # each client has its own
                 async for _ in batches:
                     pass
-            assert isinstance(await sending, Unavailable)
+            assert (await sending).kind == "unavailable"
         finally:
             await asyncio.to_thread(broker.start)
         while not isinstance(await opened.send(outgoing()), Delivered):
@@ -133,7 +133,7 @@ async def test_a_message_above_the_brokers_limit_is_undeliverable_and_delays_no_
         await peer.create(name)
     async with aclosing_sink(sink(broker.url(name))) as opened:
         too_large = outgoing(json.dumps("x" * (2 << 20)).encode())
-        assert isinstance(await opened.send(too_large), Undeliverable)
+        assert (await opened.send(too_large)).kind == "undeliverable"
         assert isinstance(await opened.send(outgoing()), Delivered)
 
 
@@ -146,8 +146,8 @@ async def test_tls_and_password_authentication_work_for_publishing_and_consuming
     option = {"tls" if broker.kind == "nats" else "ssl_context": context}
     start = "" if broker.kind == "rabbitmq" else "&start=earliest"
     with broker.secured():
-        assert isinstance(await send_one(url), Unavailable), "the certificate is not trusted"
-        assert isinstance(await send_one(url.replace("s3cret", "wrong"), **option), Unavailable)
+        assert (await send_one(url)).kind == "unavailable", "the certificate is not trusted"
+        assert (await send_one(url.replace("s3cret", "wrong"), **option)).kind == "unavailable"
         assert isinstance(await send_one(url, **option), Delivered)
         async with aclosing(reader(f"{url}?cafile={broker.ca}{start}").read("g")) as batches:
             while not (messages := (await anext(batches)).messages):
@@ -365,7 +365,7 @@ async def test_an_unroutable_rabbitmq_message_counts_as_delivered_only_with_unro
     broker, name
 ):
     url = broker.url("amq.topic")
-    assert isinstance(await send_one(url), NotDelivered)
+    assert (await send_one(url)).kind == "failed"
     assert isinstance(await send_one(f"{url}?unroutable=drop"), Delivered)
 
 

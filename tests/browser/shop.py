@@ -15,12 +15,12 @@ from fastapi import FastAPI, Request
 from sqlalchemy import create_engine, update
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Landed, Operator, connect
+from landed import Landed, Operator
 from landed.db.tables import tasks as task_rows
 from landed.effects.api import Api
+from landed.log import DeviceQueue, connect
 from landed.log.errors import InvalidWriteError
 from landed.log.ids import AggregateKey
-from landed.log.offline import DeviceQueue
 from landed.providers.services import Stripe
 from landed.worker.registry import ReceivedEvent
 from tests.support import serving

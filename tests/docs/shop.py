@@ -17,7 +17,8 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 import landed
 from landed.providers import Smtp, Stripe
-from landed.testing import Harness, harness
+from landed.testing import harness
+from landed.testing.app_harness import Harness
 
 
 class Base(DeclarativeBase):

@@ -13,12 +13,21 @@ import httpx
 import pytest
 from fastapi import FastAPI
 
-import landed
+import landed.log
 from landed import Key, Landed, aggregates
 from landed.aggregates import Store
 from landed.fastapi import install
-from landed.log import AggregateKey, Delete, DeletePart, Event, Read, Write, commands, offline
-from landed.log.commands import NewEvent, RetryPolicy, fingerprint
+from landed.log import (
+    AggregateKey,
+    Delete,
+    DeletePart,
+    Event,
+    NewEvent,
+    Read,
+    RetryPolicy,
+    Write,
+    fingerprint,
+)
 from tests.both_databases.aggregates.shop import Card, Redeemed, Shop, evolve_card, redeem
 from tests.docs.shop import IMPORTS, Redemption
 from tests.support import forked
@@ -44,7 +53,7 @@ async def stored_values(log) -> list[bytes]:
 
 
 async def test_the_aggregates_examples_run():
-    page = Page("docs/guides/aggregates.md", FastAPI=FastAPI, connect=landed.connect)
+    page = Page("docs/guides/aggregates.md", FastAPI=FastAPI, connect=landed.log.connect)
     page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
     await page.run("class Card")
     await page.run("import-7/3")
@@ -53,7 +62,7 @@ async def test_the_aggregates_examples_run():
     assert (page["payer"].state.cents, page["payee"].state.cents) == (4400, 100)
     await page["landed"].close()
     await asyncio.to_thread(  # see Page
-        lambda: page.run_sync("DeviceQueue.open(", DeviceQueue=offline.DeviceQueue)
+        lambda: page.run_sync("DeviceQueue.open(", DeviceQueue=landed.log.DeviceQueue)
     )
     await page.run("def post_redeem")
     transport = httpx.ASGITransport(page["app"])
@@ -129,7 +138,7 @@ async def test_the_log_server_url_example_runs():
 async def test_the_example_of_watching_the_log_for_events_runs():
     page = Page("docs/guides/engines.md", key=KEY)
     page.placeholders["    ..."] = "    break"
-    async with await landed.connect("memory:") as log:
+    async with await landed.log.connect("memory:") as log:
         await append(log, 19)
         await page.run("log.watch(", log=log)
     assert page["batch"].version == 18
@@ -138,10 +147,10 @@ async def test_the_example_of_watching_the_log_for_events_runs():
 async def test_the_examples_of_changing_a_log_by_hand_and_following_its_feed_run(capsys):
     page = Page("docs/guides/engines.md", key=KEY)
     page.placeholders["after = changes.next_after"] = "break"
-    async with await landed.connect("sqlite:///log.db") as log:
+    async with await landed.log.connect("sqlite:///log.db") as log:
         await append(log, 3)
     await page.run("log.trim(")
-    async with await landed.connect("sqlite:///log.db") as log:
+    async with await landed.log.connect("sqlite:///log.db") as log:
         details = await log.details(KEY)
         await page.run("log.feed(", log=log)
     assert details.is_deleted
@@ -152,14 +161,14 @@ async def test_the_statements_that_query_check_and_back_up_a_sqlite_log_run(tmp_
     monkeypatch.chdir(tmp_path)
     text = (ROOT / "docs/guides/engines.md").read_text("utf-8")
     query, check, back_up = re.findall(r"```sql\n(.*?)```", text, re.DOTALL)
-    async with await landed.connect("sqlite:///log.db") as log:
+    async with await landed.log.connect("sqlite:///log.db") as log:
         await append(log, 3)
         with closing(sqlite3.connect("log.db")) as db:
             assert [row[:2] for row in db.execute(query)] == [(KEY.id.hex.upper(), 3)]
             assert db.execute(check).fetchall() == [("ok",)]
             db.execute(back_up)
         original = await log.info()
-    async with await landed.connect("sqlite:///backup.db") as backup:
+    async with await landed.log.connect("sqlite:///backup.db") as backup:
         assert await backup.info() == original
         assert await stored_values(backup) == [b"tea"] * 3
 
@@ -168,7 +177,7 @@ async def stock_page(log) -> Page:
     def change_fingerprint(type_major, id, count):
         return fingerprint("change", ("type", type_major), ("item", id), ("count", count))
 
-    names = {name: getattr(commands, name) for name in commands.__all__}
+    names = {name: getattr(landed.log, name) for name in landed.log.__all__}
     page = Page("docs/guides/more-control.md", **names, SIGNS={1: 1}, log=log, key=KEY)
     await page.run(
         "class Stock", count_of=lambda one: int(one.value), change_fingerprint=change_fingerprint
@@ -186,7 +195,7 @@ async def stock_page(log) -> Page:
 
 
 async def test_the_example_of_running_a_command_directly_on_the_event_log_stores_its_event():
-    async with await landed.connect("memory:") as log:
+    async with await landed.log.connect("memory:") as log:
         assert (await stock_page(log))["outcome"].result == 3
         assert await stored_values(log) == [b"3"]
 
@@ -231,13 +240,13 @@ def test_the_offline_queue_example_runs():
 
 def test_the_example_of_abandoning_a_rejected_event_unblocks_its_aggregate(capsys):
     async def open_log_with_deleted_aggregate():
-        log = await landed.connect("memory:")
+        log = await landed.log.connect("memory:")
         await append(log, 1)
         await log.delete(Delete(CLIENT, (DeletePart(KEY, 1, False, False),)))
         return log
 
     page = Page("docs/guides/offline.md")
-    with offline.DeviceQueue.open("field-notes.db") as queue:
+    with landed.log.DeviceQueue.open("field-notes.db") as queue:
         queue.enqueue(KEY, 1, b"a heron")
         queue.sync(open_log_with_deleted_aggregate, timeout_s=60)
         page.run_sync("queue.abandon(", queue=queue)
@@ -248,8 +257,8 @@ def test_the_example_of_abandoning_a_rejected_event_unblocks_its_aggregate(capsy
 async def test_the_example_of_syncing_an_offline_queue_continuously_delivers_a_queued_event():
     page = Page("docs/guides/offline.md", asyncio=asyncio)
     async with (
-        await landed.connect("memory:") as log,
-        await offline.AsyncQueue.open("q.db") as queue,
+        await landed.log.connect("memory:") as log,
+        await landed.log.AsyncQueue.open("q.db") as queue,
     ):
         await queue.enqueue(KEY, 1, b"a heron")
         await page.run("sync_forever", queue=queue, log=log)
@@ -263,10 +272,10 @@ async def test_the_offline_guides_examples_of_choosing_a_client_sequence_run():
     class Row(dict):
         id = 4
 
-    names = {name: getattr(offline, name) for name in offline.__all__}
+    names = {name: getattr(landed.log, name) for name in landed.log.__all__}
     page = Page("docs/guides/offline.md", **names, row=Row(client_seq=4), key=KEY)
-    page.placeholders["await from_stream"] = "sequence = await from_stream"
-    async with await landed.connect("memory:") as log:
+    page.placeholders["await Sequence.from_stream"] = "sequence = await Sequence.from_stream"
+    async with await landed.log.connect("memory:") as log:
         await append(log, 3)
         await page.run("from_upstream(", log=log, client_id=CLIENT, event_id=UUID(int=5))
     assert page["sequence"].number == 4

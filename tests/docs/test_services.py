@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from landed.outbox import OutgoingMessage, Unavailable
+from landed.outbox import OutgoingMessage
 from tests.docs.shop import Order
 from tests.support.pages import Page
 
@@ -76,7 +76,7 @@ async def test_a_message_passes_through_sqs_and_is_handled_once(shop):
                 await page["stock"].publish(db, "order.placed", {"order": order}, key="tea")
         await asyncio.wait_for(is_done.wait(), 60)
     assert handled == [1, 2, 3]
-    assert isinstance(page["SqsSink"](f"{url}-missing").send(first), Unavailable)
+    assert page["SqsSink"](f"{url}-missing").send(first).kind == "unavailable"
     sqs.close()
 
 
@@ -89,7 +89,7 @@ async def test_the_sqs_adapters_pass_the_conformance_tests(monkeypatch):
         monkeypatch.setenv("AWS_ENDPOINT_URL", f"http://127.0.0.1:{closed.getsockname()[1]}")
         unreachable = load_sqs()
         await Page("docs/guides/brokers.md").run(
-            "check_broker_outage(",
+            "is_down=True",
             reader=working["SqsReader"](url),
             sink=working["SqsSink"](url),
             unreachable_reader=unreachable["SqsReader"](url),

@@ -12,10 +12,10 @@ import random
 import sys
 from uuid import UUID
 
+from landed.log import AsyncQueue
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool import Pool
 from landed.log.ids import AggregateKey
-from landed.log.offline import AsyncQueue, QueueLimits, SendingPolicy
 
 KEYS = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=n)) for n in range(3)]
 
@@ -24,10 +24,10 @@ async def main(store: str, port: int, seed: int) -> None:
     rng = random.Random(seed)
     queue = await AsyncQueue.open(
         store,
-        limits=QueueLimits(
-            run_events_max=rng.choice((1, 3, 50)), synced_events_max=rng.choice((0, 50))
-        ),
-        policy=SendingPolicy(backoff_first_s=0.01, backoff_max_s=0.1),
+        run_events_max=rng.choice((1, 3, 50)),
+        synced_events_max=rng.choice((0, 50)),
+        backoff_first_s=0.01,
+        backoff_max_s=0.1,
         rng=rng,
     )
     os.write(1, f"client {queue.client_id}\n".encode())

@@ -14,11 +14,12 @@ from contextlib import ExitStack, suppress
 from enum import Enum, auto
 from typing import Any, NamedTuple
 
-from landed import Key, OutcomeUnknownError, Problem, Rejected
+from landed import Key, Problem, Rejected
 from landed.aggregates import commands, states
 from landed.aggregates.model import RECEIPT
 from landed.aggregates.store import Store
-from landed.log import Appended, Log, LogRejectedError, Write
+from landed.log import Log, LogRejectedError, OutcomeUnknownError, Write
+from landed.log.model import Appended
 from tests.both_databases.aggregates.shop import (
     Card,
     Issued,

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 import pytest
 
-import landed
+import landed.log
 from landed._internal.sockets import client_context
 from landed.log.limits import MIB, Limits
 from landed.log.model import Appended, Read
@@ -144,7 +144,7 @@ async def test_the_log_server_disconnects_attackers_and_keeps_serving_other_clie
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     url = f"landed+tls://127.0.0.1:{door.serving.port}"
-    async with await landed.connect(url, tls_ca=str(door.ca), api_key=KEY) as log:
+    async with await landed.log.connect(url, tls_ca=str(door.ca), api_key=KEY) as log:
         await log.write(write(1))
         began = time.monotonic()
         door = door._replace(turns=asyncio.Semaphore(32))

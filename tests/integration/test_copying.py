@@ -16,7 +16,7 @@ import pytest
 
 from landed._internal.clock import SystemClock
 from landed.cli import app as door
-from landed.log.connect import open_engine
+from landed.log.factory import open_engine
 from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
 from landed.log.model import Details, GetDetails, SequenceTaken, Write

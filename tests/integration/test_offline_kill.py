@@ -15,9 +15,8 @@ from uuid import UUID
 
 import pytest
 
-from landed import connect
+from landed.log import DeviceQueue, connect
 from landed.log.ids import AggregateKey
-from landed.log.offline import DeviceQueue
 from tests.integration.audit import audit
 from tests.integration.process import Serving
 from tests.support import forked
@@ -141,7 +140,7 @@ def test_saved_offline_events_commit_once_despite_fifty_kills_of_the_device_proc
 
 def test_a_second_process_cannot_open_an_offline_queue_that_is_in_use(tmp_path: Path) -> None:
     store = tmp_path / "queue.db"
-    script = f"from landed.log.offline import DeviceQueue; DeviceQueue.open({str(store)!r}).close()"
+    script = f"from landed.log import DeviceQueue; DeviceQueue.open({str(store)!r}).close()"
 
     def open_elsewhere() -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-c", script]

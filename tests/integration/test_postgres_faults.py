@@ -16,7 +16,7 @@ import psycopg
 import pytest
 from psycopg import sql
 
-import landed
+import landed.log
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
 from landed.log.client.embedded import EmbeddedLog
@@ -173,7 +173,7 @@ async def test_connecting_to_an_unusable_database_raises_a_one_line_error(
     postgres_place: LogDatabase, options: dict[str, str], output: str
 ) -> None:
     with pytest.raises(StorageError, match=output) as raised:
-        await landed.connect(postgres_place.url(**options))
+        await landed.log.connect(postgres_place.url(**options))
     assert "\n" not in str(raised.value)
     assert raised.value.is_outcome_known
 
@@ -191,7 +191,7 @@ async def test_a_wrong_database_password_raises_an_error_that_omits_the_password
 
             async def is_refused() -> bool:
                 try:
-                    await (await landed.connect(url)).close()
+                    await (await landed.log.connect(url)).close()
                 except StorageError as error:
                     return "password authentication failed" in str(error) and "hunter2" not in str(
                         error
@@ -200,7 +200,7 @@ async def test_a_wrong_database_password_raises_an_error_that_omits_the_password
 
             await until(is_refused)
             monkeypatch.setenv("PGPASSWORD", "right")
-            await (await landed.connect(url)).close()
+            await (await landed.log.connect(url)).close()
         finally:
             rules.write_text(before)
             monkeypatch.delenv("PGPASSWORD")
@@ -216,7 +216,7 @@ async def test_connecting_to_a_postgres_log_without_a_required_privilege_raises_
             StorageError, match="the role lacks a privilege: permission denied for database"
         ),
     ):
-        await landed.connect(url)
+        await landed.log.connect(url)
 
 
 async def test_a_write_by_a_read_only_role_is_rejected_with_instructions_to_grant_privileges(
@@ -247,7 +247,7 @@ async def test_connecting_to_postgres_older_than_14_raises(
     with pytest.raises(
         ConfigurationError, match=r"PostgreSQL 13 is too old\. Use version 14 or newer"
     ):
-        await landed.connect(postgres_place.new_log())
+        await landed.log.connect(postgres_place.new_log())
 
 
 async def test_connecting_to_a_read_only_postgres_server_raises(
@@ -258,7 +258,7 @@ async def test_connecting_to_a_read_only_postgres_server_raises(
         role(postgres_place, "readonly", setting) as url,
         pytest.raises(ConfigurationError, match="is read-only"),
     ):
-        await landed.connect(url)
+        await landed.log.connect(url)
 
 
 async def test_connecting_to_a_log_schema_from_a_newer_landed_version_raises(
@@ -268,7 +268,7 @@ async def test_connecting_to_a_log_schema_from_a_newer_landed_version_raises(
     async with opened(url):
         query_server(url, "INSERT INTO landed.landed_schema (part, number) VALUES ('log', 99)")
     with pytest.raises(IncompatibleStorageError, match="schema 99, from a newer version"):
-        await landed.connect(url)
+        await landed.log.connect(url)
 
 
 # --- what an acknowledgement is worth
@@ -282,9 +282,9 @@ async def test_connecting_to_postgres_with_fsync_off_requires_accept_data_loss(
         with pytest.raises(
             ConfigurationError, match=r"fsync=off\)\. Change these settings, or pass --accept"
         ):
-            await landed.connect(url)
+            await landed.log.connect(url)
         facts: list[Any] = []
-        log = await landed.connect(
+        log = await landed.log.connect(
             url, accept_data_loss="true", on_event=lambda name, fields: facts.append((name, fields))
         )
         await log.close()
@@ -308,8 +308,8 @@ async def test_the_postgres_log_upgrades_synchronous_commit_local_to_on_and_reje
                 assert errors[0].endswith(f"it is {chosen}")
     with role(postgres_place, "lossy", "ALTER ROLE lossy SET synchronous_commit = off") as url:
         with pytest.raises(ConfigurationError, match="synchronous_commit=off"):
-            await landed.connect(url)
-        await (await landed.connect(f"{url}&accept_data_loss=true")).close()
+            await landed.log.connect(url)
+        await (await landed.log.connect(f"{url}&accept_data_loss=true")).close()
 
 
 def test_the_postgres_logs_durability_message_depends_on_the_fsync_and_standby_settings() -> None:

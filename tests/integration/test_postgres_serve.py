@@ -1,4 +1,4 @@
-"""``landed log serve`` and ``landed.connect`` on PostgreSQL."""
+"""``landed log serve`` and ``landed.log.connect`` on PostgreSQL."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 import pytest
 
-import landed
+import landed.log
 from landed._internal.errors import ConfigurationError
 from landed.log.errors import SequenceTakenError
 from landed.log.model import FeedRead, Read
@@ -23,9 +23,9 @@ async def test_two_log_servers_and_an_embedded_client_share_one_postgres_log(
     with Serving(url) as first, Serving(url) as second:
         servers = [first, second]
         async with (
-            await landed.connect(f"landed://127.0.0.1:{servers[0].port}") as one,
-            await landed.connect(f"landed://127.0.0.1:{servers[1].port}") as two,
-            await landed.connect(url, feed_poll_s=0.01) as here,
+            await landed.log.connect(f"landed://127.0.0.1:{servers[0].port}") as one,
+            await landed.log.connect(f"landed://127.0.0.1:{servers[1].port}") as two,
+            await landed.log.connect(url, feed_poll_s=0.01) as here,
         ):
             assert (await one.info()).log_id == (await here.info()).log_id
             for seq in range(1, 10, 3):
@@ -60,8 +60,8 @@ async def test_postgres_url_options_are_validated_and_applied(postgres_place: Lo
     url = postgres_place.new_log()
     for wrong in ("nonsense=1", "lock_wait_s=soon", "accept_data_loss=perhaps"):
         with pytest.raises(ConfigurationError):
-            await landed.connect(f"{url}&{wrong}")
-    async with await landed.connect(
+            await landed.log.connect(f"{url}&{wrong}")
+    async with await landed.log.connect(
         f"{url}&lock_wait_s=0.5&application_name={quote('a shop')}"
     ) as log:
         assert (await log.write(write(key(), 1))).versions == (1,)

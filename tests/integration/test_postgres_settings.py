@@ -8,10 +8,10 @@ from typing import Any
 import psycopg
 import pytest
 
-import landed
+import landed.log
 from landed._internal.errors import ConfigurationError
+from landed.log import PostgresProjection
 from landed.log.model import Appended, FeedPage, FeedRead, NotLoaded, Page, Read
-from landed.log.projections.postgres import PostgresProjection
 from landed.log.storage.interface import submit_request
 from landed.log.storage.postgres.commit import BEGIN, DEAD, LOAD, LOCK, SETTINGS, TRY_LOCK, WRITE
 from landed.log.storage.postgres.sessions import BoundStatement, Statement, StatementPipeline
@@ -106,7 +106,7 @@ async def test_opening_a_postgres_log_without_a_table_privilege_raises_with_the_
     )
     with role(postgres_place, "reporter", *allowed, log=url) as limited:
         with pytest.raises(ConfigurationError, match=r"lacks privileges\. Run: GRANT") as rejected:
-            await landed.connect(limited)
+            await landed.log.connect(limited)
         query_server(url, str(rejected.value).partition("Run: ")[2])
         async with opened(limited) as engine:
             assert await submit_request(engine, write(key(), 2)) == Appended((2,))

@@ -14,7 +14,8 @@ from contextlib import ExitStack
 import pytest
 from sqlalchemy import select
 
-from landed import Key, connect
+from landed import Key
+from landed.log import connect
 from landed.log.model import FeedRead
 from tests.integration.process import Serving
 from tests.integration.projected_purses import create, lines, transfer

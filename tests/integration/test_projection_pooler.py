@@ -10,7 +10,7 @@ import psycopg
 import pytest
 
 from landed._internal.errors import ConfigurationError
-from landed.log.projections.postgres import PostgresProjection
+from landed.log import PostgresProjection
 from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
 from tests.support.logs_on_postgres import LogDatabase
 from tests.unit.aggregates.projections.test_port import CLIENT, look, met, step

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-import landed
+import landed.log
 from landed.log import Log
 from landed.log.errors import ConnectionLostError, IdentityRejectedError
 from tests.integration.process import Serving, run_to_end
@@ -61,7 +61,7 @@ async def test_the_log_server_reloads_tls_certificates_and_api_keys_without_a_re
     ]
     with Serving("memory:", *flags) as serving:
         url = f"landed+tls://127.0.0.1:{serving.port}"
-        async with await landed.connect(url, tls_ca=str(old.ca), api_key=api_key) as log:
+        async with await landed.log.connect(url, tls_ca=str(old.ca), api_key=api_key) as log:
             await log.write(write(1, 1))
             certificate.write_bytes(new.issue("renewed.example").read_bytes())
             context = ssl.create_default_context(cafile=str(new.ca))
@@ -69,7 +69,7 @@ async def test_the_log_server_reloads_tls_certificates_and_api_keys_without_a_re
                 while not await is_trusted(serving.port, context):
                     await asyncio.sleep(0.1)
             assert (await log.write(write(2, 1))).versions == (1,), "who is connected stays so"
-        async with await landed.connect(url, tls_ca=str(new.ca), api_key=api_key) as log:
+        async with await landed.log.connect(url, tls_ca=str(new.ca), api_key=api_key) as log:
             await log.write(write(3, 1))
             callers.write_text("")
             new_key(callers, "another")

@@ -21,10 +21,10 @@ from typing import Any
 
 import pytest
 
-from landed import Rejected, connect
+from landed import Rejected
 from landed.aggregates import Loaded
 from landed.aggregates.model import EVENT, RECEIPT
-from landed.log import Event, FeedRead, Log, LogRejectedError, Write
+from landed.log import Event, FeedRead, Log, LogRejectedError, Write, connect
 from tests.both_databases.aggregates import shop
 from tests.integration.process import Serving
 from tests.integration.shop_replica import BUGS, COMMANDS, Fate, Request

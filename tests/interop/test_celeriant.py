@@ -15,9 +15,8 @@ import httpx
 import pytest
 
 from demo.accounts import AccountService, Settings
-from landed import connect
 from landed._internal.errors import NotSentError
-from landed.log.commands import ServiceIdentity
+from landed.log import ServiceIdentity, connect
 from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from landed.log.commands import catch_up as catching_up
 from landed.log.commands.models import RetryPolicy
-from landed.log.projections import MemoryProjection
 from landed.log.projections import base as fold
+from landed.log.projections.memory import MemoryProjection
 from tests.mutations.hunt_in_fleets import FLEET
 from tests.mutations.mutation import Half, Mutation, Swap, mutation
 from tests.support.simulated.event_loop import sim_loop, this_host

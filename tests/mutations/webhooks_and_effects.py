@@ -31,7 +31,7 @@ from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
 from landed.ops import erasure, incident_text, releases, resolution
 from landed.ops.replays import retained
 from landed.outbox.publisher import Publisher
-from landed.outbox.sinks import Delivered, NotDelivered
+from landed.outbox.sinks import Delivered
 from landed.outbox.topic import Topic
 from landed.worker import handlers, incidents, jobs, limits, queue, tasks, transactions
 from landed.worker.dispatcher import QueueRunner
@@ -319,7 +319,7 @@ def delivered_without_proof(swap: Swap) -> None:
 
     async def believing(self: Any, row: Any) -> Any:
         result, trace = await attempt(self, row)
-        return Delivered({}) if isinstance(result, NotDelivered) else result, trace
+        return Delivered({}) if getattr(result, "kind", None) == "failed" else result, trace
 
     swap(Publisher, "_attempt", believing)
 

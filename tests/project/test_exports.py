@@ -11,6 +11,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
+from tools.docs.related import related_types
+
 from tests.project.test_public_api import PUBLIC_MODULES, is_from_landed
 
 ROOT = Path(__file__).parents[2]
@@ -20,6 +22,7 @@ EXPORTS = [
     for name in import_module(module).__all__
 ]
 NAMES = {name for name, _ in EXPORTS}
+RELATED = [value for module in PUBLIC_MODULES for value in related_types(module).values()]
 UNWRAP = ("fget", "func", "__func__")  # property, cached_property, classmethod
 
 
@@ -68,23 +71,39 @@ def find_named_exceptions() -> set[str]:
     defined = re.findall(
         r"^class (\w+)\([^)]*(?:Error|Exception|Problem|Rejected)\b", source, re.MULTILINE
     )
-    docstrings = [part.__doc__ or "" for _, value in EXPORTS for part in walk_public_parts(value)]
+    values = [*(value for _, value in EXPORTS), *RELATED]
+    docstrings = [part.__doc__ or "" for value in values for part in walk_public_parts(value)]
     return set(defined) & (find_words(" ".join(docstrings)) | find_documented_words())
 
 
-def test_every_exception_that_the_documentation_names_is_exported() -> None:
-    assert {"PayloadMismatchError", "Crash"} <= find_named_exceptions()
-    assert find_named_exceptions() - NAMES == set()
+def test_at_most_120_names_are_exported_and_each_from_one_module() -> None:
+    assert len(EXPORTS) <= 120
+    assert len({*EXPORTS, *((one.__name__, one) for one in RELATED)}) == len(EXPORTS) + len(RELATED)
 
 
-def test_the_base_classes_of_exported_exceptions_are_exported() -> None:
-    classes = [value for _, value in EXPORTS if inspect.isclass(value)]
-    bases = {base for each in classes if issubclass(each, BaseException) for base in each.__mro__}
-    assert {base.__name__ for base in filter(is_from_landed, bases)} - NAMES == set()
+def test_every_exception_that_the_documentation_names_is_in_the_reference() -> None:
+    assert {"PayloadMismatchError", "TenantError"} <= find_named_exceptions()
+    assert find_named_exceptions() - NAMES - {one.__name__ for one in RELATED} == set()
+
+
+def test_guides_and_examples_import_only_exported_names() -> None:
+    pages = [page for page in (ROOT / "docs").rglob("*.md") if "development" not in page.parts]
+    paths = [ROOT / "README.md", *pages, *(ROOT / "examples").rglob("*.py")]
+    imported = {
+        (module, name)
+        for path in paths
+        for module, names in re.findall(
+            r"from (landed[\w.]*) import (\([^)]*\)|[\w, ]+)", path.read_text("utf-8")
+        )
+        for name in find_words(re.sub(r" as \w+", "", names))
+    }
+    exported = {(one, name) for one in PUBLIC_MODULES for name in import_module(one).__all__}
+    assert ("landed", "Landed") in imported
+    assert imported - exported == set()
 
 
 def test_every_export_is_used_by_a_public_signature_a_guide_or_an_example() -> None:
-    used = {"__version__"} | find_documented_words() | find_named_exceptions()
-    for name, value in EXPORTS:
+    used = find_documented_words() | find_named_exceptions()
+    for name, value in [*EXPORTS, *((one.__name__, one) for one in RELATED)]:
         used |= find_words(read_signature(value)) - {name}
     assert NAMES - used == set()

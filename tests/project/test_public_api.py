@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 import sqlalchemy
+from tools.docs.related import related_types
 
 import landed
 from landed.cli.app import app, run
@@ -27,20 +28,16 @@ from landed.ops import metrics as app_metrics
 PUBLIC_MODULES = (
     "landed",
     "landed.aggregates",
-    "landed.log.commands",
+    "landed.alembic",
     "landed.django",
+    "landed.effects",
     "landed.fastapi",
     "landed.flask",
-    "landed.idempotency",
-    "landed.log",
-    "landed.log.offline",
-    "landed.log.projections.postgres",
-    "landed.providers",
-    "landed.outbox",
-    "landed.testing",
-    "landed.effects",
     "landed.inbox",
-    "landed.worker",
+    "landed.log",
+    "landed.outbox",
+    "landed.providers",
+    "landed.testing",
 )
 SNAPSHOT = Path(__file__).with_name("public_api.txt")
 
@@ -91,16 +88,13 @@ def python_names() -> Iterator[str]:
         for module in PUBLIC_MODULES
         for name in import_module(module).__all__
     }
-    first_names = {id(value): name for name, value in reversed(values.items())}
+    for module in PUBLIC_MODULES:
+        values |= related_types(module)
+    documented = {id(value): name for name, value in values.items()}
     for name, value in values.items():
-        if not (inspect.isclass(value) or inspect.isfunction(value)) or not is_from_landed(value):
-            yield name
-        elif first_names[id(value)] != name:
-            yield f"{name} = {first_names[id(value)]}"
-        else:
-            yield name + ("" if isinstance(value, enum.EnumType) else parameters(value))
-            if inspect.isclass(value):
-                yield from (f"{name}.{member}" for member in members(value, first_names))
+        yield name + ("" if isinstance(value, enum.EnumType) else parameters(value))
+        if inspect.isclass(value):
+            yield from (f"{name}.{member}" for member in members(value, documented))
 
 
 def commands(command: Any, path: str) -> Iterator[str]:

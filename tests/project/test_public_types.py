@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import dataclasses
 import inspect
-from pathlib import Path
+from importlib import import_module
 from types import ModuleType
 
 import pytest
@@ -13,34 +13,21 @@ import pytest
 import landed
 import landed.log
 from landed.worker.jobs import Enqueued
+from tests.project.test_public_api import PUBLIC_MODULES
 
 
-def test_the_top_level_package_shares_only_two_exception_exports_with_landed_log() -> None:
-    """Guards against types of the log beside names that look like them: ``Event`` and ``event``."""
-    assert set(landed.log.__all__) & set(landed.__all__) == {
-        "Batch",
-        "NotSentError",
-        "OutcomeUnknownError",
-    }
-
-
-def test_every_public_name_exists_and_is_visible_to_type_checkers() -> None:
+@pytest.mark.parametrize("name", PUBLIC_MODULES)
+def test_every_public_name_exists_and_is_visible_to_type_checkers(name: str) -> None:
     """Guards against a name that works and that editors underline, or the other way round."""
-    tree = ast.parse(Path(landed.__file__).read_text())
-    imports = [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
-    known = {alias.name for node in imports for alias in node.names}
-    assert set(landed.__all__) - known == {"__version__"}
-    assert [] == [name for name in landed.__all__ if not hasattr(landed, name)]
+    module = import_module(name)
+    known = {getattr(node, "name", None) for node in ast.walk(ast.parse(inspect.getsource(module)))}
+    assert set(module.__all__) <= known
+    assert [] == [name for name in module.__all__ if not hasattr(module, name)]
 
 
 @pytest.mark.parametrize(
     ("module", "name"),
-    [
-        (module, name)
-        for module in (landed, landed.log)
-        for name in module.__all__
-        if name not in {"__version__", "ANY"}
-    ],
+    [(module, name) for module in (landed, landed.log) for name in module.__all__],
 )
 def test_every_public_name_has_a_docstring(module: ModuleType, name: str) -> None:
     """Guards against the docstring that a dataclass makes for itself, and against none."""

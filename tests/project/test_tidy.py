@@ -107,7 +107,7 @@ def test_the_bare_install_opens_a_log_without_optional_libraries() -> None:
         "import landed, landed.log.commands, landed.log.server, landed.log.client.pool, landed.cli\n"
         "import asyncio\n"
         "async def main():\n"
-        "    log = await landed.connect('memory:')\n"
+        "    log = await landed.log.connect('memory:')\n"
         "    await log.close()\n"
         "asyncio.run(main())\n"
     )

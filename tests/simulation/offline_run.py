@@ -15,13 +15,15 @@ from uuid import UUID
 
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import ignore_event
+from landed.log import AsyncQueue
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool import Pool
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
 from landed.log.model import Event, Read
-from landed.log.offline import AsyncQueue, Blocked, QueueLimits, SendingPolicy, Synced
+from landed.log.offline.models import Blocked, QueueLimits
+from landed.log.offline.sender import Synced
 from landed.log.offline.store import QueueStore
 from landed.log.server.listener import serve
 from landed.log.storage.group_commit.writer import GroupCommitWriter
@@ -73,8 +75,6 @@ class Device:
             run_events_max=rng.choice((1, 2, 3, 100)),
             run_bytes_max=rng.choice((8, 100, 10_000)),
             synced_events_max=rng.choice((0, 2, 100)),
-        )
-        self._policy = SendingPolicy(
             attempt_timeout_s=rng.choice((0.05, 0.5, 5.0)),
             backoff_first_s=rng.choice((0.05, 0.5)),
             backoff_max_s=rng.choice((3.0, 60.0)),
@@ -93,7 +93,7 @@ class Device:
                 limits=self._limits,
                 client_id=self.saying.client_id,
             )
-            self.queue = AsyncQueue(store, policy=self._policy, rng=rng, on_event=self._on_event)
+            self.queue = AsyncQueue(store, rng=rng, on_event=self._on_event)
             options = PoolOptions(addresses=(ADDRESS,), pipeline_depth=self._depth)
             self.pool = Pool(options, jitter=rng, on_event=ignore_event)
 

@@ -4,12 +4,13 @@ import asyncio
 from random import Random
 from uuid import UUID
 
+from landed.log import Done, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.commands import Done, ResponseSource, RetryPolicy, SafeLoop, ServiceIdentity
+from landed.log.commands.models import ResponseSource
 from landed.log.ids import EventId
 from landed.log.limits import Limits
 from landed.log.model import Appended, Event, Page, Read, Write
-from landed.log.projections import MemoryProjection
+from landed.log.projections.memory import MemoryProjection
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import submit_request
 from landed.log.storage.memory import MemoryStore, open_memory

@@ -13,7 +13,7 @@ from landed.log.commands import steps
 from landed.log.commands.transitions import Step, StepResult
 from landed.log.model import SequenceInFlight, SequenceTaken
 from landed.log.model.requests import ANY
-from landed.log.projections import MemoryProjection
+from landed.log.projections.memory import MemoryProjection
 from landed.log.storage.group_commit import writer
 from landed.log.storage.memory import MemoryStore
 from tests.simulation.fleet.explore import explore

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple, TypeVar, cast
 
-from landed.log.commands import Applied, CommandOutcome
+from landed.log.commands.models import Applied, CommandOutcome
 from landed.log.commands.transitions import Step
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import NEVER, Appended, Head, Lifecycle, Rejection, Unknown, VersionConflict

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from landed.log.commands import Applied, Conflicted, Done, Unavailable, Unresolved
+from landed.log import Done
+from landed.log.commands.models import Applied, Conflicted, Unavailable, Unresolved
 from tests.small_worlds.moving import Move
 from tests.small_worlds.stepping import batches_of
 

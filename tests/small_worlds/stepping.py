@@ -11,27 +11,21 @@ from typing import Any, Final, Generic, NamedTuple, TypeVar
 from uuid import UUID
 
 from landed._internal.instrumentation import ignore_event
+from landed.log import Accept, Command, NewEvent, RetryPolicy, ServiceIdentity
 from landed.log.client.base import LogInfo
-from landed.log.commands import (
-    Accept,
-    Command,
-    CommandOutcome,
-    NewEvent,
-    RetryPolicy,
-    ServiceIdentity,
-)
 from landed.log.commands import loop as write_loop
 from landed.log.commands import steps as write_steps
 from landed.log.commands.catch_up import CatchUpReader, KnownLog
 from landed.log.commands.locks import AggregateLocks
+from landed.log.commands.models import CommandOutcome
 from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import TRANSITIONS, End, NextSequence, Step, StepResult
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
 from landed.log.model import Appended, Batch, Details, Event, LogResponse, Page, Read, Write
 from landed.log.model.requests import select
-from landed.log.projections import MemoryProjection, OwnWrites
-from landed.log.projections.base import Advance, ResultEntry
+from landed.log.projections.base import Advance, OwnWrites, ResultEntry
+from landed.log.projections.memory import MemoryProjection
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import Operation
 from landed.testing.app_harness import ManualClock

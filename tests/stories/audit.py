@@ -7,8 +7,9 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
+from landed.log import Done
 from landed.log.client.base import Log
-from landed.log.commands import Applied, CommandOutcome, Done, Fault, ResponseSource, StateAt
+from landed.log.commands.models import Applied, CommandOutcome, Fault, ResponseSource, StateAt
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.ids import ClientId
 from landed.log.model import Batch, Read, ReadFilters

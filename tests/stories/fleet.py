@@ -15,22 +15,14 @@ from typing import Any
 from uuid import NAMESPACE_OID, UUID, uuid5
 
 from landed._internal.clock import Clock
+from landed.log import Done, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.commands import (
-    Applied,
-    CommandOutcome,
-    Done,
-    ResponseSource,
-    RetryPolicy,
-    SafeLoop,
-    ServiceIdentity,
-    Unresolved,
-)
+from landed.log.commands.models import Applied, CommandOutcome, ResponseSource, Unresolved
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.limits import Limits
 from landed.log.model import ANY, Batch, Delete, DeletePart, Event, Read, ReadFilters, Trim, Write
-from landed.log.projections import Advance, MemoryProjection
-from landed.log.projections.base import Domain, Projection
+from landed.log.projections.base import Advance, Domain, Projection
+from landed.log.projections.memory import MemoryProjection
 from landed.log.storage.memory import open_memory
 from tests.conformance.suite.trial import ControlledEngine
 from tests.simulation.fleet.bank.decide import command_of

@@ -6,8 +6,9 @@ import asyncio
 
 import pytest
 
-from landed.log.commands import RetryPolicy, Unavailable
+from landed.log import RetryPolicy
 from landed.log.commands.locks import AggregateLocks
+from landed.log.commands.models import Unavailable
 from landed.log.ids import EventId
 from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.fleet import X, Y, done, fleet, key

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from landed._internal.errors import OutcomeUnknownError, StorageError
-from landed.log.commands import Applied, ResponseSource, RetryPolicy, Unavailable, Unresolved
+from landed.log import RetryPolicy
+from landed.log.commands.models import Applied, ResponseSource, Unavailable, Unresolved
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError
 from tests.stories.faulty import DelayApply, LoseRequest, LoseResponse, Respond
 from tests.stories.fleet import X, done, fleet, key, until

@@ -6,7 +6,8 @@ import asyncio
 
 import pytest
 
-from landed.log.commands import Done, KeyReused, ResponseSource
+from landed.log import Done
+from landed.log.commands.models import KeyReused, ResponseSource
 from tests.simulation.fleet.bank.domain import Deposit
 from tests.stories.fleet import X, done, fleet, key
 

@@ -6,17 +6,13 @@ import asyncio
 
 import pytest
 
-from landed.log.commands import (
+from landed.log import Command, CommandRejected, NewEvent, Reject, RetryPolicy
+from landed.log.commands.models import (
     Applied,
-    Command,
-    CommandRejected,
     Conflicted,
     Fault,
     FaultKind,
-    NewEvent,
-    Reject,
     ResponseSource,
-    RetryPolicy,
     Unresolved,
 )
 from landed.log.errors import BusyError, VersionConflictError

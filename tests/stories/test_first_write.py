@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from landed.log.commands import CommandRejected, Done, ResponseSource
+from landed.log import CommandRejected, Done
+from landed.log.commands.models import ResponseSource
 from tests.stories.fleet import X, fleet, key
 
 

@@ -7,7 +7,8 @@ from random import Random
 
 import pytest
 
-from landed.log.commands import Applied, Done, ResponseSource, ServiceIdentity, StateAt, Unresolved
+from landed.log import Done, ServiceIdentity
+from landed.log.commands.models import Applied, ResponseSource, StateAt, Unresolved
 from landed.log.model import ANY, Write
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from tests.stories.fleet import FOREIGNER, SERVICE, X, Y, deposit_event, done, fleet, key

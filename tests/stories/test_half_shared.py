@@ -11,9 +11,8 @@ from typing import Any
 
 import pytest
 
-from landed.log.commands import ResponseSource
-from landed.log.projections import MemoryProjection
-from landed.log.projections.memory import _Aggregate
+from landed.log.commands.models import ResponseSource
+from landed.log.projections.memory import MemoryProjection, _Aggregate
 from tests.stories.fleet import Fleet, StoryProjection, X, done, fleet, key
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.log.commands import Applied, ResponseSource, Unresolved
+from landed.log.commands.models import Applied, ResponseSource, Unresolved
 from landed.log.errors import SequenceInFlightError, SequenceTakenError
 from tests.stories.faulty import Respond
 from tests.stories.fleet import X, done, fleet, key

@@ -12,15 +12,9 @@ import pytest
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import StorageError
+from landed.log import Done, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.commands import (
-    Done,
-    ResponseSource,
-    RetryPolicy,
-    SafeLoop,
-    ServiceIdentity,
-    Unresolved,
-)
+from landed.log.commands.models import ResponseSource, Unresolved
 from landed.log.limits import Limits
 from landed.log.model import Read
 from landed.log.storage.sqlite import SqliteStore, open_sqlite

@@ -14,9 +14,9 @@ from uuid import UUID
 import pytest
 
 from landed._internal.errors import OutcomeUnknownError, StorageError
-from landed.log.commands import Done, RetryPolicy
+from landed.log import Done, RetryPolicy
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError, SequenceInFlightError
-from landed.log.projections import MemoryProjection
+from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
 from tests.stories.faulty import DelayApply, Fault, LoseRequest, LoseResponse, Respond
 from tests.stories.fleet import Fleet, Replica, X, Y, fleet, key

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from landed._internal.errors import StorageError
-from landed.log.commands import Applied, ResponseSource, Unavailable
-from landed.log.projections import Advance
+from landed.log.commands.models import Applied, ResponseSource, Unavailable
+from landed.log.projections.base import Advance
 from tests.stories.fleet import StoryProjection, X, done, fleet, key
 
 BROKEN = StorageError("the projection is broken")

@@ -9,7 +9,8 @@ from itertools import count
 
 import pytest
 
-from landed.log.commands import CommandRejected, ResponseSource, StateAt, Unavailable
+from landed.log import CommandRejected
+from landed.log.commands.models import ResponseSource, StateAt, Unavailable
 from landed.log.errors import ConnectFailedError, NoFeedError
 from landed.log.model import Read
 from tests.simulation.fleet.bank.domain import account_key

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from landed.log.commands import KeyReused, ResponseSource, RetryPolicy
+from landed.log import RetryPolicy
+from landed.log.commands.models import KeyReused, ResponseSource
 from tests.stories.fleet import X, Y, done, fleet, key
 
 HOUR = RetryPolicy(scan_horizon_s=3600.0)

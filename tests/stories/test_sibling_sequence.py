@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.log.commands import Applied, KeyReused, ResponseSource, Unresolved
+from landed.log.commands.models import Applied, KeyReused, ResponseSource, Unresolved
 from landed.log.errors import (
     AggregateMissingError,
     ReadTimeoutError,

@@ -6,13 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from landed.log.commands import (
-    Accept,
-    Applied,
-    CommandRejected,
-    ResponseSource,
-    Unresolved,
-)
+from landed.log import Accept, CommandRejected
+from landed.log.commands.models import Applied, ResponseSource, Unresolved
 from landed.log.errors import (
     ConnectFailedError,
     SequenceTakenError,

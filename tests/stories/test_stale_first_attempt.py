@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from landed.log.commands import Accept
+from landed.log import Accept
 from landed.log.limits import Limits
 from tests.simulation.fleet.bank.decide import command_of
 from tests.simulation.fleet.bank.domain import Withdrawal

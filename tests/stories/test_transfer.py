@@ -6,11 +6,10 @@ import asyncio
 from collections.abc import Sequence
 from typing import Any
 
-from landed.log.commands import (
+from landed.log import CommandRejected, Done
+from landed.log.commands.models import (
     Applied,
-    CommandRejected,
     Conflicted,
-    Done,
     Fault,
     FaultKind,
     KeyReused,
@@ -19,7 +18,7 @@ from landed.log.commands import (
 )
 from landed.log.errors import AggregateMissingError, SequenceTakenError
 from landed.log.limits import Limits
-from landed.log.projections import Advance
+from landed.log.projections.base import Advance
 from tests.stories.faulty import LoseResponse, Pass, Respond
 from tests.stories.fleet import StoryProjection, X, Y, done, fleet, key
 

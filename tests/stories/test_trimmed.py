@@ -4,7 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from landed.log.commands import Applied, Fault, FaultKind, ResponseSource, StateAt, Unresolved
+from landed.log.commands.models import (
+    Applied,
+    Fault,
+    FaultKind,
+    ResponseSource,
+    StateAt,
+    Unresolved,
+)
 from landed.log.errors import SequenceTakenError
 from tests.stories.faulty import LandAt, Respond
 from tests.stories.fleet import Fleet, Replica, X, done, fleet, key

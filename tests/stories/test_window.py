@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from landed.log.commands import ResponseSource
+from landed.log.commands.models import ResponseSource
 from tests.stories.fleet import X, done, fleet, key
 
 DAY_MS = 86_400_000

@@ -72,7 +72,7 @@ class Cluster:
         return f"postgresql+psycopg://postgres@/{database}?host={self.sockets}"
 
     def landed_url(self, database: str) -> str:
-        """For ``landed.connect`` and the projections."""
+        """For ``landed.log.connect`` and the projections."""
         return f"postgresql://postgres@/{database}?host={self.sockets}"
 
     def conninfo(self, database: str = "postgres") -> str:

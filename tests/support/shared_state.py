@@ -13,11 +13,11 @@ from typing import Any
 import psycopg
 import pytest
 
+from landed.log import PostgresProjection
 from landed.log.ids import ClientId
 from landed.log.postgres.connections import Connections
 from landed.log.postgres.dsn import parse_dsn
 from landed.log.postgres.migrations import migrate
-from landed.log.projections.postgres import PostgresProjection
 from landed.log.projections.postgres import store as statements
 from landed.log.projections.postgres.store import SETTINGS
 from tests.support.postgres import Cluster

@@ -59,6 +59,18 @@ def adapt_docstring(_app: Sphinx, _what: str, _name: str, value: Any, *rest: Any
         lines[index] = re.sub(r"\bdocs/development/rules\b", ":doc:`/development/index`", linked)
 
 
+def show_documented_bases(
+    _app: Sphinx, _name: str, value: type, _options: Any, bases: list[Any]
+) -> None:
+    """Replace an internal base class of an exception by its nearest documented one."""
+    if issubclass(value, BaseException):
+        names = reference.documented_names()
+        bases[:] = [
+            next(one for one in base.__mro__ if one in names or not reference.is_defined_here(one))
+            for base in value.__bases__
+        ]
+
+
 def unlink_builtins(_app: Sphinx, doctree: nodes.document) -> None:
     """Keep names such as ``type`` and ``Sequence`` from linking to Landed's names that equal them."""
     for node in list(doctree.findall(addnodes.pending_xref)):
@@ -95,5 +107,6 @@ def setup(app: Sphinx) -> None:
     app.connect("source-read", expand_markers)
     app.connect("autodoc-process-signature", choose_signature)
     app.connect("autodoc-process-docstring", adapt_docstring)
+    app.connect("autodoc-process-bases", show_documented_bases)
     app.connect("doctree-read", unlink_builtins)
     app.connect("missing-reference", resolve_name, priority=900)

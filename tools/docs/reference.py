@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from tools.docs.diagrams import effect_transitions_table
+from tools.docs.related import related_types
 
 from landed import Landed
 from landed.cli.app import app as cli
@@ -77,59 +78,46 @@ def is_defined_here(value: Any) -> bool:
 
 
 def documented_names() -> dict[Any, str]:
-    """Map each public class and function to the one name under which it is documented."""
+    """Map each exported or related class and function to the name under which it is documented."""
     names: dict[Any, str] = {}
     for module in public_modules():
-        for name, value in exports(module).items():
-            if is_defined_here(value):
-                names.setdefault(value, f"{module}.{name}")
+        names |= {value: f"{module}.{name}" for name, value in exports(module).items()}
+        names |= {value: name for name, value in related_types(module).items()}
     return names
 
 
 def api(module: str) -> str:
     names = documented_names()
-    sections: dict[str, list[str]] = {
-        title: [] for title in ("Classes", "Functions", "Exceptions", "Types and constants")
-    }
-    aliases = []
+    sections: dict[str, list[str]] = {"Classes": [], "Functions": [], "Exceptions": []}
     # Landed comes first, because every application starts with it.
     for name, value in sorted(exports(module).items(), key=lambda item: item[1] is not Landed):
-        if not is_defined_here(value):
-            sections["Types and constants"].append(data_directive(module, name, value))
-        elif names[value] != f"{module}.{name}":
-            aliases.append(f"- `{name}` is {{py:obj}}`{names[value]}`.")
-        elif inspect.isfunction(value):
+        if inspect.isfunction(value):
             sections["Functions"].append(f".. autofunction:: {name}")
         else:
-            is_error = issubclass(value, BaseException)
-            foreign = [b for b in value.__mro__[1:] if b in names or not is_defined_here(b)]
-            sections["Exceptions" if is_error else "Classes"].append(
-                f".. auto{'exception' if is_error else 'class'}:: {name}\n"
-                "   :members:\n   :undoc-members:\n"
-                f"   :inherited-members: {', '.join(base.__name__ for base in foreign)}"
-                + ("\n   :show-inheritance:" if is_error or set(foreign) & set(names) else "")
-            )
+            title = "Exceptions" if issubclass(value, BaseException) else "Classes"
+            sections[title].append(class_directive(name, value, names))
     parts = [f"```{{eval-rst}}\n.. automodule:: {module}\n```"]
     for title, directives in sections.items():
         if directives:
             parts += [f"## {title}", "```{eval-rst}\n" + "\n\n".join(directives) + "\n```"]
-    if aliases:
-        parts += ["## Also importable from here", "\n".join(aliases)]
+    if related := [class_directive(*item, names) for item in related_types(module).items()]:
+        parts += [
+            "## Related types",
+            "Landed returns these, you implement them without inheriting, or you catch them by a base class.",
+            "```{eval-rst}\n" + "\n\n".join(related) + "\n```",
+        ]
     return "\n\n".join(parts)
 
 
-def data_directive(module: str, name: str, value: Any) -> str:
-    """Describe a constant or type alias with the docstring that follows its assignment."""
-    shown = re.sub(r"\b(?:[a-z_]+\.)+(?=[A-Za-z])", "", repr(value))
-    if hasattr(value, "__supertype__"):
-        shown = f"NewType({name!r}, {value.__supertype__.__name__})"
-    assignment = re.compile(
-        rf'^{name}\b[^\n]*=[^\n]*(?:\n[ )][^\n]*)*\n"""(.*?)"""', re.MULTILINE | re.DOTALL
+def class_directive(name: str, value: type, names: dict[Any, str]) -> str:
+    is_error = issubclass(value, BaseException)
+    foreign = [base for base in value.__mro__[1:] if base in names or not is_defined_here(base)]
+    return (
+        f".. auto{'exception' if is_error else 'class'}:: {name}\n"
+        "   :members:\n   :undoc-members:\n"
+        f"   :inherited-members: {', '.join(base.__name__ for base in foreign)}"
+        + ("\n   :show-inheritance:" if is_error or set(foreign) & set(names) else "")
     )
-    package = Path(inspect.getfile(import_module(module))).parent
-    found = (assignment.search(path.read_text("utf-8")) for path in sorted(package.rglob("*.py")))
-    docstring = next((each[1] for each in found if each), "").replace("\n", "\n   ")
-    return f".. py:data:: {name}\n   :value: {shown}\n\n   {docstring}"
 
 
 def modules() -> str:

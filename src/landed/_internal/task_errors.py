@@ -18,7 +18,7 @@ class MisuseError(ConfigurationError):
 
 
 class PayloadMismatchError(HandlingError):
-    """A job, message or effect was enqueued again with the same identity but other arguments."""
+    """A job, message or effect was enqueued again with the same identity but other arguments or another time."""
 
     @classmethod
     def of_key(cls, name: str, key: str) -> PayloadMismatchError:
@@ -75,7 +75,7 @@ class KeyEndedError(HandlingError):
         return error
 
 
-class ScheduleMismatchError(HandlingError):
+class ScheduleMismatchError(PayloadMismatchError):
     """A job was enqueued again with the same idempotency key but a different scheduled time."""
 
 
@@ -86,18 +86,17 @@ class OrderConflictError(HandlingError):
     """
 
 
-class EffectInProgressError(HandlingError):
-    """An external call (effect) cannot be replaced, because it may already have been executed.
-
-    The call passed as ``replaces=`` is being sent right now, or its outcome is unknown.
-    """
-
-
 class NotReplaceableError(HandlingError):
-    """The external call (effect) passed as ``replaces=`` cannot be replaced.
+    """The effect passed as ``replaces=`` cannot be replaced.
 
-    The call does not exist, was already executed, or was already replaced.
+    Attributes:
+        is_in_progress: ``True`` if it is being sent or its outcome is unknown, so wait for its result.
+            ``False`` if it does not exist, was already executed, or was already replaced.
     """
+
+    def __init__(self, message: str, *, is_in_progress: bool = False) -> None:
+        super().__init__(message)
+        self.is_in_progress = is_in_progress
 
 
 class NotInTransactionError(HandlingError):

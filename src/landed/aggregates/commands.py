@@ -44,10 +44,11 @@ from landed.aggregates.model import (
 )
 from landed.aggregates.states import TIMEOUT_S, Folded, Folder, Receipt, States
 from landed.aggregates.values import Event
-from landed.log import commands as loop
 from landed.log import model
 from landed.log.client.base import Log, for_decisions
+from landed.log.commands import models as loop
 from landed.log.commands.locks import AggregateLocks
+from landed.log.commands.loop import SafeLoop
 from landed.log.commands.transitions import StepResult, after_read
 from landed.log.errors import AggregateClosedError, AggregateMissingError, UndecodableEventError
 from landed.log.ids import AggregateKey
@@ -277,7 +278,7 @@ class Executor:
         """For writers other than commands, which would otherwise conflict with each other."""
         self._names = names
         self._cache = States(self.log, names, self.folder)
-        self._loop = loop.SafeLoop(
+        self._loop = SafeLoop(
             self.log,
             identity=loop.ServiceIdentity(names.client_id),
             domain=self.folder,

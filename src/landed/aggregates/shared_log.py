@@ -29,7 +29,7 @@ from landed._internal.errors import (
 from landed.aggregates.commands import Executor, unavailable
 from landed.log.client.base import Log
 from landed.log.commands.transitions import StepResult, after_read
-from landed.log.connect import connect
+from landed.log.factory import connect
 from landed.log.postgres.dsn import require_driver
 
 T = TypeVar("T")
@@ -52,7 +52,7 @@ class SharedLog:
     """An application's event log, which is opened on first use.
 
     Args:
-        url: A URL accepted by ``landed.connect``, or a function that returns one.
+        url: A URL accepted by ``landed.log.connect``, or a function that returns one.
         create_executor: Called with the log each time that it is opened.
         auto_migrate: Whether to create missing tables on PostgreSQL.
 

@@ -34,7 +34,8 @@ from landed.log.errors import (
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Event, Part, Read, ReadFilters, Trim, Write
 from landed.log.model.validation import build_epoch_guard
-from landed.log.projections import Advance, Domain, MemoryProjection, View
+from landed.log.projections.base import Advance, Domain, View
+from landed.log.projections.memory import MemoryProjection
 
 TIMEOUT_S: Final = 5.0
 """The time limit of one read or write."""

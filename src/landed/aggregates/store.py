@@ -392,7 +392,7 @@ class Store:
             events: Its event classes. By default, all of them.
             name: The name under which its work is stored. Defaults to the function's name.
             aliases: Former names of the handler. Work that is stored under them is handled too.
-            options: ``atomic`` and the limits, as for a job. See :class:`landed.worker.TaskOptions`.
+            options: ``atomic`` and the limits, as for a job. See :class:`TaskOptions`.
 
         Raises:
             ConfigurationError: An event, an option or the function's signature is invalid.

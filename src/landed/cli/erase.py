@@ -13,7 +13,8 @@ from landed._internal.process import run_coroutine
 from landed.cli.operator import CommandResult, check_database_exists, connected, with_options
 
 if TYPE_CHECKING:
-    from landed.aggregates import Ref, Store
+    from landed.aggregates.model import Ref
+    from landed.aggregates.store import Store
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppConnection

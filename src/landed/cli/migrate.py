@@ -15,7 +15,7 @@ from landed.cli.operator import AppOption, DatabaseOption, connected, target_of
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
 
-    from landed.aggregates import Store
+    from landed.aggregates.store import Store
     from landed.app import Landed
 
 

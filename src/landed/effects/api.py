@@ -17,7 +17,7 @@ import httpx
 
 from landed._internal.config import clean_credential, prepare_error, printable, unwrap_setting
 from landed._internal.errors import ConfigurationError
-from landed.effects.contracts import Contract, KeySupport, SameKey, StatusMap
+from landed.effects.contracts import Contract, KeySupport, StatusMap
 from landed.effects.recording import Observer, observe
 from landed.effects.transport import ConnectionPools, parse_url
 from landed.worker.functions import Limits
@@ -379,7 +379,7 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
             f"Api {name}: idempotency_ttl is {ttl_s:g} s, but the contract's key has "
             f"retention_s={key.retention_s:g}. Remove one of them."
         )
-    same_key = SameKey.REPLAYS if key.same_key is SameKey.UNSAFE else key.same_key
+    same_key = "replays_first_result" if key.same_key == "unsafe" else key.same_key
     is_series_set = contract.retry_window_s != _DEFAULT_CONTRACT.retry_window_s
     return replace(
         contract,

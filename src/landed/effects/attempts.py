@@ -48,7 +48,7 @@ from landed.db.statements import (
 from landed.db.tables import attempts, effects
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, storable
 from landed.effects import completion, restores
-from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.contracts import Contract
 from landed.effects.models import (
     TERMINAL,
     Abandoned,
@@ -478,7 +478,7 @@ def _apply(
 
 def _report_duplicate(db: AppConnection, effect: EffectView, contract: Contract) -> None:
     """Open an incident if several attempts of a confirmed effect succeeded, unless that is harmless."""
-    if contract.is_same_key_safe or contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
+    if contract.is_same_key_safe or contract.ambiguity == "duplicates_tolerated":
         return
     is_success = (attempts.c.outcome == "success") | (attempts.c.late_outcome == "success")
     query = select(func.count()).where(attempts.c.task_id == effect.effect_id, is_success)

@@ -21,7 +21,7 @@ from landed._internal.config import prepare_error
 from landed._internal.errors import NotSentError, Rejected
 from landed._internal.json_values import dump_model, dump_model_as_input, is_model
 from landed.effects.api import Api, format_error
-from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.contracts import Contract
 from landed.effects.endpoints import EndpointGuard
 from landed.effects.exceptions import (
     body_of,
@@ -159,7 +159,7 @@ class Recorder:
     @property
     def guards_other_hosts(self) -> bool:
         """Whether a write to another host than the API's must not be repeated."""
-        return self.contract.ambiguity is not Ambiguity.DUPLICATES_TOLERATED
+        return self.contract.ambiguity != "duplicates_tolerated"
 
     @property
     def has_entered_host(self) -> bool:
@@ -325,7 +325,7 @@ class Recorder:
     def _check_write(self, request: httpx.Request, *, is_repeat: bool, is_sdk: bool) -> None:
         """Raise ``BlockedWriteError`` for an unsafe write. Only a mistake in the function is an incident."""
         contract = self.contract
-        is_tolerant = contract.ambiguity is not Ambiguity.MANUAL
+        is_tolerant = contract.ambiguity != "manual"
         # One call of an SDK can be several writes, as in a resumable upload.
         may_continue = is_sdk and is_tolerant and not contract.is_same_key_safe
         previous = self.writes[-1] if self.writes else None
@@ -589,7 +589,7 @@ def conclude_attempt(
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None
     # At most once with a client that is not recorded: the write may have come before the read.
     is_unobserved = is_declared and not (recorder.via or contract.is_same_key_safe)
-    may_follow_write = is_unobserved and not sends and contract.ambiguity is Ambiguity.MANUAL
+    may_follow_write = is_unobserved and not sends and contract.ambiguity == "manual"
     read = recorder.last_read
     # An SDK reports a status in its exception. Another exception may be that of a later, unrecorded write.
     needs_status = is_declared or (

@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import ColumnElement, Connection, func, select, update
 
-from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
+from landed._internal.task_errors import NotReplaceableError
 from landed.db.connection import AppConnection
 from landed.db.lineage import is_sending_blocked, read_restores
 from landed.db.statements import sql_literals
@@ -572,8 +572,7 @@ def replace_effect(
     """Cancel an effect and enqueue another in its place, so that at most one of them is executed.
 
     Raises:
-        EffectInProgressError: The old effect is being sent, or its outcome is unknown.
-        NotReplaceableError: It does not exist, was executed, or already has another replacement.
+        NotReplaceableError: The old effect is in progress, missing, executed or already replaced.
         PayloadMismatchError: The new key is in use with other arguments.
     """
     api, name = request.api, request.function
@@ -599,8 +598,9 @@ def replace_effect(
             f"{prefix} it was, or may have been, executed. To execute another one, omit replaces=."
         )
     if old.state not in (*TERMINAL, *_WAITING, EffectState.PARKED):
-        raise EffectInProgressError(
-            f"{prefix} it is {old.state.value} and may have been executed. Wait for its result."
+        raise NotReplaceableError(
+            f"{prefix} it is {old.state.value} and may have been executed. Wait for its result.",
+            is_in_progress=True,
         )
     if old.is_compacted:
         return records.revise_compacted(db, old, request)

@@ -14,11 +14,12 @@ from enum import StrEnum
 from functools import lru_cache
 from itertools import combinations
 from types import MappingProxyType
-from typing import Any, Final
+from typing import Any, Final, Literal, get_args
 from uuid import UUID
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, digest_parts, parse_json
+from landed._internal.idempotency_key import KEY_LENGTH_MAX
 from landed.effects.models import (
     Accepted,
     Ambiguous,
@@ -32,47 +33,25 @@ from landed.effects.models import (
     Success,
 )
 
+DOCUMENT_VERSION: Final = 1
+"""The version of the document that a service publishes at ``/.well-known/landed-api``."""
+
 # --- Contracts
 
 
-class SameKey(StrEnum):
-    """How an API handles a second request with the same idempotency key.
-
-    ``UNSAFE``: it may execute the request again. ``DEDUPLICATES``: it does not, but its response
-    does not report the first result. ``REPLAYS``: it returns the stored result of the first
-    request.
-    """
-
-    UNSAFE = "unsafe"
-    DEDUPLICATES = "deduplicates_without_result"
-    REPLAYS = "replays_first_result"
+SameKey = Literal["unsafe", "deduplicates_without_result", "replays_first_result"]
+PayloadEquality = Literal["not_checked", "ignores_difference", "rejects_difference"]
+StoredErrors = Literal["none", "after_execution_began", "all"]
+Ambiguity = Literal["manual", "duplicates_tolerated"]
 
 
-class PayloadEquality(StrEnum):
-    """What an API does when an idempotency key is reused with a different request body."""
-
-    NOT_CHECKED = "not_checked"
-    IGNORED = "ignores_difference"
-    REJECTED = "rejects_difference"
-
-
-class StoredErrors(StrEnum):
-    """The error responses that an API stores under an idempotency key and replays."""
-
-    NONE = "none"
-    AFTER_EXECUTION = "after_execution_began"
-    ALL = "all"
-
-
-class Ambiguity(StrEnum):
-    """What to do with an unknown outcome that cannot be resolved safely.
-
-    ``MANUAL`` opens an incident. ``DUPLICATES_TOLERATED`` retries, which may execute the effect
-    twice.
-    """
-
-    MANUAL = "manual"
-    DUPLICATES_TOLERATED = "duplicates_tolerated"
+def _check_words(part: object, **literals: object) -> None:
+    """Reject a misspelled option, which would otherwise count as a guarantee."""
+    for name, literal in literals.items():
+        value, words = getattr(part, name), get_args(literal)
+        is_optional = literal in (PayloadEquality, StoredErrors)
+        if value not in words and not (value is None and is_optional):
+            raise ConfigurationError(f"{name} must be one of {words}, not {value!r}.")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -85,9 +64,12 @@ class KeySupport:
             API that requires a quoted string. ``api.key`` is always the bare key.
         scope: Within what a key is unique, such as ``"account"``. Documentation that ``landed doctor``
             shows. Landed's keys are UUIDs, which are unique in any scope.
-        same_key: The API's response to a second request with the same key.
-        payload_equality: Documentation that ``landed doctor`` shows. Whatever the API does, Landed
-            rejects changed arguments when the effect is enqueued.
+        same_key: How the API handles a second request with the same key. ``"unsafe"``: it may execute
+            the request again. ``"deduplicates_without_result"``: it does not, but its response does not
+            report the first result. ``"replays_first_result"``: it returns the stored result.
+        payload_equality: What the API does when a key is reused with another body: ``"not_checked"``,
+            ``"ignores_difference"`` or ``"rejects_difference"``. Documentation that ``landed doctor``
+            shows. Whatever the API does, Landed rejects changed arguments when the effect is enqueued.
         retention_s: Seconds for which the API remembers a key after its first request, or ``None``
             if that is not known.
         length_max: The longest key that the API accepts. Landed's keys have 36 characters, and
@@ -97,10 +79,13 @@ class KeySupport:
     header: str = "Idempotency-Key"
     format: str = "{key}"
     scope: str = ""
-    same_key: SameKey = SameKey.UNSAFE
+    same_key: SameKey = "unsafe"
     payload_equality: PayloadEquality | None = None
     retention_s: float | None = None
     length_max: int = 255
+
+    def __post_init__(self) -> None:
+        _check_words(self, same_key=SameKey, payload_equality=PayloadEquality)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -115,12 +100,20 @@ class Lookup:
 
     Use 0 if the lookup is strongly consistent, and ``None`` if the delay has no known bound.
     """
-    absence: Finality = Finality.NONE
-    """What makes a "not found" result final: ``EXPIRY``, ``FENCE``, ``QUIESCENCE``, or ``NONE``."""
+    absence: Finality = "none"
+    """What makes a "not found" result final.
+
+    ``"expiry"``: the deadline that was sent with the request has passed. ``"fence"``: the API has accepted
+    a newer write to the same object. ``"quiescence"``: no request can be delayed any longer. ``"none"``:
+    nothing, because a delayed request may still be executed.
+    """
     quiescence_s: float | None = None
-    """For ``QUIESCENCE``, the seconds after the last possible send when no request can still
+    """For ``"quiescence"``, the seconds after the last possible send when no request can still
     arrive.
     """
+
+    def __post_init__(self) -> None:
+        _check_words(self, absence=Finality)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -229,8 +222,11 @@ class Contract:
     key: KeySupport | None = None
     statuses: StatusMap = field(default_factory=StatusMap)
     stores_errors: StoredErrors | None = None
-    """Documentation that ``landed doctor`` shows. An error after an unknown outcome is classified by the
-    response itself, such as its ``Idempotent-Replayed`` header, and never by this field."""
+    """The errors that the API stores under a key and replays: ``"none"``, ``"after_execution_began"`` or ``"all"``.
+
+    Documentation that ``landed doctor`` shows. An error after an unknown outcome is classified by the
+    response itself, such as its ``Idempotent-Replayed`` header, and never by this field.
+    """
     lookup: Lookup | None = None
     fence: Fence | None = None
     tombstone: Tombstone | None = None
@@ -248,9 +244,77 @@ class Contract:
     """The number of attempts that were not executed, after which the effect becomes an incident."""
     sends_max: int | None = None
     """Attempts after which an unknown outcome is not resent, although the API deduplicates."""
-    ambiguity: Ambiguity = Ambiguity.MANUAL
+    ambiguity: Ambiguity = "manual"
+    """What to do with an unknown outcome that cannot be resolved safely.
+
+    ``"manual"`` opens an incident. ``"duplicates_tolerated"`` retries, which may execute the effect twice.
+    """
     ambiguity_reason: str = ""
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
+
+    def __post_init__(self) -> None:
+        _check_words(self, stores_errors=StoredErrors, ambiguity=Ambiguity)
+
+    @classmethod
+    def from_document(cls, document: Mapping[str, Any], *, source: str) -> Contract:
+        """Build the contract of a service from the document that its ``landed.fastapi.key_router`` publishes.
+
+        See rule K14 in docs/development/rules.
+
+        Args:
+            document: The parsed response of ``/.well-known/landed-api``.
+            source: Where and when the document was fetched. It is recorded in the contract.
+
+        Raises:
+            ValueError: The document's version is missing or unsupported.
+        """
+        if document.get("version") != DOCUMENT_VERSION:
+            raise ValueError(
+                f"The document has version {document.get('version')!r}, but only version {DOCUMENT_VERSION} "
+                "is supported."
+            )
+        statuses = document["statuses"]
+        expiry, fence, lookup = document["expiry"], document["fence"], document["lookup"]
+        return cls(
+            source=source,
+            key=KeySupport(
+                header=document["key"]["header"],
+                same_key="replays_first_result",
+                payload_equality="rejects_difference",
+                retention_s=document["key"]["retention_s"],
+                length_max=KEY_LENGTH_MAX,
+            ),
+            statuses=StatusMap(
+                success=tuple(map(str, document["success"])),
+                is_success_durable=True,
+                rejections=tuple(map(str, document["rejections"])),
+                not_executed=(str(statuses["expired"]),),
+                in_flight=(
+                    str(statuses["idempotency_key_in_use"]),
+                    str(statuses["temporarily_unavailable"]),
+                ),
+                key_conflict=(str(statuses["idempotency_key_reused"]),),
+                gone=(str(statuses["idempotency_key_tombstoned"]),),
+            ),
+            # Under `run`, a resend recovers. Under `once`, it is harmless and gets a 500 again.
+            stores_errors="none",
+            lookup=None
+            if lookup is None
+            else Lookup(lag_s=0.0, absence="expiry" if expiry else "none"),
+            fence=None
+            if fence is None
+            else Fence(
+                header=fence["header"],
+                rejected_by=(int(statuses["fenced"]),),
+                is_key_consulted_first=bool(fence["key_first"]),
+            ),
+            tombstone=None if document["tombstone"] is None else Tombstone(),
+            expiry=None
+            if expiry is None
+            else Expiry(header=expiry["header"], tolerance_s=expiry["tolerance_s"]),
+            timeout_s=document["timeout_s"],
+            retry_window_s=document["key"]["retention_s"] / 2,
+        )
 
     def declaration(self) -> bytes:
         """Serialize an API's declared guarantees as canonical JSON, for storing and hashing.
@@ -275,7 +339,7 @@ class Contract:
         values = {
             "source": self.source,
             "key scope": key and key.scope,
-            "same key": key.same_key if key else SameKey.UNSAFE,
+            "same key": key.same_key if key else "unsafe",
             "payload equality": key and key.payload_equality,
             "key retention": key and key.retention_s and f"{key.retention_s:g} s",
             "stored errors": self.stores_errors,
@@ -288,7 +352,7 @@ class Contract:
     @property
     def is_same_key_safe(self) -> bool:
         """Whether the API deduplicates requests by idempotency key."""
-        return self.key is not None and self.key.same_key is not SameKey.UNSAFE
+        return self.key is not None and self.key.same_key != "unsafe"
 
     @property
     def is_response_final_for_all(self) -> bool:
@@ -296,7 +360,7 @@ class Contract:
 
         If so, the response to a retry also tells what happened to all earlier attempts.
         """
-        return self.key is not None and self.key.same_key is SameKey.REPLAYS
+        return self.key is not None and self.key.same_key == "replays_first_result"
 
     def classify_status(
         self,
@@ -369,26 +433,10 @@ _PARTS: Final[Mapping[str, type]] = MappingProxyType(
         "expiry": Expiry,
     }
 )
-_WORDS: Final[Mapping[str, type[StrEnum]]] = MappingProxyType(
-    {
-        "same_key": SameKey,
-        "payload_equality": PayloadEquality,
-        "stores_errors": StoredErrors,
-        "ambiguity": Ambiguity,
-        "absence": Finality,
-    }
-)
 
 
 def _rebuilt(part: type, fields: Any) -> Any:
-    values = {
-        name: tuple(value)
-        if isinstance(value, list)
-        else _WORDS[name](value)
-        if name in _WORDS and value is not None
-        else value
-        for name, value in fields.items()
-    }
+    values = {name: tuple(one) if isinstance(one, list) else one for name, one in fields.items()}
     try:
         return part(**values)
     except TypeError as e:
@@ -411,8 +459,8 @@ def resend_margin_s(contract: Contract) -> float:
 def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
     """Return the changes to ``stored`` that leave only the reasons for a resend that both give."""
     fields: dict[str, Any] = {}
-    if current.ambiguity is Ambiguity.MANUAL and stored.ambiguity is not Ambiguity.MANUAL:
-        fields |= {"ambiguity": Ambiguity.MANUAL, "ambiguity_reason": ""}
+    if current.ambiguity == "manual" and stored.ambiguity != "manual":
+        fields |= {"ambiguity": "manual", "ambiguity_reason": ""}
     if stored.key is not None and stored.key != current.key:
         # The API has not seen the key under another header or in another format.
         if (
@@ -420,7 +468,7 @@ def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
             or not current.is_same_key_safe
             or (current.key.header, current.key.format) != (stored.key.header, stored.key.format)
         ):
-            fields["key"] = replace(stored.key, same_key=SameKey.UNSAFE)
+            fields["key"] = replace(stored.key, same_key="unsafe")
         else:
             both = (stored, stored.key), (current, current.key)
             retention_s = min(key.retention_s or one.retry_window_s for one, key in both)
@@ -457,13 +505,13 @@ def check_contract(contract: Contract, *, api: str) -> tuple[str, ...]:
 def _faults(contract: Contract) -> list[str]:
     faults = []
     can_resolve = contract.lookup or contract.tombstone
-    states_ambiguity = contract.ambiguity is not Ambiguity.MANUAL or contract.ambiguity_reason
+    states_ambiguity = contract.ambiguity != "manual" or contract.ambiguity_reason
     if not contract.is_same_key_safe and not can_resolve and not states_ambiguity:
         faults.append(
             "the API does not deduplicate, and no lookup or tombstone can resolve an unknown "
             "outcome. Set ambiguity and ambiguity_reason"
         )
-    if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED and not contract.ambiguity_reason:
+    if contract.ambiguity == "duplicates_tolerated" and not contract.ambiguity_reason:
         faults.append("duplicates are tolerated without a reason. Set ambiguity_reason")
     if (
         contract.statuses.success
@@ -490,17 +538,17 @@ def _faults(contract: Contract) -> list[str]:
     if (
         contract.lookup is not None
         and contract.lookup.lag_s is None
-        and contract.lookup.absence is not Finality.NONE
+        and contract.lookup.absence != "none"
     ):
         faults.append(
             "a lookup without a bound on its lag cannot make an absence final. Set lookup.lag_s"
         )
     if (
         contract.lookup is not None
-        and contract.lookup.absence is Finality.QUIESCENCE
+        and contract.lookup.absence == "quiescence"
         and contract.lookup.quiescence_s is None
     ):
-        faults.append("absence=Finality.QUIESCENCE needs a time bound. Set lookup.quiescence_s")
+        faults.append('absence="quiescence" needs a time bound. Set lookup.quiescence_s')
     return [*faults, *_unusable_fields(contract)]
 
 
@@ -534,20 +582,20 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
             yield f"status {code} is in both statuses.{first} and statuses.{second}. Remove it from one"
     if lookup is None:
         return
-    if lookup.absence is Finality.TOMBSTONE:
+    if lookup.absence == "tombstone":
         yield "lookup.absence cannot rely on a tombstone, whose own response is the proof. Remove it"
-    control = {Finality.EXPIRY: "expiry", Finality.FENCE: "fence"}.get(lookup.absence)
+    control = {"expiry": "expiry", "fence": "fence"}.get(lookup.absence)
     if control is not None and getattr(contract, control) is None:
         yield f"lookup.absence relies on {control}=, which the contract does not set"
-    if lookup.quiescence_s is not None and lookup.absence is not Finality.QUIESCENCE:
-        yield "lookup.quiescence_s has no effect without absence=Finality.QUIESCENCE"
+    if lookup.quiescence_s is not None and lookup.absence != "quiescence":
+        yield 'lookup.quiescence_s has no effect without absence="quiescence"'
 
 
 def _warnings(contract: Contract) -> list[str]:
     warnings = []
     if contract.key is not None and contract.key.retention_s is None:
         warnings.append("the retention period of idempotency keys is not known")
-    if contract.lookup is not None and contract.lookup.absence is Finality.QUIESCENCE:
+    if contract.lookup is not None and contract.lookup.absence == "quiescence":
         warnings.append(
             "absence relies on quiescence, so it is reported as contractual, not proven"
         )

@@ -43,7 +43,6 @@ from landed.effects.client import (
     has_api_failed,
 )
 from landed.effects.contracts import (
-    Ambiguity,
     Contract,
     Lookup,
     Tombstone,
@@ -59,7 +58,6 @@ from landed.effects.models import (
     AttemptOutcome,
     EffectReason,
     EffectState,
-    Finality,
     Inconclusive,
     LookupOutcome,
     NotSent,
@@ -260,8 +258,7 @@ class Effect(Task[Result], Generic[P]):
             KeyEndedError: The key's effect was cancelled, rejected or superseded. The replay or retry
                 of a task that has enqueued the key before does not raise.
             PayloadMismatchError: The key was enqueued with other arguments.
-            EffectInProgressError: The effect to replace is being sent, or its outcome is unknown.
-            NotReplaceableError: The effect to replace is missing, executed or already replaced.
+            NotReplaceableError: The effect to replace is in progress, missing, executed or already replaced.
             TypeError: The function does not accept the arguments, or one would not arrive unchanged.
         """
         db, args = self._runtime.split_session(f"{self.name}.later", args)
@@ -609,15 +606,13 @@ class Effect(Task[Result], Generic[P]):
         if self._declaration.on_unknown == "retry":
             contract = replace(
                 contract,
-                ambiguity=Ambiguity.DUPLICATES_TOLERATED,
+                ambiguity="duplicates_tolerated",
                 ambiguity_reason='on_unknown="retry"',
             )
         if self._lookup is not None and contract.lookup is None:
             lookup = Lookup(lag_s=None)
             if self._final_after_s is not None:
-                lookup = Lookup(
-                    lag_s=self._final_after_s, absence=Finality.QUIESCENCE, quiescence_s=0.0
-                )
+                lookup = Lookup(lag_s=self._final_after_s, absence="quiescence", quiescence_s=0.0)
             contract = replace(contract, lookup=lookup)
         if self._tombstone is not None and contract.tombstone is None:
             contract = replace(contract, tombstone=Tombstone())

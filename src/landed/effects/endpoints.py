@@ -12,7 +12,7 @@ from typing import Final
 import httpx
 
 from landed._internal.config import HIDDEN
-from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.contracts import Contract
 from landed.effects.records import EffectView
 from landed.effects.transport import parse_url
 
@@ -34,7 +34,7 @@ class EndpointGuard:
         self._effect = effect
         self._digest = digest
         self._is_enabled = (
-            contract.is_same_key_safe and contract.ambiguity is not Ambiguity.DUPLICATES_TOLERATED
+            contract.is_same_key_safe and contract.ambiguity != "duplicates_tolerated"
         )
         self._write: tuple[httpx.Request, str] | None = None
 

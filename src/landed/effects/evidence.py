@@ -134,7 +134,7 @@ def record_tombstone(
     transition = decide(
         Trigger.TOMBSTONED, situation_of(effect.history, contract, is_cancelling=is_cancelling)
     )
-    _store_check(db, effect, evidence, outcome, transition.to.value, finality=Finality.TOMBSTONE)
+    _store_check(db, effect, evidence, outcome, transition.to.value, finality="tombstone")
     if transition.kind is not TransitionKind.MOVE:
         return CheckResult(effect.state, is_terminal=effect.state in TERMINAL)
     values = {
@@ -153,9 +153,9 @@ def _trigger_of(outcome: LookupOutcome) -> Trigger:
             return Trigger.PRESENT
         case InProgress():
             return Trigger.IN_PROGRESS
-        case Absent(finality=Finality.NONE):
+        case Absent(finality="none"):
             return Trigger.ABSENT
-        case Absent(finality=Finality.FENCE):
+        case Absent(finality="fence"):
             return Trigger.ABSENT_FENCED
         case Absent():
             return Trigger.ABSENT_FINAL
@@ -213,7 +213,7 @@ def _store_check(
     After ten inconclusive checks, a repeated result increments a counter instead of adding a row.
     """
     label = _label(outcome)
-    why = finality or (outcome.finality if isinstance(outcome, Absent) else Finality.NONE)
+    why = finality or (outcome.finality if isinstance(outcome, Absent) else "none")
     if decision == "no_change" and effect.lookup_count >= REPEATS_KEPT:
         last: UUID | None = db.conn.execute(
             select(reconciliations.c.reconciliation_id)
@@ -239,7 +239,7 @@ def _store_check(
             checked_at=db.now,
             method=evidence.method.value,
             result=label,
-            finality=why.value,
+            finality=why,
             evidence_digest=None
             if evidence.digest is None
             else db.context.content_digest(evidence.digest),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 # --- States
 
@@ -99,22 +99,11 @@ HALTING: Final = frozenset(
 """Reasons for which an unknown effect is not retried, even if its API deduplicates."""
 
 
-class Finality(StrEnum):
-    """The reason to trust that an effect which the API did not find will never be executed.
+Finality = Literal["none", "expiry", "tombstone", "fence", "quiescence"]
+"""The reason to trust that an effect which the API did not find will never be executed.
 
-    Attributes:
-        NONE: There is no such reason. A delayed request may still be executed.
-        EXPIRY: The deadline that was sent with the request has passed.
-        TOMBSTONE: The API has blocked the request's idempotency key.
-        FENCE: The API has accepted a newer write to the same object, and rejects older ones.
-        QUIESCENCE: The longest time for which a request can be delayed has passed.
-    """
-
-    NONE = "none"
-    EXPIRY = "expiry"
-    TOMBSTONE = "tombstone"
-    FENCE = "fence"
-    QUIESCENCE = "quiescence"
+``tombstone`` means that the API has blocked the request's key. For the others, see ``Lookup.absence``.
+"""
 
 
 class Method(StrEnum):
@@ -247,7 +236,7 @@ class Absent(NamedTuple):
     A delayed request may still be executed, unless ``finality`` gives a reason why it cannot.
     """
 
-    finality: Finality = Finality.NONE
+    finality: Finality = "none"
 
 
 class Inconclusive(NamedTuple):

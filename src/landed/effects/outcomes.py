@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.contracts import Contract
 from landed.effects.models import (
     Accepted,
     Ambiguous,
@@ -113,7 +113,7 @@ def classify_attempt(attempt: Attempt) -> AttemptOutcome:
 
 def _may_have_written_elsewhere(attempt: Attempt) -> bool:
     """Return whether a write to another host may be the effect's write, as after a failover."""
-    if attempt.contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
+    if attempt.contract.ambiguity == "duplicates_tolerated":
         return False
     if attempt.sends:
         return not isinstance(attempt.sends[-1].outcome, EXECUTED)
@@ -222,7 +222,7 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
         if limit is None or attempt.number < limit:
             return outcome
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
-    if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
+    if contract.ambiguity == "duplicates_tolerated":
         if attempt.number < contract.failed_attempts_max:
             return outcome
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)

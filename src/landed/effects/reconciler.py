@@ -31,7 +31,6 @@ from landed.effects.models import (
     Absent,
     Certainty,
     EffectState,
-    Finality,
     Inconclusive,
     InProgress,
     LookupOutcome,
@@ -200,7 +199,7 @@ class Reconciler(ApiLoop[queue.Claim]):
             )
         text = outcome.detail if isinstance(outcome, Inconclusive) else ""
         digest = hashlib.sha256(outcome.result).digest() if isinstance(outcome, Present) else None
-        is_final = isinstance(outcome, Absent) and outcome.finality is not Finality.NONE
+        is_final = isinstance(outcome, Absent) and outcome.finality != "none"
         is_resolved = is_final or isinstance(outcome, Present | InProgress)
         found = evidence.Evidence(method=Method.LOOKUP, text=text, digest=digest)
         # A resend holds its concurrency slot only for as long as its lease lasts.

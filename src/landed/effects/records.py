@@ -32,7 +32,6 @@ from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import StoredPayload
 from landed._internal.task_errors import (
     ActionRejectedError,
-    EffectInProgressError,
     KeyEndedError,
     NotReplaceableError,
     OrderConflictError,
@@ -505,16 +504,17 @@ def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRe
 
     Raises:
         ActionRejectedError: The earlier effect does not exist.
-        EffectInProgressError: The earlier effect may still be executed.
+        NotReplaceableError: The earlier effect may still be executed.
     """
     before = view(db.conn, previous)
     if before is None:
         raise ActionRejectedError(f"Effect {previous} does not exist, so it cannot be replaced.")
     never_begun = before.state is EffectState.PENDING and before.attempt_no == 0
     if before.state not in TERMINAL and not never_begun:
-        raise EffectInProgressError(
+        raise NotReplaceableError(
             f"Effect {before.effect_key!r} is {before.state} and may still be executed. "
-            "Resolve or cancel it first."
+            "Resolve or cancel it first.",
+            is_in_progress=True,
         )
     requested = request(db, intent)
     db.conn.execute(

@@ -27,7 +27,7 @@ from landed.db.connection import AppConnection
 from landed.db.lineage import Restore
 from landed.db.tables import attempts
 from landed.effects import records
-from landed.effects.contracts import Ambiguity, Contract, key_in_epoch
+from landed.effects.contracts import Contract, key_in_epoch
 from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
 from landed.effects.records import EFFECT, EffectView
 from landed.effects.transitions import TransitionKind, Trigger, decide, situation_of
@@ -103,7 +103,7 @@ def shared_cause(effect: EffectView) -> str:
 
 def needs_operator(suspicion: Suspicion, contract: Contract) -> bool:
     """Return whether neither a retry nor a lookup may resolve a suspect effect."""
-    return not suspicion.is_key_known and contract.ambiguity is not Ambiguity.DUPLICATES_TOLERATED
+    return not suspicion.is_key_known and contract.ambiguity != "duplicates_tolerated"
 
 
 def recheck(

@@ -35,7 +35,7 @@ from landed.effects.attempts import (
     outcome_of,
     sanitize,
 )
-from landed.effects.contracts import Ambiguity, Contract
+from landed.effects.contracts import Contract
 from landed.effects.delays import delays_of
 from landed.effects.endpoints import EndpointGuard
 from landed.effects.hosts import AdmitToHost, HostLimiter, Slot
@@ -428,7 +428,7 @@ class Attempts:
             # The worker is stopping. The attempt stays open and is recovered later.
             slot.release(None)
             raise
-        is_manual = contract.ambiguity is Ambiguity.MANUAL and not contract.is_same_key_safe
+        is_manual = contract.ambiguity == "manual" and not contract.is_same_key_safe
         is_costly = is_manual and contract.lookup is None and isinstance(outcome, Ambiguous)
         slot.release(outcome, is_costly=is_costly)
         if slot.is_denied and isinstance(outcome, NotSent | NotExecuted):

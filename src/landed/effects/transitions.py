@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from landed.effects.contracts import Ambiguity, Contract, resend_margin_s, resend_until_us
+from landed.effects.contracts import Contract, resend_margin_s, resend_until_us
 from landed.effects.models import (
     TERMINAL,
     Abandoned,
@@ -333,7 +333,7 @@ def may_resend(history: AttemptHistory, contract: Contract, *, now_us: int) -> b
         return True
     if history.is_halted:
         return False
-    if contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED:
+    if contract.ambiguity == "duplicates_tolerated":
         return True
     until = resend_limit_us(history, contract)
     return contract.is_same_key_safe and (until is None or now_us < until)
@@ -347,7 +347,7 @@ def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
     ``None`` if there is no limit, because no request can have reached the API or duplicates
     are tolerated.
     """
-    is_harmless = contract.ambiguity is Ambiguity.DUPLICATES_TOLERATED
+    is_harmless = contract.ambiguity == "duplicates_tolerated"
     return None if is_harmless else _key_limit_us(history, contract)
 
 
@@ -477,7 +477,7 @@ def final_absence(
     succeeded, or the API's time limit for executing the last request has passed. In both cases
     the lookup must have started at least ``contract.lookup.lag_s`` seconds later.
 
-    Return the reason, such as ``Finality.EXPIRY``. Return ``Finality.NONE`` if a delayed request
+    Return the reason, such as ``expiry``. Return ``none`` if a delayed request
     could still be executed.
 
     Args:
@@ -489,27 +489,27 @@ def final_absence(
     """
     lookup = contract.lookup
     if lookup is None or lookup.lag_s is None:
-        return Finality.NONE
+        return "none"
     shown_us = checked_us - _us(lookup.lag_s)
     if (
         contract.fence is not None
         and newer_confirmed_us is not None
         and shown_us >= newer_confirmed_us
     ):
-        return Finality.FENCE
+        return "fence"
     if last_send_deadline_us is None:
-        return Finality.NONE
-    if lookup.absence is Finality.EXPIRY and contract.expiry is not None:
+        return "none"
+    if lookup.absence == "expiry" and contract.expiry is not None:
         # The request carries its deadline as its expiry, and the API enforces it.
         if shown_us >= last_send_deadline_us + _us(contract.expiry.tolerance_s):
-            return Finality.EXPIRY
+            return "expiry"
     elif (
-        lookup.absence is Finality.QUIESCENCE
+        lookup.absence == "quiescence"
         and lookup.quiescence_s is not None
         and shown_us >= last_send_deadline_us + _us(lookup.quiescence_s)
     ):
-        return Finality.QUIESCENCE
-    return Finality.NONE
+        return "quiescence"
+    return "none"
 
 
 def certainty_of(finality: Finality, *, so_far: Certainty | None) -> Certainty:
@@ -519,5 +519,5 @@ def certainty_of(finality: Finality, *, so_far: Certainty | None) -> Certainty:
     and ``PROVEN`` otherwise. The result is never more reliable than ``so_far``, the certainty of
     earlier evidence.
     """
-    rests = Certainty.CONTRACTUAL if finality is Finality.QUIESCENCE else Certainty.PROVEN
+    rests = Certainty.CONTRACTUAL if finality == "quiescence" else Certainty.PROVEN
     return weakest(rests, so_far)

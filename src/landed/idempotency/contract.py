@@ -1,29 +1,16 @@
-"""The guarantees that a service publishes, and the contract that a sender builds from them."""
+"""The guarantees that a service publishes. A sender reads them with ``Contract.from_document``."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
 
-from landed._internal.idempotency_key import KEY_LENGTH_MAX
 from landed.effects.contracts import (
-    Contract,
-    Expiry,
-    Fence,
-    KeySupport,
-    Lookup,
-    PayloadEquality,
-    SameKey,
-    StatusMap,
-    StoredErrors,
-    Tombstone,
+    DOCUMENT_VERSION,
 )
-from landed.effects.models import Finality
-from landed.idempotency.problems import STATUS_OF, Code
+from landed.idempotency.problems import STATUS_OF
 
 WELL_KNOWN: Final = "/.well-known/landed-api"
-_VERSION: Final = 1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,7 +44,7 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
     The document is served at ``/.well-known/landed-api``.
     """
     return {
-        "version": _VERSION,
+        "version": DOCUMENT_VERSION,
         "key": {"header": "Idempotency-Key", "retention_s": capabilities.key_retention_s},
         "success": list(capabilities.success),
         "rejections": list(capabilities.rejections),
@@ -72,65 +59,3 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
         "statuses": {code.value: status for code, status in STATUS_OF.items()},
         "timeout_s": capabilities.timeout_s,
     }
-
-
-def contract_from(document: Mapping[str, Any], *, source: str) -> Contract:
-    """Convert the document that ``landed.fastapi.key_router`` publishes to a ``Contract`` for calling that service.
-
-    A contract tells the client how the service handles idempotency keys and what its status codes
-    mean. See rule K14 in docs/development/rules.
-
-    Args:
-        document: The parsed response of ``/.well-known/landed-api``.
-        source: Where and when the document was fetched. It is recorded in the contract.
-
-    Raises:
-        ValueError: The document's version is missing or unsupported.
-    """
-    if document.get("version") != _VERSION:
-        raise ValueError(
-            f"The document has version {document.get('version')!r}, but only version {_VERSION} "
-            "is supported."
-        )
-    statuses = document["statuses"]
-    expiry, fence, lookup = document["expiry"], document["fence"], document["lookup"]
-    return Contract(
-        source=source,
-        key=KeySupport(
-            header=document["key"]["header"],
-            same_key=SameKey.REPLAYS,
-            payload_equality=PayloadEquality.REJECTED,
-            retention_s=document["key"]["retention_s"],
-            length_max=KEY_LENGTH_MAX,
-        ),
-        statuses=StatusMap(
-            success=tuple(map(str, document["success"])),
-            is_success_durable=True,
-            rejections=tuple(map(str, document["rejections"])),
-            not_executed=(str(statuses[Code.EXPIRED]),),
-            in_flight=(
-                str(statuses[Code.KEY_IN_USE]),
-                str(statuses[Code.TEMPORARILY_UNAVAILABLE]),
-            ),
-            key_conflict=(str(statuses[Code.KEY_REUSED]),),
-            gone=(str(statuses[Code.TOMBSTONED]),),
-        ),
-        # Under `run`, a resend recovers. Under `once`, it is harmless and gets a 500 again.
-        stores_errors=StoredErrors.NONE,
-        lookup=None
-        if lookup is None
-        else Lookup(lag_s=0.0, absence=Finality.EXPIRY if expiry else Finality.NONE),
-        fence=None
-        if fence is None
-        else Fence(
-            header=fence["header"],
-            rejected_by=(int(statuses[Code.FENCED]),),
-            is_key_consulted_first=bool(fence["key_first"]),
-        ),
-        tombstone=None if document["tombstone"] is None else Tombstone(),
-        expiry=None
-        if expiry is None
-        else Expiry(header=expiry["header"], tolerance_s=expiry["tolerance_s"]),
-        timeout_s=document["timeout_s"],
-        retry_window_s=document["key"]["retention_s"] / 2,
-    )

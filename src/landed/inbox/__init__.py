@@ -3,21 +3,7 @@
 Start with ``Source`` in source.py.
 """
 
-from landed.inbox.broker import Inbox
 from landed.inbox.provider import Provider, ProviderEvent
-from landed.inbox.reader import Message, MessageBatch, Reader
-from landed.inbox.source import Source, WebhookResponse
-from landed.worker.registry import ReceivedEvent, TransportRef
+from landed.inbox.reader import Message, MessageBatch
 
-__all__ = [
-    "Inbox",
-    "Message",
-    "MessageBatch",
-    "Provider",
-    "ProviderEvent",
-    "Reader",
-    "ReceivedEvent",
-    "Source",
-    "TransportRef",
-    "WebhookResponse",
-]
+__all__ = ["Message", "MessageBatch", "Provider", "ProviderEvent"]

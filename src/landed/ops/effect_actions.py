@@ -14,7 +14,7 @@ from landed.db.connection import AppConnection
 from landed.db.tables import reconciliations
 from landed.effects import completion, records, restores
 from landed.effects.contracts import Contract
-from landed.effects.models import TERMINAL, Certainty, EffectReason, EffectState, Finality, Method
+from landed.effects.models import TERMINAL, Certainty, EffectReason, EffectState, Method
 from landed.effects.records import EFFECT, EffectView, effect_queue, moved, reconcile_queue, view
 from landed.effects.transitions import TransitionKind, Trigger, decide, situation_of
 from landed.ops.audit import Action, ActionResult, Details, perform
@@ -320,7 +320,7 @@ def _record_decision(
             checked_at=db.now,
             method=Method.OPERATOR.value,
             result="present" if has_acted else "absent",
-            finality=Finality.NONE.value,
+            finality="none",
             evidence_digest=hashlib.sha256(evidence.encode()).digest(),
             evidence=evidence[:2000],
             decision=to.value,

@@ -42,10 +42,10 @@ _EFFECT_OUTCOMES: Final = {
     "not_sent": "failed",
 }
 _PUBLICATION_OUTCOMES: Final = {
-    "Delivered": "succeeded",
-    "Undeliverable": "rejected",
-    "Gone": "rejected",
-    "Unavailable": "deferred",
+    "delivered": "succeeded",
+    "undeliverable": "rejected",
+    "gone": "rejected",
+    "unavailable": "deferred",
 }
 
 

@@ -1,28 +1,8 @@
 """The transactional outbox: topics, the publisher and sinks.
 
-Start with topic.py. The other exported types are for writing your own sink.
+Start with topic.py. The exported types are for writing your own sink.
 """
 
-from landed.outbox.sinks import (
-    Delivered,
-    Gone,
-    NotDelivered,
-    OutgoingMessage,
-    SendResult,
-    Sink,
-    Unavailable,
-    Undeliverable,
-)
-from landed.outbox.topic import Topic
+from landed.outbox.sinks import Delivered, NotDelivered, OutgoingMessage
 
-__all__ = [
-    "Delivered",
-    "Gone",
-    "NotDelivered",
-    "OutgoingMessage",
-    "SendResult",
-    "Sink",
-    "Topic",
-    "Unavailable",
-    "Undeliverable",
-]
+__all__ = ["Delivered", "NotDelivered", "OutgoingMessage"]

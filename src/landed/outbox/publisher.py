@@ -24,13 +24,11 @@ from landed.outbox.sinks import (
     AllSinks,
     AsyncSink,
     Delivered,
-    Gone,
     LogSink,
     NotDelivered,
     OutgoingMessage,
     SendResult,
-    Unavailable,
-    Undeliverable,
+    kind_of,
 )
 from landed.worker import brokers, history, incidents, pauses, tasks
 from landed.worker import queue as task_queue
@@ -66,7 +64,7 @@ class PublishingSettings:
     report_after: int = 9
     """Failed attempts before an incident opens. With the default backoff, they take under five minutes."""
     outage_pause_s: float = 2.0
-    """How long nothing is sent after a sink reports ``Unavailable``."""
+    """How long nothing is sent after a sink reports an outage."""
     backoff_us: int = 1_000_000
     backoff_max_us: int = 3_600_000_000
 
@@ -120,7 +118,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
         self._unrecorded: list[_Sent] = []
         self._recording = asyncio.Lock()
         self._paused_until_ms = 0.0
-        self._outage: Unavailable | None = None
+        self._outage: NotDelivered | None = None
         self._is_stopping = False
 
     def set_stopping(self, *, is_stopping: bool) -> None:
@@ -204,18 +202,18 @@ class Publisher(QueueRunner[task_queue.Claim]):
         started_ms = self.database.monotonic_ms()
         result, trace = await self._attempt(row)
         ended_ms, failure = self.database.monotonic_ms(), None
-        if not isinstance(result, Delivered | Unavailable):
+        if isinstance(result, NotDelivered) and result.kind != "unavailable":
             failure = history.FailedAttempt(result.error, started_ms, ended_ms, self.owner, trace)
-        if isinstance(result, Unavailable):
+        if isinstance(result, Delivered):
+            self._outage = None
+        elif result.kind == "unavailable":
             if self._outage is None:
                 _LOG.warning("%s is paused, and will be retried: %s", self.queue, result.error)
             until_ms = self.database.monotonic_ms() + self._settings.outage_pause_s * 1000
             self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
-        elif isinstance(result, Delivered):
-            self._outage = None
-        elif isinstance(result, Gone):  # the next claim reads the stored pause
+        elif result.kind == "gone":  # the next claim reads the stored pause
             self._set_paused(self._paused | {self.queue})
-        elif isinstance(result, NotDelivered) and result.retry_after_s is not None:
+        elif result.kind == "failed" and result.retry_after_s is not None:
             until_ms = ended_ms + result.retry_after_s * 1000
             self._paused_until_ms = max(self._paused_until_ms, until_ms)
         self._on_event("crash_point", {"point": "crash-10"})
@@ -233,7 +231,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
                 result, trace = NotDelivered(prepare_error(e)), format_traceback(e)
             if not isinstance(result, Delivered):  # a sink may quote an exception
                 result = result._replace(error=prepare_error(result.error))
-            update_span(outcome=type(result).__name__, error=getattr(result, "error", None))
+            update_span(outcome=kind_of(result), error=getattr(result, "error", None))
             return result, trace
 
     def _outgoing(self, row: tasks.TaskRow) -> OutgoingMessage:
@@ -270,7 +268,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
                 "publish.attempted",
                 {
                     "queue": self.queue,
-                    "outcome": type(one.result).__name__,
+                    "outcome": kind_of(one.result),
                     "attempts": one.row.attempts,
                     "seconds": one.seconds,
                 },
@@ -285,11 +283,10 @@ class Publisher(QueueRunner[task_queue.Claim]):
         tasks.mark_delivered(db, delivered)
         failed = {one.row.task_id for one in sent if one.row.last_error is not None}
         incidents.close_subjects(db, sorted(failed & delivered.keys()))
-        outage = next(
-            (one.result.error for one in sent if isinstance(one.result, Unavailable)), None
-        )
+        failures = [one.result for one in sent if isinstance(one.result, NotDelivered)]
+        outage = next((one.error for one in failures if one.kind == "unavailable"), None)
         has_recovered = any(
-            row.last_error is not None and isinstance(result, Delivered | Undeliverable)
+            row.last_error is not None and kind_of(result) in ("delivered", "undeliverable")
             for _, row, result, *_ in sent
         )
         if has_recovered or outage is not None:
@@ -297,10 +294,11 @@ class Publisher(QueueRunner[task_queue.Claim]):
         for claim, row, result, _, failure in sent:
             if failure is not None:
                 history.record(db, row.task_id, failure)
-            match result:
-                case Delivered():
-                    pass
-                case NotDelivered(error=error, retry_after_s=wait_s):
+            if isinstance(result, Delivered):
+                continue
+            error, wait_s, kind = result
+            match kind:
+                case "failed":
                     if row.attempts + 1 >= self._settings.tries_max:
                         self._park(db, row, error)
                         continue
@@ -309,18 +307,18 @@ class Publisher(QueueRunner[task_queue.Claim]):
                     if is_queued and row.attempts + 1 >= self._settings.report_after:
                         cause = incidents.cause_digest("publisher_failing", self.queue)
                         self._report(db, row, "publisher_failing", error, cause)
-                case Unavailable(error=error):
+                case "unavailable":
                     tasks.record_failure(db.conn, row.task_id, error, attempts=0)
                     pause_us = int(self._settings.outage_pause_s * 1_000_000)
                     task_queue.requeue(db, claim, delay_us=pause_us)
-                case Undeliverable(error=error):
+                case "undeliverable":
                     self._park(db, row, error)
-                case Gone(error=error):
+                case "gone":
                     tasks.record_failure(db.conn, row.task_id, error, attempts=0)
                     task_queue.requeue(db, claim, delay_us=0)
                     self._stop(db, error)
                 case _:
-                    assert_never(result)
+                    assert_never(kind)
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings

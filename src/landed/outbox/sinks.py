@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, NamedTuple, Protocol
+from typing import Any, Final, Literal, NamedTuple, Protocol, get_args
 from urllib.parse import urlsplit
 
 import httpx
@@ -35,6 +35,7 @@ from landed.effects.transport import (
 # --- The sink interface
 
 CLOUDEVENT: Final = "application/cloudevents+json"
+FailureKind = Literal["failed", "unavailable", "undeliverable", "gone"]
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -100,46 +101,32 @@ class Delivered(NamedTuple):
 class NotDelivered(NamedTuple):
     """The result of ``Sink.send`` when delivery failed or may have failed.
 
-    Landed sends the message again later.
-
     Attributes:
         error: A description of the failure, shown to operators.
-        retry_after_s: The worker sends nothing to this destination for this many seconds.
+        retry_after_s: With ``"failed"``, the worker sends nothing to this destination for this many seconds.
+        kind: What Landed does next.
+
+            - ``"failed"``: It sends the message again later.
+            - ``"unavailable"``: The destination is down for all messages. It pauses the outbox briefly, and
+              does not count the attempt. An outage of more than 30 seconds opens an incident, which the
+              next successful delivery closes.
+            - ``"undeliverable"``: The destination will never accept this message. It opens an incident
+              instead of retrying.
+            - ``"gone"``: The destination permanently rejects all messages. It pauses the outbox and opens
+              an incident.
     """
 
     error: str
     retry_after_s: float | None = None
+    kind: FailureKind = "failed"
 
 
-class Unavailable(NamedTuple):
-    """The result of ``Sink.send`` when the destination is down for all messages.
-
-    Landed pauses the outbox briefly, and does not count the attempt. An outage of more than 30
-    seconds opens an incident. The next successful delivery closes that incident.
-    """
-
-    error: str
+SendResult = Delivered | NotDelivered
 
 
-class Undeliverable(NamedTuple):
-    """The result of ``Sink.send`` when the destination will never accept this message.
-
-    Landed opens an incident instead of retrying.
-    """
-
-    error: str
-
-
-class Gone(NamedTuple):
-    """The result of ``Sink.send`` when the destination permanently rejects all messages.
-
-    Landed pauses the outbox and opens an incident.
-    """
-
-    error: str
-
-
-SendResult = Delivered | NotDelivered | Unavailable | Undeliverable | Gone
+def kind_of(result: SendResult) -> FailureKind | Literal["delivered"]:
+    """Return ``"delivered"``, or the kind of the failure."""
+    return "delivered" if isinstance(result, Delivered) else result.kind
 
 
 class Sink(Protocol):
@@ -197,6 +184,8 @@ class CustomSink:
         If the sink returns an invalid value, the result is ``NotDelivered``.
         """
         result = await self._call(self._sink.send, message)
+        if isinstance(result, NotDelivered) and result.kind not in get_args(FailureKind):
+            return NotDelivered(f"{result.error} (kind must be one of {get_args(FailureKind)})")
         if not isinstance(result, SendResult):
             return NotDelivered(
                 f"{type(self._sink).__name__}.send returned {type(result).__name__}. Return "
@@ -291,7 +280,7 @@ class HttpSink:
     async def send(self, message: OutgoingMessage) -> SendResult:
         """POST a message to the endpoint as a webhook, without retrying.
 
-        Return ``Delivered`` for a 2xx response, ``Gone`` for 410, and ``NotDelivered`` for any
+        Return ``Delivered`` for a 2xx response, and ``NotDelivered`` for any
         other status.
         """
         body = message.cloudevent()
@@ -305,7 +294,7 @@ class HttpSink:
         if 200 <= status < 300:
             return Delivered({"status": status})
         if status == 410:
-            return Gone("HTTP 410: the endpoint is gone")
+            return NotDelivered("HTTP 410: the endpoint is gone", kind="gone")
         wait = parse_retry_after(response.headers)
         if wait is not None:
             wait = min(wait, RETRY_AFTER_MAX_S)
@@ -384,7 +373,7 @@ class AllSinks:
         for result in results:
             if not isinstance(result, Delivered):
                 # A permanent failure of one sink must not stop the alerts to the others.
-                return result if isinstance(result, NotDelivered) else NotDelivered(result.error)
+                return result if result.kind == "failed" else NotDelivered(result.error)
             proofs.append(result.proof)
         for index in range(len(self._sinks)):
             self._taken.pop((message.message_id, index), None)

@@ -1,23 +1,28 @@
 """Providers: third parties that send webhooks to your application, or that its effects call."""
 
-from landed.effects.api import Smtp
-from landed.providers.adyen import Adyen
-from landed.providers.braintree import Braintree
-from landed.providers.mollie import Mollie
-from landed.providers.paypal import PayPal
-from landed.providers.services import (
-    GitHub,
-    Paddle,
-    Paystack,
-    SendGrid,
-    Shopify,
-    Slack,
-    Square,
-    Stripe,
-    Twilio,
-    Zendesk,
-)
-from landed.providers.standards import CloudEvents, StandardWebhooks, Svix, Webhook
+from typing import TYPE_CHECKING
+
+from landed._internal.exports import import_on_use
+
+if TYPE_CHECKING:
+    from landed.effects.api import Smtp
+    from landed.providers.adyen import Adyen
+    from landed.providers.braintree import Braintree
+    from landed.providers.mollie import Mollie
+    from landed.providers.paypal import PayPal
+    from landed.providers.services import (
+        GitHub,
+        Paddle,
+        Paystack,
+        SendGrid,
+        Shopify,
+        Slack,
+        Square,
+        Stripe,
+        Twilio,
+        Zendesk,
+    )
+    from landed.providers.standards import CloudEvents, StandardWebhooks, Svix, Webhook
 
 __all__ = [
     "Adyen",
@@ -41,11 +46,32 @@ __all__ = [
     "Zendesk",
 ]
 
-_COMPANIES = (
-    *(Adyen, Braintree, Mollie, Paddle, PayPal, Paystack, Shopify, Square, Stripe),
-    *(GitHub, SendGrid, Slack, Twilio, Zendesk),
+__getattr__ = import_on_use(
+    __name__,
+    {
+        "landed.effects.api": ["Smtp"],
+        "landed.providers.adyen": ["Adyen"],
+        "landed.providers.braintree": ["Braintree"],
+        "landed.providers.mollie": ["Mollie"],
+        "landed.providers.paypal": ["PayPal"],
+        "landed.providers.services": [
+            "GitHub",
+            "Paddle",
+            "Paystack",
+            "SendGrid",
+            "Shopify",
+            "Slack",
+            "Square",
+            "Stripe",
+            "Twilio",
+            "Zendesk",
+        ],
+        "landed.providers.standards": ["CloudEvents", "StandardWebhooks", "Svix", "Webhook"],
+    },
 )
-_DISPLAY_NAMES = {provider.name: provider.__name__ for provider in _COMPANIES}
+
+_GENERIC = ("CloudEvents", "Smtp", "StandardWebhooks", "Svix", "Webhook")
+_DISPLAY_NAMES = {name.lower(): name for name in __all__ if name not in _GENERIC}
 
 
 def get_display_name(name: str) -> str:

@@ -18,7 +18,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError, install_hint
 from landed.inbox.reader import Reader
-from landed.outbox.sinks import AsyncSink, OutgoingMessage, SendResult, Unavailable
+from landed.outbox.sinks import AsyncSink, NotDelivered, OutgoingMessage, SendResult
 from landed.worker.brokers import format_error
 
 C = TypeVar("C")
@@ -264,7 +264,7 @@ class BrokerSink(ABC, Generic[C]):
             if task.cancelling():
                 raise
             await self._drop(client)
-            return Unavailable(format_error(e))
+            return NotDelivered(format_error(e), kind="unavailable")
 
     async def close(self) -> None:
         """Disconnect from the broker. The next ``send`` reconnects, even on another event loop."""

@@ -13,7 +13,7 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPa
 
 from landed._internal.config import prepare_error
 from landed.inbox.reader import TOMBSTONE, Message, MessageBatch
-from landed.outbox.sinks import CLOUDEVENT, Delivered, OutgoingMessage, SendResult, Undeliverable
+from landed.outbox.sinks import CLOUDEVENT, Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.providers.brokers import (
     BATCH_SIZE,
     IDLE_S,
@@ -191,7 +191,7 @@ class KafkaSink(BrokerSink[AIOKafkaProducer]):
                 self._topic, message.cloudevent(), key=key.encode(), headers=headers
             )
         except _MESSAGE_ERRORS as e:
-            return Undeliverable(prepare_error(e))
+            return NotDelivered(prepare_error(e), kind="undeliverable")
         return Delivered({"position": f"{stored.topic}/{stored.partition}@{stored.offset}"})
 
 

@@ -16,7 +16,7 @@ from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NotFoundError
 
 from landed.inbox.reader import Message, MessageBatch
-from landed.outbox.sinks import CLOUDEVENT, Delivered, OutgoingMessage, SendResult, Undeliverable
+from landed.outbox.sinks import CLOUDEVENT, Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.providers.brokers import (
     BATCH_SIZE,
     IDLE_S,
@@ -166,14 +166,17 @@ class NatsSink(BrokerSink[Client]):
         body = message.cloudevent()
         # The server counts the headers too, and disconnects a client that exceeds its limit.
         if len(body) + _HEADER_BYTES > client.max_payload:
-            return Undeliverable(f"The message exceeds the server's {client.max_payload} bytes.")
+            return NotDelivered(
+                f"The message exceeds the server's {client.max_payload} bytes.",
+                kind="undeliverable",
+            )
         headers = {"Nats-Msg-Id": message.message_id, "Content-Type": CLOUDEVENT}
         try:
             stored = await client.jetstream().publish(self._subject, body, REQUEST_S, None, headers)
         except APIError as e:
             if e.err_code != _TOO_LARGE:
                 raise
-            return Undeliverable(str(e))
+            return NotDelivered(str(e), kind="undeliverable")
         return Delivered({"position": f"{stored.stream}@{stored.seq}"})
 
 

@@ -17,14 +17,7 @@ from aiormq import Channel
 from aiormq.abc import DeliveredMessage
 
 from landed.inbox.reader import Message, MessageBatch
-from landed.outbox.sinks import (
-    CLOUDEVENT,
-    Delivered,
-    NotDelivered,
-    OutgoingMessage,
-    SendResult,
-    Undeliverable,
-)
+from landed.outbox.sinks import CLOUDEVENT, Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.providers.brokers import (
     BATCH_SIZE,
     IDLE_S,
@@ -144,7 +137,9 @@ class RabbitMqSink(BrokerSink[_Connected]):
 
     async def _publish(self, client: _Connected, message: OutgoingMessage) -> SendResult:
         if len(message.type.encode()) > _ROUTING_KEY_BYTES_MAX:
-            return Undeliverable(f"The type is longer than {_ROUTING_KEY_BYTES_MAX} bytes.")
+            return NotDelivered(
+                f"The type is longer than {_ROUTING_KEY_BYTES_MAX} bytes.", kind="undeliverable"
+            )
         outgoing = aio_pika.Message(
             message.cloudevent(),
             content_type=CLOUDEVENT,
@@ -164,7 +159,7 @@ class RabbitMqSink(BrokerSink[_Connected]):
             limit = _SIZE_LIMIT.search(str(e))
             if limit is None or len(outgoing.body) <= int(limit[1]):
                 raise
-            return Undeliverable(str(e))
+            return NotDelivered(str(e), kind="undeliverable")
         return Delivered({"exchange": self._exchange})
 
 

@@ -19,10 +19,7 @@ from landed.effects.api import Api, apply_limits
 from landed.effects.contracts import (
     Contract,
     KeySupport,
-    PayloadEquality,
-    SameKey,
     StatusMap,
-    StoredErrors,
 )
 from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 
@@ -31,11 +28,11 @@ _CONTRACT: Final = Contract(
     source="docs.stripe.com/api/idempotent_requests and /errors",
     key=KeySupport(
         scope="account",
-        same_key=SameKey.REPLAYS,
-        payload_equality=PayloadEquality.REJECTED,
+        same_key="replays_first_result",
+        payload_equality="rejects_difference",
         retention_s=86_400.0,
     ),
-    stores_errors=StoredErrors.AFTER_EXECUTION,
+    stores_errors="after_execution_began",
     retry_window_s=43_200.0,
     statuses=StatusMap(
         success=("200",),

@@ -3,61 +3,37 @@
 The names are imported lazily, because pytest loads plugin.py in every run.
 """
 
-from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
+
+from landed._internal.exports import import_on_use
 
 if TYPE_CHECKING:
-    from landed.testing.app_harness import Harness, Published, deliver, harness, settle
-    from landed.testing.boundaries import Boundary, BoundaryError, Crash, crash_at, crash_test
-    from landed.testing.brokers import check_broker, check_broker_outage
-    from landed.testing.checks import invariants, no_sockets
-    from landed.testing.faulty_api import ApiFault, FaultyApi
-    from landed.testing.sync_harness import SyncHarness, harness_sync
-
-_WHERE = {
-    "Boundary": "boundaries",
-    "BoundaryError": "boundaries",
-    "Crash": "boundaries",
-    "ApiFault": "faulty_api",
-    "FaultyApi": "faulty_api",
-    "check_broker": "brokers",
-    "check_broker_outage": "brokers",
-    "crash_at": "boundaries",
-    "crash_test": "boundaries",
-    "invariants": "checks",
-    "no_sockets": "checks",
-    "Harness": "app_harness",
-    "Published": "app_harness",
-    "harness": "app_harness",
-    "harness_sync": "sync_harness",
-    "SyncHarness": "sync_harness",
-    "deliver": "app_harness",
-    "settle": "app_harness",
-}
+    from landed.testing.app_harness import deliver, harness, settle
+    from landed.testing.boundaries import crash_test
+    from landed.testing.brokers import check_broker
+    from landed.testing.checks import invariants
+    from landed.testing.faulty_api import FaultyApi
+    from landed.testing.sync_harness import harness_sync
 
 __all__ = [
-    "ApiFault",
-    "Boundary",
-    "BoundaryError",
-    "Crash",
     "FaultyApi",
-    "Harness",
-    "Published",
-    "SyncHarness",
     "check_broker",
-    "check_broker_outage",
-    "crash_at",
     "crash_test",
     "deliver",
     "harness",
     "harness_sync",
     "invariants",
-    "no_sockets",
     "settle",
 ]
 
-
-def __getattr__(name: str) -> Any:
-    if name not in _WHERE:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{_WHERE[name]}"), name)
+__getattr__ = import_on_use(
+    __name__,
+    {
+        "landed.testing.app_harness": ["deliver", "harness", "settle"],
+        "landed.testing.boundaries": ["crash_test"],
+        "landed.testing.brokers": ["check_broker"],
+        "landed.testing.checks": ["invariants"],
+        "landed.testing.faulty_api": ["FaultyApi"],
+        "landed.testing.sync_harness": ["harness_sync"],
+    },
+)

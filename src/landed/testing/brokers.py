@@ -10,10 +10,12 @@ from itertools import count
 from uuid import uuid4
 
 from landed.inbox.reader import SILENCE_S, Message, MessageBatch, Reader
-from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, Unavailable
+from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, kind_of
 
 
-async def check_broker(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> None:
+async def check_broker(
+    reader: Reader, sink: Sink, *, is_down: bool = False, timeout: float = 60.0
+) -> None:
     """Test that a message broker adapter loses no messages and keeps their order.
 
     Messages must arrive unchanged and in order per key. If the reader is closed before the
@@ -23,12 +25,17 @@ async def check_broker(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> 
     Args:
         reader: The adapter's consumer, for an empty queue or topic of a real broker.
         sink: The adapter's publisher, for the same queue or topic.
+        is_down: Pass ``True`` with an adapter whose broker is unreachable, to test instead that it reports
+            the outage. The reader must raise an exception, and the sink must return ``kind="unavailable"``.
         timeout: The time limit in seconds for each step of the test. It must exceed the
             broker's redelivery delay.
 
     Raises:
         AssertionError: The adapter broke a guarantee. The error says which one.
     """
+    if is_down:
+        await _check_outage(reader, sink, timeout)
+        return
     sender, numbers = CustomSink(sink, threads=1), count(1)
 
     async def send(amount: int) -> list[OutgoingMessage]:
@@ -62,21 +69,15 @@ async def check_broker(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> 
         await sender.close()
 
 
-async def check_broker_outage(reader: Reader, sink: Sink, *, timeout: float = 60.0) -> None:
-    """Test that a message broker adapter reports an outage instead of hiding it.
-
-    Pass a reader (consumer) and a sink (publisher) whose broker is unreachable. The reader must
-    raise an exception, and the sink must return ``Unavailable``.
-
-    Raises:
-        AssertionError: One of them hides the outage.
-    """
+async def _check_outage(reader: Reader, sink: Sink, timeout: float) -> None:
     sender = CustomSink(sink, threads=1)
     try:
         result = await asyncio.wait_for(sender.send(_example(1)), timeout)
     finally:
         await sender.close()
-    assert isinstance(result, Unavailable), f"The sink returned {result} instead of Unavailable."
+    assert kind_of(result) == "unavailable", (
+        f'The sink returned {result} instead of kind="unavailable".'
+    )
     limit = asyncio.timeout(timeout)
     try:
         async with limit, aclosing(reader.read("conformance")) as found:

@@ -28,38 +28,6 @@ def invariants(landed: Landed) -> None:
         raise AssertionError(f"Broken invariants of {landed.name!r}:\n{lines}")
 
 
-@contextmanager
-def no_sockets() -> Iterator[None]:
-    """Raise ``AssertionError`` for any IPv4 or IPv6 connection that is opened within the block.
-
-    Use it to detect a handler that calls the network inside its transaction. Unix sockets are
-    allowed.
-    """
-    connect, connect_ex = socket.socket.connect, socket.socket.connect_ex
-
-    def _connect(self: socket.socket, address: Any) -> None:
-        _check(self, address)
-        connect(self, address)
-
-    def _connect_ex(self: socket.socket, address: Any) -> int:
-        _check(self, address)
-        return connect_ex(self, address)
-
-    with (
-        patch.object(socket.socket, "connect", _connect),
-        patch.object(socket.socket, "connect_ex", _connect_ex),
-    ):
-        yield
-
-
-def _check(opened: socket.socket, address: object) -> None:
-    if opened.family in (socket.AF_INET, socket.AF_INET6):
-        raise AssertionError(
-            f"A connection to {address} was opened inside no_sockets(). Move the network call "
-            "into a @landed.effect function."
-        )
-
-
 # --- Detection of network access
 
 Check = Callable[[str, int, bool], None]

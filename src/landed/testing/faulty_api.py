@@ -14,10 +14,9 @@ import threading
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from enum import StrEnum
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import Any, Literal, NamedTuple, Self, TypeVar, get_args
 from urllib.parse import unquote
 
 from sqlalchemy import (
@@ -38,10 +37,19 @@ from landed._internal.errors import Problem
 from landed._internal.idempotency_key import key_in_path
 from landed.db.engines import open_engine
 from landed.effects.contracts import Contract
-from landed.idempotency import KeyState, KeyStatus, StoredResponse, records
-from landed.idempotency.contract import Capabilities, contract_from, describe
+from landed.idempotency import records
+from landed.idempotency.contract import Capabilities, describe
 from landed.idempotency.keys import Identity, identify
-from landed.idempotency.records import Claim, Operation, Outcome, State, Timing
+from landed.idempotency.records import (
+    Claim,
+    KeyState,
+    KeyStatus,
+    Operation,
+    Outcome,
+    State,
+    StoredResponse,
+    Timing,
+)
 from landed.idempotency.tables import create_tables, keys
 
 T = TypeVar("T")
@@ -59,27 +67,17 @@ _effects = Table(
 )
 
 
-class ApiFault(StrEnum):
-    """A fault that :meth:`FaultyApi.next` injects into one request."""
-
-    DROP = "drop"
-    """Read the request, then reset the connection without executing it."""
-    LOSE = "lose"
-    """Execute the request, then reset the connection without responding."""
-    CUT = "cut"
-    """Execute the request, then reset the connection after ``n`` bytes of the response."""
-    HANG = "hang"
-    """Wait for ``release``, then execute the request and respond."""
-    EXECUTE_AND_HANG = "execute-and-hang"
-    """Execute the request, then wait for ``release`` before responding."""
-    STATUS = "status"
-    """Respond with status ``n`` without executing the request."""
-    EXECUTE_AND_STATUS = "execute-and-status"
-    """Execute the request, but respond with status ``n``."""
-    TWICE = "twice"
-    """Process the request twice, as if the network had duplicated it."""
-    FORGET = "forget"
-    """Delete all stored idempotency keys before processing the request."""
+ApiFault = Literal[
+    "drop",
+    "lose",
+    "cut",
+    "hang",
+    "execute-and-hang",
+    "status",
+    "execute-and-status",
+    "twice",
+    "forget",
+]
 
 
 class RecordedRequest(NamedTuple):
@@ -180,17 +178,29 @@ class FaultyApi:
 
         Pass it to ``Api(contract=...)``, so that Landed knows when a retry is safe.
         """
-        return contract_from(describe(self.capabilities), source="landed.testing.FaultyApi")
+        return Contract.from_document(
+            describe(self.capabilities), source="landed.testing.FaultyApi"
+        )
 
     # --- Fault injection
 
-    def next(self, fault: ApiFault | str, *, n: int = 0, times: int = 1) -> None:
+    def next(self, fault: ApiFault, *, n: int = 0, times: int = 1) -> None:
         """Simulate ``fault`` in the next ``times`` requests, after any faults added earlier.
 
-        ``n`` is the fault's parameter, if it has one: an HTTP status code or a number of bytes.
+        - ``"drop"``: Read the request, then reset the connection without executing it.
+        - ``"lose"``: Execute the request, then reset the connection without responding.
+        - ``"cut"``: Execute the request, then reset the connection after ``n`` bytes of the response.
+        - ``"hang"``: Wait for ``release``, then execute the request and respond.
+        - ``"execute-and-hang"``: Execute the request, then wait for ``release`` before responding.
+        - ``"status"``: Respond with status ``n`` without executing the request.
+        - ``"execute-and-status"``: Execute the request, but respond with status ``n``.
+        - ``"twice"``: Process the request twice, as if the network had duplicated it.
+        - ``"forget"``: Delete all stored idempotency keys before processing the request.
         """
+        if fault not in get_args(ApiFault):
+            raise ValueError(f"fault must be one of {get_args(ApiFault)}, not {fault!r}.")
         with self._lock:
-            self._faults.extend([_QueuedFault(ApiFault(fault), n)] * times)
+            self._faults.extend([_QueuedFault(fault, n)] * times)
 
     def release(self) -> None:
         """Unblock the requests that the fake HTTP API is holding to simulate a hang.
@@ -320,31 +330,31 @@ class _Handler(BaseHTTPRequestHandler):
         api, fence = self.api, self.headers.get("landed-fence", "")
         queued = api._take(RecordedRequest(self.headers.get("idempotency-key", ""), fence, body))
         fault = None if queued is None else queued.fault
-        if fault is ApiFault.DROP:
+        if fault == "drop":
             self._reset()
             return
-        if queued is not None and fault is ApiFault.STATUS:
+        if queued is not None and fault == "status":
             self._respond(queued.n)
             return
-        if fault is ApiFault.HANG:
+        if fault == "hang":
             api._released.wait(60)
-        if fault is ApiFault.FORGET:
+        if fault == "forget":
             api.forget()
         try:
             request = identify(SCOPE, self.headers.items())
             response = api._handle(request, body)
-            if fault is ApiFault.TWICE:
+            if fault == "twice":
                 api._handle(request, body)
         except Problem as rejected:
             response = StoredResponse(rejected.status, rejected.code.encode())
-        if fault is ApiFault.EXECUTE_AND_HANG:
+        if fault == "execute-and-hang":
             api._released.wait(60)
-        if fault is ApiFault.LOSE:
+        if fault == "lose":
             self._reset()
-        elif queued is not None and fault is ApiFault.CUT:
+        elif queued is not None and fault == "cut":
             self.wfile.write(self._head(response.status, response.body)[: queued.n])
             self._reset()
-        elif queued is not None and fault is ApiFault.EXECUTE_AND_STATUS:
+        elif queued is not None and fault == "execute-and-status":
             self._respond(queued.n)
         else:
             self._respond(response.status, None, response.body)

@@ -2,7 +2,3 @@
 
 Start with jobs.py for the API, and dispatcher.py for how tasks are claimed and run.
 """
-
-from landed.worker.jobs import Enqueued, Job
-
-__all__ = ["Enqueued", "Job"]

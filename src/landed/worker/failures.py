@@ -272,10 +272,10 @@ class FailureRecorder:
         failure = self._with_attempt(failure, started_ms, format_traceback(error))
         self._report(task, failure.error, error)
         match error:
-            case PayloadMismatchError():
-                return await self._park(task, "effect_payload_conflict", failure)
             case ScheduleMismatchError() | KeyEndedError() | MisuseError():
                 return await self._park(task, _POISON, failure)
+            case PayloadMismatchError():
+                return await self._park(task, "effect_payload_conflict", failure)
             case OrderConflictError():
                 return await self._park(task, "order_conflict", failure)
             case _:

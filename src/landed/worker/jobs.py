@@ -172,7 +172,7 @@ class Task(ABC, Generic[S]):
         job is running, the call waits for its transaction to end.
 
         Raises:
-            ScheduleMismatchError: A job tried to reschedule itself.
+            PayloadMismatchError: A job tried to reschedule itself.
         """
         db, args = self._runtime.split_session(f"{self.name}.reschedule", args)
         stored, wait = self._stored_key(*args), check_delay(after) or timedelta(0)
@@ -322,9 +322,8 @@ class Job(Task[JobStatus], Generic[P]):
         Raises:
             KeyEndedError: The key's job was cancelled. The replay or retry of a task that has
                 enqueued the key before does not raise.
-            PayloadMismatchError: The key was already enqueued with other arguments.
-            ScheduleMismatchError: The key was already enqueued for another time, or a
-                running job tried to enqueue its own key.
+            PayloadMismatchError: The key was already enqueued with other arguments or for another
+                time, or a running job tried to enqueue its own key.
             TypeError: The function does not accept the arguments.
         """
         db, args = self._runtime.split_session(f"{self.name}.later", args)
@@ -358,9 +357,8 @@ class Job(Task[JobStatus], Generic[P]):
         Raises:
             TypeError: The function does not accept one of the calls. Nothing is enqueued.
             KeyEndedError: The jobs of some keys were cancelled. All other calls are enqueued.
-            PayloadMismatchError: A key was already enqueued with other arguments. Some of the other
-                calls may be in the transaction, so roll it back.
-            ScheduleMismatchError: The same for a key that was enqueued for another time.
+            PayloadMismatchError: A key was already enqueued with other arguments or for another time.
+                Some of the other calls may be in the transaction, so roll it back.
         """
         db, args = self._runtime.split_session(f"{self.name}.later_many", args)
         calls: list[Any] = list(args[0]) if len(args) == 1 else [None]

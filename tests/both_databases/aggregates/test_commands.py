@@ -18,19 +18,10 @@ import pytest
 from django.utils.functional import lazystr
 from pydantic import BaseModel, Field, SecretStr
 
-from landed import (
-    ConfigurationError,
-    Key,
-    KeyProblem,
-    Landed,
-    Problem,
-    Rejected,
-    TenantError,
-    Tenants,
-    connect,
-)
+from landed import ConfigurationError, Key, KeyProblem, Landed, Problem, Rejected, Tenants
+from landed._internal.errors import TenantError
 from landed.aggregates import Loaded, Store
-from landed.log import FeedRead
+from landed.log import FeedRead, connect
 from tests.both_databases.aggregates.shop import (
     Adjusted,
     Card,

@@ -10,8 +10,8 @@ import pytest
 from sqlalchemy.orm import Session
 
 from landed.aggregates import AggregateEvent, Event, Store, Value
+from landed.log import AsyncQueue
 from landed.log.errors import UndecodableEventError
-from landed.log.offline import AsyncQueue
 from tests.both_databases.aggregates.shop import Card, Issued, issue
 from tests.both_databases.aggregates.test_commands import started
 from tests.both_databases.aggregates.test_event_handlers import Cards

@@ -26,13 +26,14 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
-from landed import ConfigurationError, Key, Problem, connect
+from landed import ConfigurationError, Key, Problem
 from landed import log as raw
 from landed._internal.errors import StorageError
 from landed.aggregates import AggregateEvent, Event, Store, Value, projector
 from landed.cli.app import run
 from landed.db.tables import projection_cursors, projection_versions
-from landed.log import AggregateKey, FeedEntry, Write
+from landed.log import AggregateKey, Write, connect
+from landed.log.model import FeedEntry
 from landed.ops.incidents import IncidentList
 from landed.testing import harness
 from landed.worker import projections

@@ -14,11 +14,12 @@ from psycopg.conninfo import conninfo_to_dict
 from sqlalchemy import create_engine, make_url
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from landed import ConfigurationError, KeyProblem, LandedError, Problem, Rejected, connect
+from landed import ConfigurationError, KeyProblem, LandedError, Problem, Rejected
 from landed._internal.clock import SystemClock
 from landed._internal.errors import StorageInUseError
 from landed._internal.instrumentation import ignore_event
 from landed.aggregates.urls import default_log_url
+from landed.log import connect
 from landed.log.postgres.dsn import parse_dsn, without_password
 from landed.log.server.listener import serve
 from tests.both_databases.aggregates.shop import Card, Shop, back_up, issue, redeem

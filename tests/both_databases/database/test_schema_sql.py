@@ -16,7 +16,7 @@ from sqlalchemy import NullPool, create_engine, make_url, select
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError
 from landed.cli.app import run
 from landed.db.migrations import CORE
-from landed.log.connect import connect
+from landed.log.factory import connect
 from landed.testing import deliver, invariants, settle
 from tests.both_databases.database.frozen.shop import Shop
 from tests.support import forked

@@ -13,24 +13,13 @@ import pytest
 from sqlalchemy import create_engine, select, update
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import (
-    Api,
-    ConfigurationError,
-    Contract,
-    Fence,
-    Found,
-    InProgress,
-    Landed,
-    NotFound,
-    Result,
-    Tombstoned,
-)
-from landed._internal.task_errors import EffectInProgressError, NotReplaceableError
+from landed import Api, ConfigurationError, Found, InProgress, Landed, NotFound, Result, Tombstoned
+from landed._internal.task_errors import NotReplaceableError
 from landed.db.tables import effects
 from landed.db.tables import incidents as incident_rows
 from landed.db.tables import tasks as task_rows
+from landed.effects import Contract, Fence
 from landed.effects.contracts import Expiry, KeySupport, Lookup, StatusMap
-from landed.effects.models import Finality
 from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ResolutionRequest, decide
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
@@ -337,10 +326,11 @@ async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: 
                 (3, "7/2", NotReplaceableError, "executed"),
                 (3, "7/0", NotReplaceableError, "no effect has this key"),
                 (2, "7/2", NotReplaceableError, "needs a new key"),
-                (3, "8/1", EffectInProgressError, "unknown"),
+                (3, "8/1", NotReplaceableError, "unknown"),
             ):
-                with pytest.raises(error, match=message):
+                with pytest.raises(error, match=message) as raised:
                     set_plan.options(replaces=old).later(db, 7, revision, "team")
+                assert raised.value.is_in_progress is (message == "unknown")
         assert await set_plan.get("7/3") is None
         assert await states(set_plan, "7/1", "7/2") == ["cancelled", "confirmed"]
     assert crm.plans == ["free", "trial"]
@@ -542,7 +532,7 @@ def with_contract(**fields: Any) -> Callable[[Landed], Any]:
         ),
         (with_contract(timeout_s=-1), "timeout_s=-1 is invalid"),
         (with_contract(key=KeySupport(length_max=32)), "too short"),
-        (with_contract(lookup=Lookup(absence=Finality.EXPIRY)), "relies on expiry="),
+        (with_contract(lookup=Lookup(absence="expiry")), "relies on expiry="),
         (with_contract(lookup=Lookup(quiescence_s=5)), "has no effect"),
         (with_contract(lookup=Lookup()), r"@set_plan\.lookup"),
         (

@@ -11,7 +11,7 @@ from sqlalchemy import select, text, update
 from sqlalchemy.exc import DBAPIError
 
 from landed._internal.task_errors import (
-    EffectInProgressError,
+    NotReplaceableError,
     OrderConflictError,
     PayloadMismatchError,
 )
@@ -73,7 +73,7 @@ def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_
         lambda conn: worker_lives.unknown_effect(app_context.on(conn), "rev/1")
     )
     revision = worker_lives.intent("rev/2", {"cents": 900})
-    with pytest.raises(EffectInProgressError):
+    with pytest.raises(NotReplaceableError):
         app_db.transact(
             lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
         )

@@ -10,7 +10,8 @@ from datetime import timedelta
 import httpx
 import pytest
 
-from landed import Api, ConfigurationError, NotSentError, Rejected
+from landed import Api, ConfigurationError, Rejected
+from landed.log import NotSentError
 from landed.providers import Stripe
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.sdk_clients import CLIENTS, serve

@@ -19,7 +19,7 @@ from landed import ConfigurationError
 from landed._internal.clock import SystemClock
 from landed._internal.task_errors import ScheduleMismatchError
 from landed.db.tables import tasks as task_rows
-from landed.testing import Crash
+from landed.testing.boundaries import Crash
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.sample_app import SampleApp, note
 

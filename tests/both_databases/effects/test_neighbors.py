@@ -9,10 +9,11 @@ import pytest
 from sqlalchemy import Engine, event, select, text, update
 from sqlalchemy.orm import Session
 
-from landed import Contract, Fence, ReceivedEvent, Tombstoned
+from landed import ReceivedEvent, Tombstoned
 from landed._internal.task_errors import ActionRejectedError, RetryTransactionError
 from landed.db.tables import order_heads
 from landed.db.tables import tasks as task_rows
+from landed.effects import Contract, Fence
 from landed.outbox import Delivered
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.test_effect_options import enqueue, sqlite_only, work

@@ -10,9 +10,10 @@ import pytest
 from sqlalchemy import update
 from sqlalchemy.orm import Session
 
-from landed import Api, Contract, Fence, NotFound, Result
+from landed import Api, NotFound, Result
 from landed._internal.errors import ConfigurationError
 from landed.db.tables import effects
+from landed.effects import Contract, Fence
 from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
 from tests.both_databases.conftest import DIGEST_KEY

@@ -22,7 +22,8 @@ from landed import Landed
 from landed.db.tables import finished_tasks
 from landed.db.tables import tasks as task_rows
 from landed.ops.incidents import IncidentList
-from landed.outbox import Delivered, Gone, NotDelivered, OutgoingMessage, SendResult, Undeliverable
+from landed.outbox import Delivered, NotDelivered, OutgoingMessage
+from landed.outbox.sinks import SendResult
 from landed.worker import pauses
 from landed.worker.loops import Loop, WorkerRun
 from landed.worker.tasks import all_tasks
@@ -364,7 +365,7 @@ def test_no_message_is_lost_with_sixteen_concurrent_writers(app_db: AppDb):
 def test_an_outbox_destination_that_reports_410_gone_is_paused_and_its_messages_stay_queued(
     app_db: AppDb,
 ):
-    bus = Bus(lambda _message: Gone("410"))
+    bus = Bus(lambda _message: NotDelivered("410", kind="gone"))
     with shop(app_db) as made:
         publish(made, ("a", None), ("b", None))
         pump(publisher(made, bus))
@@ -414,9 +415,10 @@ def test_claimed_outbox_messages_are_released_unsent_on_shutdown_retry_after_or_
 ):
     def respond(_message: OutgoingMessage) -> SendResult:
         loop.set_stopping(is_stopping=cause == "shutdown")
-        return {"retry after": NotDelivered("busy", 60.0), "gone": Gone("410")}.get(
-            cause, Delivered()
-        )
+        return {
+            "retry after": NotDelivered("busy", 60.0),
+            "gone": NotDelivered("410", kind="gone"),
+        }.get(cause, Delivered())
 
     bus = Bus(respond)
     with shop(app_db) as made:
@@ -431,7 +433,11 @@ def test_claimed_outbox_messages_are_released_unsent_on_shutdown_retry_after_or_
 def test_an_outbox_message_is_parked_if_its_undeliverable_result_holds_an_exception_instead_of_text(
     app_db: AppDb,
 ):
-    bus = Bus(lambda message: Undeliverable(ValueError("big")) if message.type == "a" else None)
+    bus = Bus(
+        lambda message: (
+            NotDelivered(ValueError("big"), kind="undeliverable") if message.type == "a" else None
+        )
+    )
     with shop(app_db) as made:
         publish(made, ("a", None), ("b", None))
         pump(publisher(made, bus))
@@ -466,7 +472,7 @@ def test_a_worker_that_gets_no_notification_of_a_new_outbox_message_publishes_it
 def raise_alert(made: Shop) -> None:
     """Let a message fail permanently."""
     publish(made, ("a", None))
-    pump(publisher(made, Bus(lambda _message: Undeliverable("no route"))))
+    pump(publisher(made, Bus(lambda _message: NotDelivered("no route", kind="undeliverable"))))
 
 
 def test_an_alert_is_retried_for_a_failing_sink_without_duplicates_for_a_healthy_sink(

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from landed.db.tables import tasks as task_rows
-from landed.effects.contracts import Ambiguity, Expiry, Lookup
+from landed.effects.contracts import Expiry, Lookup
 from landed.effects.models import EffectState, Finality, Inconclusive, Present
 from landed.effects.records import effect_queue
 from landed.effects.transitions import OrderPolicy
@@ -35,7 +35,7 @@ async def test_an_effect_without_an_idempotency_key_is_resent_only_after_a_final
     app_db, fault
 ):
     with fake_apis(has_keys=False, faults=deque([fault])) as far:
-        contract = finality(Finality.QUIESCENCE, quiescence_s=60.0)
+        contract = finality("quiescence", quiescence_s=60.0)
         async with workers.acme(app_db, far, contract=contract) as acme:
             effect_id = acme.ask("k1")
             for _ in range(5):
@@ -121,7 +121,7 @@ async def test_an_effect_is_not_resent_after_an_idempotency_key_conflict(app_db)
 async def test_a_not_found_result_within_the_lookup_lag_is_ignored(app_db):
     contract = replace(
         worker_lives.LOOKUP_ONLY,
-        lookup=Lookup(lag_s=100.0, absence=Finality.QUIESCENCE, quiescence_s=10.0),
+        lookup=Lookup(lag_s=100.0, absence="quiescence", quiescence_s=10.0),
     )
     with fake_apis(has_keys=False, faults=deque(["drop"])) as far:
         async with workers.acme(app_db, far, contract=contract) as acme:
@@ -145,7 +145,7 @@ async def test_after_a_request_expires_a_not_found_lookup_is_final_and_the_api_r
     contract = replace(
         worker_lives.REPLAYS,
         expiry=Expiry(tolerance_s=5.0),
-        lookup=Lookup(lag_s=0.0, absence=Finality.EXPIRY),
+        lookup=Lookup(lag_s=0.0, absence="expiry"),
         timeout_s=1.0,
     )
     with fake_apis(faults=deque(["drop"]), has_keys=False) as far:
@@ -316,7 +316,7 @@ async def test_a_paused_api_gets_lookups_but_no_attempts(app_db):
 async def test_an_unknown_outcome_is_retried_if_duplicates_are_tolerated(app_db):
     contract = replace(
         worker_lives.NOTHING,
-        ambiguity=Ambiguity.DUPLICATES_TOLERATED,
+        ambiguity="duplicates_tolerated",
         ambiguity_reason="a reminder mail twice does no harm",
     )
     with fake_apis(has_keys=False, faults=deque(["lose"])) as far:
@@ -333,7 +333,7 @@ async def test_after_a_not_found_trusted_only_by_elapsed_time_a_resends_success_
     app_db,
 ):
     """Guards against a certainty that hides what the API only declared."""
-    contract = finality(Finality.QUIESCENCE, quiescence_s=1.0)
+    contract = finality("quiescence", quiescence_s=1.0)
     with fake_apis(has_keys=False, faults=deque(["drop", "drop"])) as far:
         async with workers.acme(app_db, far, contract=contract) as acme:
             ids = [acme.ask(key) for key in ("k1", "k2")]

@@ -11,7 +11,8 @@ import pytest
 import requests
 
 from landed import Api, ConfigurationError, Found
-from landed.effects import BlockedWriteError, Contract, KeySupport
+from landed.effects import Contract, KeySupport
+from landed.effects.recording import BlockedWriteError
 from landed.providers import Smtp
 from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.sdk_clients import CLIENTS, LOST, serve

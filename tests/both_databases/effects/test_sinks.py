@@ -15,7 +15,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.keys import SigningKey
 from landed.inbox.events import Verified
 from landed.inbox.signatures import StandardScheme, verify
-from landed.outbox import Delivered, Gone, NotDelivered, OutgoingMessage
+from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import HttpSink
 from landed.worker import pauses
 from tests.both_databases import worker_lives
@@ -171,7 +171,7 @@ async def test_the_http_sink_follows_no_redirect_and_reports_retry_after_delays(
         NotDelivered("HTTP 302; redirects are not followed", None),
         NotDelivered("HTTP 429", 7.0),
         NotDelivered("HTTP 503", 5.0),
-        Gone("HTTP 410: the endpoint is gone"),
+        NotDelivered("HTTP 410: the endpoint is gone", kind="gone"),
         NotDelivered("HTTP 404", None),
         Delivered({"status": 200}),
     ]

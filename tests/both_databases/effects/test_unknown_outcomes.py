@@ -21,7 +21,6 @@ from landed.effects.models import (
     Ambiguous,
     EffectState,
     Fenced,
-    Finality,
     Inconclusive,
     InProgress,
     Method,
@@ -127,7 +126,7 @@ def test_an_effect_stays_unknown_after_repeated_inconclusive_lookups(app_db):
 def test_lookup_results_are_final_once_a_newer_version_passed_the_fence(app_db):
     lost = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "lost"))
     found = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "found"))
-    assert lookup(app_db, lost, Absent(Finality.FENCE)).state is EffectState.FENCED
+    assert lookup(app_db, lost, Absent("fence")).state is EffectState.FENCED
     assert now(app_db, lost).certainty == "proven"
     assert lookup(app_db, found, Present(b"")).state is EffectState.CONFIRMED
 
@@ -159,7 +158,7 @@ def test_a_late_success_wins_over_a_failed_retry_however_their_commits_are_batch
         first = begin(app_db, enqueue(app_db, f"k{number}"))
         abandon(app_db, first)
         if is_final := isinstance(outcome, RejectedByApi | Fenced):
-            lookup(app_db, first.effect, Absent(Finality.QUIESCENCE))  # wrongly
+            lookup(app_db, first.effect, Absent("quiescence"))  # wrongly
         second = begin(app_db, first.effect)
         finished = {
             name: ending.FinishedAttempt(
@@ -189,7 +188,7 @@ def test_two_successes_open_an_incident_unless_the_api_deduplicates(app_db, orde
         first = begin(app_db, enqueue(app_db, key, contract), contract)
         keys[str(first.effect.effect_id)] = key
         end(app_db, first, Ambiguous("no response in time"), contract)
-        lookup(app_db, first.effect, Absent(Finality.QUIESCENCE), contract)  # wrongly
+        lookup(app_db, first.effect, Absent("quiescence"), contract)  # wrongly
         ends = {1: (first, Success(b"ok")), 2: (begin(app_db, first.effect, contract), retried)}
         for number in (*order, 1):  # a late outcome may be stored twice
             end(app_db, *ends[number], contract)
@@ -364,7 +363,7 @@ def test_a_lookup_result_after_the_effect_ended_changes_nothing(app_db):
             app_db.on(conn),
             effect,
             worker_lives.REPLAYS,
-            Absent(Finality.EXPIRY),
+            Absent("expiry"),
             evidence=reconcile.Evidence(method=Method.LOOKUP),
             delays=worker_lives.DELAYS,
         )
@@ -431,7 +430,7 @@ def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db)
             app_db.on(conn),
             stale,
             worker_lives.REPLAYS,
-            Absent(Finality.EXPIRY),
+            Absent("expiry"),
             evidence=reconcile.Evidence(method=Method.LOOKUP),
             delays=worker_lives.DELAYS,
         )

@@ -20,9 +20,9 @@ from sqlalchemy import StaticPool, create_engine, text
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from landed import ConfigurationError, Landed, Rejected
+from landed.effects import Contract
 from landed.effects.contracts import check_contract
 from landed.fastapi import Capabilities, install, key_router
-from landed.idempotency import contract_from
 from tests.both_databases.idempotency.shop import (  # noqa: F401
     ON_POSTGRES,
     ON_SQLITE,
@@ -318,7 +318,7 @@ def bank(shop):
 
 
 def test_a_service_responds_as_the_contract_that_it_publishes_describes(bank):
-    contract = contract_from(bank.get("/.well-known/landed-api").json(), source="a test")
+    contract = Contract.from_document(bank.get("/.well-known/landed-api").json(), source="a test")
     assert check_contract(contract, api="bank") == ()
 
     def meaning(key, path="/charges", **headers):

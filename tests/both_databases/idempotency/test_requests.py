@@ -17,7 +17,7 @@ from sqlalchemy import make_url
 from sqlalchemy.util.concurrency import await_only, in_greenlet
 
 from landed import ConfigurationError, Rejected
-from landed.idempotency import KeyState
+from landed.idempotency.records import KeyState
 from tests.both_databases.idempotency import sites
 from tests.both_databases.idempotency.sites import Reply
 

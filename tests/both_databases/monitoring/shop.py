@@ -12,7 +12,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, Result
 from landed.flask import init_app
-from landed.outbox import Delivered, Undeliverable
+from landed.outbox import Delivered, NotDelivered
 from landed.providers import Stripe
 
 STATUS_OF_ORDER = {4: 402, 5: 500}
@@ -21,7 +21,11 @@ STATUS_OF_ORDER = {4: 402, 5: 500}
 
 class Sink:
     async def send(self, message: Any) -> Any:
-        return Undeliverable("too large") if message.type == "too.large" else Delivered()
+        return (
+            NotDelivered("too large", kind="undeliverable")
+            if message.type == "too.large"
+            else Delivered()
+        )
 
 
 class Shop:

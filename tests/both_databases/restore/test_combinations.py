@@ -11,8 +11,9 @@ import pytest
 from sqlalchemy import create_engine, func, select
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Contract, Fence, Landed, Tenants
+from landed import Landed, Tenants
 from landed.db import tables
+from landed.effects import Contract, Fence
 from tests.both_databases.restore.shop import PastClock, Shop, command
 from tests.both_databases.restore.test_restore import ON_SQLITE
 

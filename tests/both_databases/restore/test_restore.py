@@ -12,10 +12,11 @@ from prometheus_client import CollectorRegistry
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
-from landed import Api, Contract, Fence, NotFound, Operator, ReceivedEvent
-from landed._internal.task_errors import EffectInProgressError, RetryTransactionError
+from landed import Api, NotFound, Operator, ReceivedEvent
+from landed._internal.task_errors import NotReplaceableError, RetryTransactionError
 from landed.cli.app import run
 from landed.db import tables
+from landed.effects import Contract, Fence
 from landed.inbox import Message, MessageBatch
 from landed.ops import restores
 from landed.outbox import Delivered
@@ -245,7 +246,7 @@ async def test_after_a_restore_an_effect_that_may_have_run_cannot_be_cancelled_r
     async with Shop(database.url, provider) as shop:
         await shop.work("handle")
         assert not await shop.transact(lambda db: shop.ship.cancel(db, "a"))
-        with pytest.raises(EffectInProgressError):
+        with pytest.raises(NotReplaceableError):
             await shop.transact(lambda db: shop.notify.options(replaces="a").later(db, "b", "a"))
         with shop.engine.begin() as conn:
             conn.execute(update(tables.effects).values(not_after=1))

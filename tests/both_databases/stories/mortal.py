@@ -15,7 +15,8 @@ import psutil
 
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
-from landed.testing import FaultyApi, crash_at
+from landed.testing import FaultyApi
+from landed.testing.boundaries import crash_at
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.crash_child import _import_path, _processes
 from tests.both_databases.stories.billing import billing

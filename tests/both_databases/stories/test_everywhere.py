@@ -14,7 +14,8 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from landed import Landed, ReceivedEvent
 from landed.effects.api import Api
 from landed.providers.services import Stripe
-from landed.testing import BoundaryError, FaultyApi, crash_test, deliver
+from landed.testing import FaultyApi, crash_test, deliver
+from landed.testing.boundaries import BoundaryError
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY
 from tests.both_databases.sample_app import SECRET, SampleApp, note, notes
 from tests.support.async_drivers import async_url

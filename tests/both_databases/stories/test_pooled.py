@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 from sqlalchemy import create_engine
 
-from landed.testing import Crash, FaultyApi, crash_at
+from landed.testing import FaultyApi
+from landed.testing.boundaries import Crash, crash_at
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.stories import test_essential as essential
 from tests.both_databases.stories.billing import billing

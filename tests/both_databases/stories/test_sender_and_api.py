@@ -14,7 +14,8 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, ApiClient, Contract, Fence, Found, InProgress, Landed, NotFound, Tombstoned
+from landed import Api, ApiClient, Found, InProgress, Landed, NotFound, Tombstoned
+from landed.effects import Contract, Fence
 from landed.fastapi import Capabilities, install, key_router
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.sample_app import note, notes

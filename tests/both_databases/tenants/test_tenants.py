@@ -19,9 +19,11 @@ from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import create_engine, event, func, select, text
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, ConfigurationError, Contract, Fence, Landed, TenantError, Tenants
+from landed import Api, ConfigurationError, Landed, Tenants
+from landed._internal.errors import TenantError
 from landed.cli.app import run
 from landed.db import tables
+from landed.effects import Contract, Fence
 from landed.flask import init_app
 from landed.inbox import Message, MessageBatch
 from landed.ops.audit import Action

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 import subprocess
 import sys
 
@@ -16,8 +15,9 @@ from landed._internal.errors import ConfigurationError
 from landed.db.tables import tasks as task_rows
 from landed.effects import records as effects
 from landed.effects.contracts import check_contract
-from landed.testing import Crash, FaultyApi, crash_at, invariants, no_sockets
+from landed.testing import FaultyApi, invariants
 from landed.testing.app_harness import ManualClock
+from landed.testing.boundaries import Crash, crash_at
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY
 
@@ -136,7 +136,7 @@ def test_the_crash_at_helper_raises_only_at_the_requested_crash_point():
 
 
 def test_the_crash_at_helper_kills_the_process():
-    code = "from landed.testing import crash_at; crash_at('crash-1')('crash_point', {'point': 'crash-1'})"
+    code = "from landed.testing.boundaries import crash_at; crash_at('crash-1')('crash_point', {'point': 'crash-1'})"
     assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == -9
 
 
@@ -149,13 +149,6 @@ def test_the_invariants_helper_raises_and_names_the_violated_rule(app_db, monkey
     with pytest.raises(AssertionError, match=r"E36"):
         invariants(landed)
     landed.runtime.close()
-
-
-def test_the_no_sockets_helper_detects_a_connection(far, client):
-    with socket.socket() as opened:
-        with no_sockets(), pytest.raises(AssertionError, match="inside no_sockets"):
-            opened.connect(("127.0.0.1", far.port))
-        opened.connect(("127.0.0.1", far.port))
 
 
 def test_a_manual_clock_moves_only_when_it_is_advanced():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import socket
 import threading
 from contextlib import suppress
 from dataclasses import replace
@@ -19,7 +18,6 @@ from landed.db.tables import effect_causes, effects
 from landed.db.tables import tasks as task_rows
 from landed.ops.incidents import IncidentList
 from landed.ops.releases import retire
-from landed.testing import no_sockets
 from landed.worker import incidents as reviews
 from landed.worker.failures import HandlingSettings
 from tests.both_databases import worker_lives
@@ -475,28 +473,6 @@ def test_a_worker_releases_claimed_tasks_whose_leases_might_expire_before_they_f
             assert held == []
         work(made)
         assert sorted(event.id for event in made.seen) == ["i0", "i1", "i2"]
-
-
-def test_a_handler_that_opens_a_socket_inside_the_no_sockets_test_helper_fails_and_is_parked(
-    app_db: AppDb,
-):
-    with socket.create_server(("127.0.0.1", 0)) as bank:
-
-        def handler(_event, _db):
-            with socket.socket() as opened:
-                opened.connect(bank.getsockname())
-
-        with shop(app_db, handler) as made:
-            made.receive("i1")
-            with no_sockets():
-                for _ in range(QUICK.tries_max):
-                    work(made)
-            row = row_of(made)
-            assert (row.state, "inside no_sockets" in row.last_error) == ("parked", True)
-            assert open_kinds(made) == ["handler_poison"]
-        bank.setblocking(False)
-        with pytest.raises(BlockingIOError):
-            bank.accept()
 
 
 # --- In turn -------------------------------------------------------------------------------------

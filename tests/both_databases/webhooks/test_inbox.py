@@ -22,8 +22,9 @@ from landed._internal.errors import StorageError
 from landed.db.tables import quarantine, queues, receipts, tasks
 from landed.inbox import Message, MessageBatch
 from landed.inbox import reader as reader_module
-from landed.outbox import Delivered, Unavailable
-from landed.testing import Published, check_broker, check_broker_outage, harness, settle
+from landed.outbox import Delivered, NotDelivered
+from landed.testing import check_broker, harness, settle
+from landed.testing.app_harness import Published
 from landed.worker import brokers
 from landed.worker.tasks import all_tasks
 from tests.both_databases.sample_app import SampleApp, note
@@ -67,7 +68,7 @@ class Memory:
 
     async def send(self, message):
         if self.error is not None:
-            return Unavailable(self.error)
+            return NotDelivered(self.error, kind="unavailable")
         self.messages.append(Message(message.cloudevent()))
         return Delivered()
 
@@ -603,9 +604,9 @@ async def test_the_broker_conformance_check_fails_for_a_reader_that_hides_an_out
     working, down = Memory(), Memory()
     down.error = "refused"
     await check_broker(working, working)
-    await check_broker_outage(down, down)
+    await check_broker(down, down, is_down=True)
     with pytest.raises(AssertionError, match="did not raise"):
-        await check_broker_outage(working, down)
+        await check_broker(working, down, is_down=True)
 
 
 # --- decode= and tombstones

@@ -22,7 +22,7 @@ from landed.cli.app import run
 from landed.db.tables import attempts, incidents, quarantine, tasks
 from landed.ops import incident_text, retention
 from landed.ops.incidents import IncidentList
-from landed.outbox import Delivered, Gone, NotDelivered, Unavailable
+from landed.outbox import Delivered, NotDelivered
 from landed.providers import Stripe
 from landed.testing import deliver, settle
 from landed.worker import history
@@ -186,7 +186,7 @@ async def test_no_stored_or_logged_error_has_the_secret_of_a_url(
     sinks = {
         "raises": fail,
         "returns": lambda _: NotDelivered(url),
-        "down": lambda _: Unavailable(url),
+        "down": lambda _: NotDelivered(url, kind="unavailable"),
     }
     topics = [
         shop.landed.outbox(name, SimpleNamespace(send=send), retries=0)
@@ -284,8 +284,8 @@ async def test_resolving_an_incident_stores_no_error_text_unencrypted(app_db: Ap
     shop = Shop(app_db.url, encryption_keys=[base64.b64encode(bytes(range(32))).decode()])
 
     class Sink:
-        def send(self, message: Any) -> Gone:
-            return Gone(f"{PERSON} has unsubscribed")
+        def send(self, message: Any) -> NotDelivered:
+            return NotDelivered(f"{PERSON} has unsubscribed", kind="gone")
 
     stock = shop.landed.outbox("stock", Sink())
     async with shop.running():

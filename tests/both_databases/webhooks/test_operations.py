@@ -167,14 +167,14 @@ from dataclasses import replace
 from sqlalchemy import create_engine
 from landed import Landed
 from landed.fastapi import Capabilities
-from landed.idempotency import contract_from
+from landed.effects import Contract
 from landed.idempotency.contract import describe
 from landed import Api
 
 engine = create_engine(os.environ["TEST_DATABASE"])
 landed = Landed("tests", engine)
 promises = describe(Capabilities(key_retention_s=86_400.0, success=(200,)))
-contract = replace(contract_from(promises, source="test"), concurrency=20, lookup=None, tombstone=None)
+contract = replace(Contract.from_document(promises, source="test"), concurrency=20, lookup=None, tombstone=None)
 
 
 @landed.effect(Api("acme", os.environ["TEST_BANK"], contract=contract), key="{key}")

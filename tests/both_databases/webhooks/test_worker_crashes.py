@@ -13,7 +13,7 @@ from landed.db.tables import effects as effect_rows
 from landed.db.tables import incidents
 from landed.db.tables import tasks as task_rows
 from landed.effects.contracts import Lookup
-from landed.effects.models import EffectState, Finality
+from landed.effects.models import EffectState
 from landed.ops import invariants
 from landed.worker import queue as schedule
 from landed.worker.tasks import all_tasks
@@ -64,7 +64,7 @@ async def test_a_killed_worker_never_executes_an_effect_twice_on_an_api_without_
 ):
     contract = worker_lives.NOTHING
     if has_lookup:
-        lookup = Lookup(lag_s=0.0, absence=Finality.QUIESCENCE, quiescence_s=30.0)
+        lookup = Lookup(lag_s=0.0, absence="quiescence", quiescence_s=30.0)
         contract = replace(worker_lives.LOOKUP_ONLY, lookup=lookup)
     with fake_apis(has_keys=False) as far:
         async with workers.acme(app_db, far, contract=contract) as acme:

@@ -14,7 +14,8 @@ from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import HTMLResponse
 
 from landed import Landed, Rejected
-from landed.aggregates import Event, Ref, Store, Value
+from landed.aggregates import Event, Store, Value
+from landed.aggregates.model import Ref
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Delete, DeletePart, Read

@@ -12,7 +12,6 @@ import pytest
 from landed._internal.clock import SystemClock
 from landed._internal.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
 from landed.log.client.base import for_decisions
-from landed.log.connect import connect
 from landed.log.errors import (
     AggregateMissingError,
     ConnectFailedError,
@@ -20,6 +19,7 @@ from landed.log.errors import (
     SequenceTakenError,
     VersionConflictError,
 )
+from landed.log.factory import connect
 from landed.log.limits import Limits
 from landed.log.model import Appended, Delete, DeletePart, Event, FeedRead, Part, Read, Trim, Write
 from landed.log.server.listener import serve

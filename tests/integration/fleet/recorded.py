@@ -13,17 +13,15 @@ import httpx
 import msgspec
 import pytest
 
-import landed
-from landed.log.commands import (
+import landed.log
+from landed.log import CommandRejected, Done, Reject
+from landed.log.commands.models import (
     Applied,
     CommandOutcome,
-    CommandRejected,
     Conflicted,
-    Done,
     Fault,
     FaultKind,
     KeyReused,
-    Reject,
     ResponseSource,
     Unavailable,
     Unresolved,
@@ -107,7 +105,7 @@ class Recorder:
 
     async def read_log(self, url: str) -> None:
         """Note what the log holds in the end: each account's history, and the feed."""
-        async with await landed.connect(url) as log:
+        async with await landed.log.connect(url) as log:
             batches: dict[AggregateKey, tuple[Batch, ...]] = {}
             for key in self.history.names:
                 with suppress(AggregateMissingError):

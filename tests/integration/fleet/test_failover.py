@@ -20,9 +20,10 @@ from uuid import UUID
 import httpx
 import pytest
 
-import landed
+import landed.log
 from landed._internal.errors import OutcomeUnknownError
-from landed.log.commands import CommandRejected, KeyReused
+from landed.log import CommandRejected
+from landed.log.commands.models import KeyReused
 from landed.log.model import Read
 from tests.conformance.suite.trial import key, write
 from tests.integration.accounts_process import Process
@@ -208,7 +209,7 @@ async def test_a_commit_that_no_standby_received_is_lost_in_a_failover_but_kept_
     bounds = {"commit_wait_s": "0.3", "shutdown_grace_s": "0.1"}
     with pair_of(is_strict=False) as pair:
         url = f"postgresql://postgres@{pair.hosts}/postgres"
-        async with await landed.connect(url, **bounds) as log:
+        async with await landed.log.connect(url, **bounds) as log:
             await log.write(write(key(), 1))
             pair.standby.kill()
             with pytest.raises(OutcomeUnknownError):
@@ -220,7 +221,7 @@ async def test_a_commit_that_no_standby_received_is_lost_in_a_failover_but_kept_
         else:
             pair.standby.start()
             pair.swap()
-        async with asyncio.timeout(10), await landed.connect(url, **bounds) as log:
+        async with asyncio.timeout(10), await landed.log.connect(url, **bounds) as log:
             page = await log.read(Read(key()))
             assert [batch.version for batch in page.batches] == [1, 2][: 1 + is_restarted]
             if not is_restarted:

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from landed.log.commands import CommandRejected, Done, Reject
+from landed.log import CommandRejected, Done, Reject
 from tests.integration.fleet import rows
 from tests.integration.fleet.deployment import LAYOUTS, Blow, Deployment, Layout, live
 from tests.integration.fleet.recorded import Recorder, add_summary

@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from landed.log.commands import Command, CommandOutcome, Done
+from landed.log import Command, Done
+from landed.log.commands.models import CommandOutcome
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
 from tests.simulation.fleet.bank.decide import AccountResponse, command_of

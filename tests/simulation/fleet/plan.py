@@ -14,7 +14,7 @@ from random import Random
 from typing import Any, Final, Literal
 from uuid import UUID
 
-from landed.log.commands import RetryPolicy
+from landed.log import RetryPolicy
 from landed.log.ids import AggregateKey, EventId
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.scheduling import UNKNOWN_MS

@@ -18,7 +18,7 @@ from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, FeedRead, Read
-from landed.log.projections import MemoryProjection
+from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.foreign_writer import HOST as FOREIGN_WRITER
 from tests.simulation.fleet.actors.foreign_writer import run_foreign_writer

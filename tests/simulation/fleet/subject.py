@@ -15,7 +15,7 @@ from typing import Any, Final, NamedTuple, Protocol, runtime_checkable
 from uuid import UUID
 
 from landed._internal.errors import ConfigurationError
-from landed.log.commands import Command
+from landed.log import Command
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch
 from landed.log.projections.base import Domain

@@ -25,8 +25,6 @@ from landed import (
     Api,
     Batch,
     ConfigurationError,
-    Contract,
-    Fence,
     Found,
     KeyEndedError,
     Landed,
@@ -36,6 +34,7 @@ from landed import (
     Tenants,
     Tombstoned,
 )
+from landed.effects import Contract, Fence
 from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.scenario import App, Function

@@ -39,7 +39,6 @@ _IDENTITY_CHANGES: Final = ("rename", "api", "key")
 _EXPECTED_ERRORS: Final = (
     "KeyEndedError",
     "ScheduleMismatchError",
-    "EffectInProgressError",
     "NotReplaceableError",
 )
 

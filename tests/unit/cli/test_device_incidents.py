@@ -6,9 +6,9 @@ from uuid import UUID
 import pytest
 
 from landed.cli.app import run
+from landed.log import DeviceQueue
 from landed.log.ids import AggregateKey
-from landed.log.offline import DeviceQueue, QueueLimits
-from landed.log.offline.models import Run
+from landed.log.offline.models import QueueLimits, Run
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 

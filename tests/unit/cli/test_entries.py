@@ -6,9 +6,8 @@ import asyncio
 import json
 from uuid import UUID, uuid4
 
-from landed import connect
 from landed.cli import app as door
-from landed.log import AggregateKey, Event, Write
+from landed.log import AggregateKey, Event, Write, connect
 
 KEY = f"{UUID(int=1)}/{UUID(int=2)}/{UUID(int=3)}"
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from landed.log.projections import MemoryProjection
+from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.__main__ import main
 
 

@@ -197,7 +197,7 @@ async def test_the_log_server_stops_with_an_error_after_a_commit_with_an_unknown
         opened.append(await open_memory(limits=limits, clock=clock, on_event=on_event))
         return opened[0]
 
-    monkeypatch.setattr(sys.modules["landed.log.connect"], "open_engine", open_engine)
+    monkeypatch.setattr(sys.modules["landed.log.factory"], "open_engine", open_engine)
     options = cli_serve.ServeOptions(
         listen=ListenAddress("127.0.0.1", 0),
         engine="memory:",

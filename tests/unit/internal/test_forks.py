@@ -14,10 +14,10 @@ from sqlalchemy import text
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed.db.engines import open_engine
+from landed.log import AsyncQueue, DeviceQueue
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.offline import AsyncQueue, DeviceQueue
 from landed.log.storage.sqlite import SqliteStore, open_sqlite
 from tests.support.transactions import transact
 

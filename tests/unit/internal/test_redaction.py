@@ -8,14 +8,14 @@ from uuid import UUID
 
 import pytest
 
-import landed
+import landed.log
 from landed._internal.config import redacted
 from landed._internal.errors import LandedError
 from landed.cli import app as commands
 from landed.db.engines import open_engine
+from landed.log import PostgresProjection
 from landed.log.ids import ClientId
 from landed.log.postgres.dsn import parse_dsn
-from landed.log.projections.postgres import PostgresProjection
 from landed.outbox.sinks import HttpSink
 
 ADDRESSES = [
@@ -58,7 +58,7 @@ def _projection(address: str) -> object:
 
 
 OPENERS: dict[str, Callable[[str], object]] = {
-    "connect": lambda address: asyncio.run(landed.connect(address)),
+    "connect": lambda address: asyncio.run(landed.log.connect(address)),
     "parse_dsn": parse_dsn,
     "records": lambda address: open_engine(address).dispose(),
     "projection": _projection,

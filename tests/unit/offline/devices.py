@@ -8,12 +8,13 @@ from contextlib import asynccontextmanager
 from random import Random
 from uuid import UUID
 
+from landed.log import AsyncQueue
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.model import Event, Read, ReadFilters
-from landed.log.offline import AsyncQueue, QueueLimits
+from landed.log.offline.models import QueueLimits
 from landed.log.offline.store import QueueStore
 from landed.log.storage.memory import open_memory
 from tests.stories.faulty import FaultyLog

@@ -10,7 +10,7 @@ from landed.log.ids import EventId
 from landed.log.model import ANY, Event, Trim, Write
 from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run, plan_repair
 from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
-from landed.log.offline.sequences import SequencedWriter, from_stream, from_upstream
+from landed.log.offline.sequences import Sequence, SequencedWriter
 from tests.stories.faulty import LoseRequest, LoseResponse
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world
 
@@ -193,14 +193,16 @@ async def test_resending_an_event_that_was_trimmed_from_the_log_raises_outcome_u
     """Guards against classifying an event as foreign or new when its history is trimmed."""
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
-        sent = {"sequence": from_upstream(1), "event_id": UUID(int=1)}
+        sent = {"sequence": Sequence.from_upstream(1), "event_id": UUID(int=1)}
         await writer.write(NOTES, 1, b"one", **sent)
-        await writer.write(NOTES, 1, b"two", sequence=from_upstream(2), event_id=UUID(int=2))
+        await writer.write(
+            NOTES, 1, b"two", sequence=Sequence.from_upstream(2), event_id=UUID(int=2)
+        )
         await replace_history(log)
         with pytest.raises(OutcomeUnknownError):
             await writer.write(NOTES, 1, b"one", **sent)
         with pytest.raises(TrimmedError):
-            await from_stream(log, NOTES, client_id=CLIENT, event_id=UUID(int=1))
+            await Sequence.from_stream(log, NOTES, client_id=CLIENT, event_id=UUID(int=1))
 
 
 async def replace_history(log) -> None:

@@ -17,8 +17,7 @@ from landed.log.errors import (
     VersionConflictError,
 )
 from landed.log.model import ANY, Delete, DeletePart
-from landed.log.offline import QueueLimits, SendingPolicy
-from landed.log.offline.models import SendingFaultError
+from landed.log.offline.models import QueueLimits, SendingFaultError
 from tests.stories.faulty import DelayApply, LoseRequest, LoseResponse, Pass, Respond
 from tests.support.simulated import sim_loop
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
@@ -299,7 +298,7 @@ async def test_sync_forever_sends_events_that_are_saved_while_it_runs():
 
 def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_value_error():
     with pytest.raises(ValueError, match="backoff_max_s"):
-        SendingPolicy(backoff_first_s=2, backoff_max_s=1)
+        QueueLimits(backoff_first_s=2, backoff_max_s=1)
 
 
 async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():

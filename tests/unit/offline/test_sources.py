@@ -6,17 +6,9 @@ from uuid import UUID
 import pytest
 
 from landed._internal.errors import ConfigurationError, OutcomeUnknownError
+from landed.log import Sequence, SequencedWriter, assert_restart_stable
 from landed.log.errors import SequenceTakenError
 from landed.log.model import ANY, Event, Write
-from landed.log.offline import (
-    Sequence,
-    SequencedWriter,
-    allocate_sequence,
-    assert_restart_stable,
-    from_row,
-    from_stream,
-    from_upstream,
-)
 from landed.log.offline.models import SequenceOrderError
 from tests.stories.faulty import LoseResponse
 from tests.unit.offline.devices import CLIENT, NOTES, landed, world
@@ -40,7 +32,7 @@ def outbox() -> sqlite3.Connection:
         with sql:
             sql.execute("INSERT INTO outbox (value) VALUES (?)", (value,))
             sql.execute(
-                "UPDATE outbox SET client_seq = ? WHERE value = ?", (allocate_sequence(sql), value)
+                "UPDATE outbox SET client_seq = ? WHERE value = ?", (Sequence.allocate(sql), value)
             )
     return sql
 
@@ -73,15 +65,15 @@ def world_of(sequence_of):
 
 
 async def by_stream(log, row, memory):
-    return await from_stream(log, NOTES, client_id=CLIENT, event_id=event_id(row["value"]))
+    return await Sequence.from_stream(log, NOTES, client_id=CLIENT, event_id=event_id(row["value"]))
 
 
 async def by_upstream(log, row, memory):
-    return from_upstream(row["id"])
+    return Sequence.from_upstream(row["id"])
 
 
 async def by_row(log, row, memory):
-    return from_row(row)
+    return Sequence.from_row(row)
 
 
 @pytest.mark.parametrize("right", [by_stream, by_upstream, by_row])
@@ -162,7 +154,7 @@ def test_constructing_a_client_sequence_object_directly_from_an_int_raises_type_
         Sequence(1, "my counter")
     for wrong in (0, -1, True, "1", None):
         with pytest.raises(ConfigurationError):
-            from_upstream(wrong)
+            Sequence.from_upstream(wrong)
 
 
 async def test_the_sequenced_writer_rejects_a_plain_int_as_a_sequence():
@@ -178,18 +170,18 @@ async def test_the_sequenced_writer_rejects_a_plain_int_as_a_sequence():
 def test_an_allocated_sequence_commits_or_rolls_back_with_the_callers_transaction():
     sql = sqlite3.connect(":memory:")
     with pytest.raises(ConfigurationError, match="Begin the transaction first"):
-        allocate_sequence(sql)
+        Sequence.allocate(sql)
     sql.execute("CREATE TABLE data (number INTEGER)")
     for expected in (1, 2):
         with sql:
             sql.execute("INSERT INTO data VALUES (0)")
-            assert allocate_sequence(sql) == expected
+            assert Sequence.allocate(sql) == expected
     sql.execute("INSERT INTO data VALUES (0)")
-    allocate_sequence(sql)
+    Sequence.allocate(sql)
     sql.rollback()
     with sql:
         sql.execute("INSERT INTO data VALUES (0)")
-        assert allocate_sequence(sql) == 3, "rolled back with its data, so never used"
+        assert Sequence.allocate(sql) == 3, "rolled back with its data, so never used"
 
 
 async def test_the_sequenced_writer_deduplicates_a_retry_and_rejects_a_sequence_reused_for_another_event():
@@ -198,7 +190,11 @@ async def test_the_sequenced_writer_deduplicates_a_retry_and_rejects_a_sequence_
 
         async def write(number, value):
             return await writer.write(
-                NOTES, 1, value.encode(), sequence=from_upstream(number), event_id=event_id(value)
+                NOTES,
+                1,
+                value.encode(),
+                sequence=Sequence.from_upstream(number),
+                event_id=event_id(value),
             )
 
         log.on_write(LoseResponse())
@@ -217,5 +213,5 @@ async def test_deriving_the_next_client_sequence_from_the_log_ignores_other_clie
     async with world() as (_, log):
         event = Event.new(1, b"x", client_seq=50, event_id=event_id("x"))
         await log.write(Write.to(NOTES, [event], client_id=UUID(int=9), expected_version=ANY))
-        sequence = await from_stream(log, NOTES, client_id=CLIENT, event_id=event_id("a"))
+        sequence = await Sequence.from_stream(log, NOTES, client_id=CLIENT, event_id=event_id("a"))
         assert (sequence.number, sequence.origin) == (1, "stream")

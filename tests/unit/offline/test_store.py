@@ -15,9 +15,9 @@ from landed._internal.errors import (
     StorageError,
     StorageInUseError,
 )
+from landed.log import DeviceQueue
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
-from landed.log.offline import DeviceQueue, QueueLimits
-from landed.log.offline.models import EventIdReusedError, QueueError, QueueFullError
+from landed.log.offline.models import EventIdReusedError, QueueError, QueueFullError, QueueLimits
 from landed.log.offline.store import QueueStore, list_blocked_events
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
@@ -105,7 +105,7 @@ def test_enqueuing_an_event_id_again_is_idempotent_and_raises_if_the_content_dif
 
 
 def test_the_offline_queue_rejects_an_invalid_event_without_using_up_a_sequence(tmp_path):
-    with DeviceQueue.open(tmp_path / "q.db", limits=QueueLimits(event_bytes_max=10)) as queue:
+    with DeviceQueue.open(tmp_path / "q.db", event_bytes_max=10) as queue:
         with pytest.raises(RequestTooLargeError):
             queue.enqueue(NOTES, 1, b"x" * 11)
         with pytest.raises(MalformedWriteError):
@@ -134,9 +134,7 @@ async def test_a_full_queue_rejects_saves_until_a_sync_frees_space():
 
 
 def test_a_save_that_exceeds_the_disk_limit_is_rolled_back_entirely(tmp_path):
-    with DeviceQueue.open(
-        tmp_path / "q.db", limits=QueueLimits(disk_bytes_max=512 * 1024)
-    ) as queue:
+    with DeviceQueue.open(tmp_path / "q.db", disk_bytes_max=512 * 1024) as queue:
         queue.save(lambda saving: saving.execute("CREATE TABLE view (blob BLOB)"))
 
         def work(saving):
@@ -178,7 +176,7 @@ def test_opening_a_file_that_is_not_an_offline_queue_raises_and_leaves_it_unchan
 
 @pytest.mark.real_loop
 async def test_concurrent_saves_stay_atomic_while_the_queue_is_pruned(tmp_path):
-    from landed.log.offline import AsyncQueue
+    from landed.log import AsyncQueue
 
     queue = await AsyncQueue.open(tmp_path / "q.db")
 
@@ -245,12 +243,12 @@ async def test_saves_from_several_threads_are_serialized_without_lock_errors(tmp
 
 @pytest.mark.real_loop
 def test_the_blocking_queue_api_syncs_events_to_the_log(tmp_path):
-    import landed as product
+    from landed.log import connect
 
     url = f"sqlite:///{tmp_path}/log.db"
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         queue.enqueue(NOTES, 1, b"a")
-        synced = queue.sync(lambda: product.connect(url))
+        synced = queue.sync(lambda: connect(url))
         assert (synced.landed, synced.left) == (1, 0)
         assert queue.status().synced == 1
 

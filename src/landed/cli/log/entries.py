@@ -17,7 +17,7 @@ from landed.cli.log.serve import serve
 from landed.cli.operator import CommandResult, command, key_of
 
 if TYPE_CHECKING:
-    from landed.log import Log
+    from landed.log.client.base import Log
     from landed.log.model import Batch
 
 
@@ -111,7 +111,7 @@ def list_(url: _Url) -> CommandResult:
 
 def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:
     """Connect to a log, run one operation on it, and return the result."""
-    from landed import connect
+    from landed.log.factory import connect
 
     async def run() -> T:
         async with await connect(url) as log:

@@ -234,7 +234,7 @@ async def _serve(options: ServeOptions) -> None:
     from landed._internal.clock import SystemClock
     from landed._internal.errors import StorageError
     from landed.cli.options import log_to
-    from landed.log.connect import open_engine
+    from landed.log.factory import open_engine
     from landed.log.server import serve as serve_engine
     from landed.log.server.metrics import EventCounts, pages
 

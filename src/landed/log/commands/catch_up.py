@@ -24,8 +24,18 @@ from landed.log.errors import (
 )
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import Batch, Details, Page, Read, ReadFilters
-from landed.log.projections import Folded, OwnWrites, VersionGap, fold_page, from_snapshot
-from landed.log.projections.base import Advance, Domain, Projection, View, fingerprint_in
+from landed.log.projections.base import (
+    Advance,
+    Domain,
+    Folded,
+    OwnWrites,
+    Projection,
+    VersionGap,
+    View,
+    fingerprint_in,
+    fold_page,
+    from_snapshot,
+)
 
 # --- Catch-up: folding an aggregate's new events while searching them for the current request.
 

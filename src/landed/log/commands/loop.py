@@ -42,8 +42,8 @@ from landed.log.commands.transitions import (
     choose_final_state,
 )
 from landed.log.ids import AggregateKey
-from landed.log.projections import MemoryProjection, OwnWrites
-from landed.log.projections.base import Domain, Projection
+from landed.log.projections.base import Domain, OwnWrites, Projection
+from landed.log.projections.memory import MemoryProjection
 
 S = TypeVar("S")
 R = TypeVar("R")

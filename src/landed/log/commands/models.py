@@ -82,9 +82,9 @@ class Command(Generic[S, R]):
     event_id: UUID
     """The idempotency key. Reuse it for every retry, and never for a different command."""
     fingerprint: bytes
-    """The result of ``landed.log.commands.fingerprint`` for this command.
+    """The result of ``landed.log.fingerprint`` for this command.
 
-    Reusing the key with another fingerprint returns ``KeyReused``. The domain must be able to
+    Reusing the key with another fingerprint fails with ``"key_reused"``. The domain must be able to
     derive the same fingerprint from the events.
     """
     targets: tuple[AggregateKey, ...]
@@ -230,84 +230,75 @@ class CommandRejected(Generic[S]):
         return False
 
 
-@dataclass(frozen=True, slots=True)
-class KeyReused:
-    """The outcome of a command whose idempotency key was already used for a different command."""
+class CommandFailed:
+    """The outcome of a command that neither succeeded nor was rejected by a business rule.
 
-    attempts: int = 1
+    Attributes:
+        kind: The cause. Retry with the same idempotency key after ``"conflicted"`` (other writers won every
+            attempt), ``"unavailable"`` (a temporary failure) and ``"unresolved"`` (it may have been
+            committed). ``"key_reused"`` means that the key belongs to another command. An operator must
+            fix the other causes, which are those of :class:`FaultKind`.
+        applied: ``"not_applied"``, ``"applied"`` or ``"unknown"``.
+        detail: A description of the cause. It may be empty.
+        attempts: The number of attempts that the call made.
+    """
 
-    @property
-    def applied(self) -> Applied:
-        """Whether the command was committed. Always ``NOT_APPLIED`` for a reused key."""
-        return Applied.NOT_APPLIED
+    __slots__ = ()
+    kind: str
+    applied: Applied = Applied.NOT_APPLIED
+    detail: str = ""
+    attempts: int
 
     @property
     def is_retryable(self) -> bool:
-        """Whether to retry the command.
-
-        Always False, because the key belongs to another command.
-        """
-        return False
+        """Whether a retry with the same idempotency key may succeed, or find out the result."""
+        return self.kind in ("conflicted", "unavailable", "unresolved")
 
 
 @dataclass(frozen=True, slots=True)
-class Conflicted:
+class KeyReused(CommandFailed):
+    """The outcome of a command whose idempotency key was already used for a different command."""
+
+    kind = "key_reused"
+    attempts: int = 1
+
+
+@dataclass(frozen=True, slots=True)
+class Conflicted(CommandFailed):
     """The outcome of a command that was not applied, because of repeated version conflicts.
 
     Other writers changed the aggregate during every attempt. Retry with the same idempotency key.
     """
 
+    kind = "conflicted"
     attempts: int = 1
-
-    @property
-    def applied(self) -> Applied:
-        """Whether the command was committed. Always ``NOT_APPLIED`` after a conflict."""
-        return Applied.NOT_APPLIED
-
-    @property
-    def is_retryable(self) -> bool:
-        """Whether to retry the command. Always True, because the next attempt may not conflict."""
-        return True
 
 
 @dataclass(frozen=True, slots=True)
-class Unresolved:
+class Unresolved(CommandFailed):
     """The outcome of a command that may have been committed, or whose result could not be read.
 
     Retry with the same idempotency key to get the result.
     """
 
+    kind = "unresolved"
     applied: Applied
     """``UNKNOWN``, or ``APPLIED`` if only the result is missing."""
     detail: str = ""
     attempts: int = 1
 
-    @property
-    def is_retryable(self) -> bool:
-        """Whether to retry the command. Always True, because a retry can find out its result."""
-        return True
-
 
 @dataclass(frozen=True, slots=True)
-class Unavailable:
+class Unavailable(CommandFailed):
     """The outcome of a command that was not applied because of a temporary failure. Retry later.
 
     Either the log or the state cache was unreachable, or the command timed out while waiting for
     other commands on the same aggregate.
     """
 
+    kind = "unavailable"
     detail: str = ""
     attempts: int = 1
-
-    @property
-    def applied(self) -> Applied:
-        """Whether the command was committed. Always ``NOT_APPLIED`` for this outcome."""
-        return Applied.NOT_APPLIED
-
-    @property
-    def is_retryable(self) -> bool:
-        """Whether to retry the command. Always True, because the failure is temporary."""
-        return True
 
 
 class FaultKind(StrEnum):
@@ -327,7 +318,7 @@ class FaultKind(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Fault:
+class Fault(CommandFailed):
     """The outcome of a command that failed permanently. Retrying does not help.
 
     An operator must fix the cause, which is given in ``kind`` and ``detail``.
@@ -339,11 +330,6 @@ class Fault:
     code: int = 0
     """The protocol error code, or 0 if the log returned none."""
     attempts: int = 1
-
-    @property
-    def is_retryable(self) -> bool:
-        """Whether to retry the command. Always False, because the failure is permanent."""
-        return False
 
 
 CommandOutcome = (

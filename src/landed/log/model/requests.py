@@ -161,7 +161,7 @@ class Part(NamedTuple):
     expected_version: U64 | None
     """The version the aggregate must have.
 
-    Use 0 for a new aggregate and ``ANY`` to skip the check.
+    Use 0 for a new aggregate and ``None`` to skip the check.
     """
     allow_create: bool
     enforce_sequence: bool

@@ -84,7 +84,7 @@ UNKNOWN_OUTCOME_REASON: Final = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QueueLimits:
-    """Size limits of the local queue that holds a device's events while it is offline."""
+    """The options of ``DeviceQueue.open``: size limits, timeouts and retry delays. Retries are unlimited."""
 
     disk_bytes_max: int = 256 * MIB
     """Maximum file size. At the limit, saving fails, but syncing still works and frees space."""
@@ -99,6 +99,11 @@ class QueueLimits:
     """Maximum payload bytes per request. A larger event is sent alone."""
     synced_events_max: int = 1_000
     """Number of synced events to retain. When it is exceeded, all synced events are deleted."""
+    attempt_timeout_s: float = 30.0
+    """Timeout of each request to the log."""
+    backoff_first_s: float = 0.5
+    """Upper bound of the first delay, doubled after each failure. A delay is 50 to 100% of the bound."""
+    backoff_max_s: float = 60.0
 
     def __post_init__(self) -> None:
         if self.disk_bytes_max < MIB // 4:
@@ -109,6 +114,12 @@ class QueueLimits:
             raise ConfigurationError(
                 "event_bytes_max, run_events_max and run_bytes_max must be at least 1. Got "
                 f"{self.event_bytes_max}, {self.run_events_max} and {self.run_bytes_max}."
+            )
+        if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
+            raise ConfigurationError(
+                "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s must "
+                f"be at least backoff_first_s. Got attempt_timeout_s={self.attempt_timeout_s}, "
+                f"backoff_first_s={self.backoff_first_s} and backoff_max_s={self.backoff_max_s}."
             )
 
 

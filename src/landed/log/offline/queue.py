@@ -16,7 +16,7 @@ from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.client.base import Log, for_decisions
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.offline.models import QueuedEvent, QueueLimits, Saved, Status
-from landed.log.offline.sender import Sender, SendingPolicy, Synced
+from landed.log.offline.sender import Sender, Synced
 from landed.log.offline.store import QueueStore, QueueTransaction
 
 T = TypeVar("T")
@@ -35,7 +35,6 @@ class AsyncQueue:
         self,
         store: QueueStore,
         *,
-        policy: SendingPolicy | None = None,
         rng: Random | None = None,
         on_event: EventCallback = ignore_event,
     ) -> None:
@@ -44,7 +43,6 @@ class AsyncQueue:
         Most callers use ``AsyncQueue.open``.
         """
         self._store = store
-        self._policy = policy or SendingPolicy()
         self._rng = rng or Random()  # noqa: S311  # jitter is not security-sensitive
         self._on_event = on_event
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="landed-queue")
@@ -58,13 +56,14 @@ class AsyncQueue:
         cls,
         path: str | Path,
         *,
-        limits: QueueLimits | None = None,
-        policy: SendingPolicy | None = None,
         clock: Clock | None = None,
         rng: Random | None = None,
         on_event: EventCallback = ignore_event,
+        **limits: Any,
     ) -> AsyncQueue:
         """Open or create a queue file, and lock it until ``close``.
+
+        ``limits`` are the fields of :class:`QueueLimits`, such as ``disk_bytes_max``.
 
         Raises:
             StorageInUseError: Another process has the queue open.
@@ -73,9 +72,9 @@ class AsyncQueue:
         """
         clock = clock or SystemClock()
         store = await asyncio.get_running_loop().run_in_executor(
-            None, lambda: QueueStore.open(path, clock=clock, limits=limits)
+            None, lambda: QueueStore.open(path, clock=clock, limits=QueueLimits(**limits))
         )
-        return cls(store, policy=policy, rng=rng, on_event=on_event)
+        return cls(store, rng=rng, on_event=on_event)
 
     @property
     def client_id(self) -> ClientId:
@@ -212,7 +211,7 @@ class AsyncQueue:
             self._store,
             for_decisions(log),
             in_thread=self._in_thread,
-            policy=self._policy,
+            limits=self._store.limits,
             rng=self._rng,
             on_event=self._on_event,
             connected=self._connected,
@@ -231,7 +230,6 @@ class DeviceQueue:
         self,
         store: QueueStore,
         *,
-        policy: SendingPolicy | None = None,
         on_event: EventCallback = ignore_event,
     ) -> None:
         """Initialize the queue with an open ``QueueStore``.
@@ -239,7 +237,6 @@ class DeviceQueue:
         Most callers use ``DeviceQueue.open``.
         """
         self._store = store
-        self._policy = policy
         self._on_event = on_event
         self._one_sender = threading.Lock()
 
@@ -248,14 +245,13 @@ class DeviceQueue:
         cls,
         path: str | Path,
         *,
-        limits: QueueLimits | None = None,
-        policy: SendingPolicy | None = None,
         clock: Clock | None = None,
         on_event: EventCallback = ignore_event,
+        **limits: Any,
     ) -> DeviceQueue:
         """Open or create a queue file, and lock it until ``close``. See ``AsyncQueue.open``."""
-        store = QueueStore.open(path, clock=clock or SystemClock(), limits=limits)
-        return cls(store, policy=policy, on_event=on_event)
+        store = QueueStore.open(path, clock=clock or SystemClock(), limits=QueueLimits(**limits))
+        return cls(store, on_event=on_event)
 
     @property
     def client_id(self) -> ClientId:
@@ -300,7 +296,7 @@ class DeviceQueue:
     ) -> Synced:
         """Open a log, send the queued events, and close the log. See ``AsyncQueue.sync``.
 
-        Example: ``queue.sync(lambda: landed.connect("landed://log.example:10000"), timeout_s=60)``
+        Example: ``queue.sync(lambda: landed.log.connect("landed://log.example:10000"), timeout_s=60)``
         """
 
         async def run(queue: AsyncQueue, log: Log) -> Synced:
@@ -314,7 +310,7 @@ class DeviceQueue:
         run: Callable[[AsyncQueue, Log], Awaitable[T]],
     ) -> T:
         async def opened() -> T:
-            queue = AsyncQueue(self._store, policy=self._policy, on_event=self._on_event)
+            queue = AsyncQueue(self._store, on_event=self._on_event)
             try:
                 async with await open_log() as log:
                     return await run(queue, log)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 from random import Random
 from typing import Final, NamedTuple, Protocol, TypeVar
@@ -38,6 +37,7 @@ from landed.log.offline.models import (
     UNKNOWN_OUTCOME_REASON,
     Blocked,
     ConfirmedRun,
+    QueueLimits,
     Recovered,
     Run,
     SendingFaultError,
@@ -308,38 +308,6 @@ class InThread(Protocol):
         """Run ``work`` and return its result."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class SendingPolicy:
-    """Timeouts and retry delays, in seconds, for sending an offline queue's events to the log.
-
-    The number of retries is unlimited.
-    """
-
-    attempt_timeout_s: float = 30.0
-    backoff_first_s: float = 0.5
-    """Upper bound of the first delay, doubled after each failure.
-
-    A delay is 50 to 100% of the bound.
-    """
-    backoff_max_s: float = 60.0
-
-    def __post_init__(self) -> None:
-        if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
-            raise ConfigurationError(
-                "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s must "
-                f"be at least backoff_first_s. Got attempt_timeout_s={self.attempt_timeout_s}, "
-                f"backoff_first_s={self.backoff_first_s} and backoff_max_s={self.backoff_max_s}."
-            )
-
-    def pause_s(self, failures: int, rng: Random) -> float:
-        """Return the seconds to wait before resending queued events, using exponential backoff.
-
-        ``failures`` is the number of consecutive failed attempts so far.
-        """
-        most = min(self.backoff_max_s, self.backoff_first_s * 2.0 ** min(failures - 1, 30))
-        return most * (0.5 + 0.5 * rng.random())
-
-
 class Synced(NamedTuple):
     """The result of sending a queue to the log: how many events were stored and how many remain."""
 
@@ -368,7 +336,7 @@ class Sender:
         log: Log,
         *,
         in_thread: InThread,
-        policy: SendingPolicy,
+        limits: QueueLimits,
         rng: Random,
         on_event: EventCallback,
         connected: asyncio.Event,
@@ -376,7 +344,7 @@ class Sender:
         self._store = store
         self._log = log
         self._in_thread = in_thread
-        self._policy = policy
+        self._limits = limits
         self._rng = rng
         self._on_event = on_event
         self._connected = connected
@@ -422,7 +390,7 @@ class Sender:
         )
 
     async def _send(self, run: Run) -> ConfirmedRun | None:
-        timeout_s = self._policy.attempt_timeout_s
+        timeout_s = self._limits.attempt_timeout_s
         try:
             found = await append_run(
                 self._log, run, client_id=self._store.client_id, timeout_s=timeout_s
@@ -485,9 +453,11 @@ class Sender:
         """
         self._failures += 1
         self.last_error = f"{error}{about}"
-        pause_s = self._policy.pause_s(self._failures, self._rng)
+        first_s, max_s = self._limits.backoff_first_s, self._limits.backoff_max_s
+        bound_s = min(max_s, first_s * 2.0 ** min(self._failures - 1, 30))
+        pause_s = bound_s * (0.5 + 0.5 * self._rng.random())
         if isinstance(error, BusyError):
-            pause_s = max(pause_s, min(error.retry_after_s or 0.0, self._policy.backoff_max_s))
+            pause_s = max(pause_s, min(error.retry_after_s or 0.0, max_s))
         self._on_event("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
         try:
             async with asyncio.timeout(pause_s):

@@ -57,84 +57,86 @@ class Sequence:
     def __repr__(self) -> str:
         return f"<Sequence {self.number} from {self.origin}>"
 
+    @staticmethod
+    async def from_stream(
+        log: Log, key: AggregateKey, *, client_id: UUID, event_id: UUID
+    ) -> Sequence:
+        """Choose the sequence number for an event by reading the aggregate's events from the log.
+
+        The log uses this number to detect duplicate writes. If the event is already in the log, return
+        its number. Otherwise return the client's next unused number.
+
+        Only one process may write under ``client_id`` at a time. For concurrent writers, use
+        ``SafeLoop``.
+
+        Raises:
+            TrimmedError: Old events were removed from the log, and this event may be among them. Use
+                ``from_upstream`` or ``from_row`` instead.
+            LandedError: The read failed.
+        """
+        owners = await owners_of(
+            for_decisions(log), key, client_id=ClientId(client_id), first=1, is_all_needed=True
+        )
+        for number, owner in owners.items():
+            if owner == event_id:
+                return Sequence(number, "stream", _FACTORY_TOKEN)
+        return Sequence(max(owners, default=0) + 1, "stream", _FACTORY_TOKEN)
+
+    @staticmethod
+    def from_upstream(upstream_id: int) -> Sequence:
+        """Return an event's sequence number from a durable id, such as an outbox row id or an offset.
+
+        The log uses this number to detect duplicate writes. For each aggregate, the numbers must
+        increase in sending order and must never be reused. With SQLite, use AUTOINCREMENT, because the
+        ids of deleted rows are otherwise reused.
+
+        Raises:
+            ConfigurationError: The value is not an integer of 1 or greater.
+        """
+        return Sequence(upstream_id, "upstream", _FACTORY_TOKEN)
+
+    @staticmethod
+    def from_row(row: DatabaseRow, column: str = "client_seq") -> Sequence:
+        """Return an event's sequence number from a column of your own database row.
+
+        The column must hold a number from ``Sequence.allocate``.
+
+        Raises:
+            ConfigurationError: The column does not hold an integer of 1 or greater.
+        """
+        return Sequence(row[column], f"row column {column}", _FACTORY_TOKEN)
+
+    @staticmethod
+    def allocate(sql: sqlite3.Connection, writer: str = "log") -> int:
+        """Increment a counter in your SQLite database, and return a sequence number for an event.
+
+        Call this in the transaction that saves your data. Store the number in the data's row, and read
+        it with ``from_row`` when you send the event. The counter is in the table ``landed_sequence``.
+
+        Raises:
+            ConfigurationError: No transaction is open.
+        """
+        if not sql.in_transaction:
+            raise ConfigurationError(
+                "Sequence.allocate() must run in the transaction that saves the data, but no "
+                "transaction is open. Begin the transaction first."
+            )
+        sql.execute(
+            "CREATE TABLE IF NOT EXISTS landed_sequence "
+            "(writer TEXT PRIMARY KEY, next_seq INTEGER NOT NULL)"
+        )
+        (number,) = sql.execute(
+            "INSERT INTO landed_sequence VALUES (?, 2) "
+            "ON CONFLICT (writer) DO UPDATE SET next_seq = next_seq + 1 RETURNING next_seq - 1",
+            (writer,),
+        ).fetchone()
+        return int(number)
+
 
 class DatabaseRow(Protocol):
     """A database row indexed by column name, such as ``sqlite3.Row`` or a mapping."""
 
     def __getitem__(self, column: str, /) -> Any: ...
-
-
-async def from_stream(log: Log, key: AggregateKey, *, client_id: UUID, event_id: UUID) -> Sequence:
-    """Choose the sequence number for an event by reading the aggregate's events from the log.
-
-    The log uses this number to detect duplicate writes. If the event is already in the log, return
-    its number. Otherwise return the client's next unused number.
-
-    Only one process may write under ``client_id`` at a time. For concurrent writers, use
-    ``SafeLoop``.
-
-    Raises:
-        TrimmedError: Old events were removed from the log, and this event may be among them. Use
-            ``from_upstream`` or ``from_row`` instead.
-        LandedError: The read failed.
-    """
-    owners = await owners_of(
-        for_decisions(log), key, client_id=ClientId(client_id), first=1, is_all_needed=True
-    )
-    for number, owner in owners.items():
-        if owner == event_id:
-            return Sequence(number, "stream", _FACTORY_TOKEN)
-    return Sequence(max(owners, default=0) + 1, "stream", _FACTORY_TOKEN)
-
-
-def from_upstream(upstream_id: int) -> Sequence:
-    """Return an event's sequence number from a durable id, such as an outbox row id or an offset.
-
-    The log uses this number to detect duplicate writes. For each aggregate, the numbers must
-    increase in sending order and must never be reused. With SQLite, use AUTOINCREMENT, because the
-    ids of deleted rows are otherwise reused.
-
-    Raises:
-        ConfigurationError: The value is not an integer of 1 or greater.
-    """
-    return Sequence(upstream_id, "upstream", _FACTORY_TOKEN)
-
-
-def allocate_sequence(sql: sqlite3.Connection, writer: str = "log") -> int:
-    """Increment a counter in your SQLite database, and return a sequence number for an event.
-
-    Call this in the transaction that saves your data. Store the number in the data's row, and read
-    it with ``from_row`` when you send the event. The counter is in the table ``landed_sequence``.
-
-    Raises:
-        ConfigurationError: No transaction is open.
-    """
-    if not sql.in_transaction:
-        raise ConfigurationError(
-            "allocate_sequence() must run in the transaction that saves the data, but no "
-            "transaction is open. Begin the transaction first."
-        )
-    sql.execute(
-        "CREATE TABLE IF NOT EXISTS landed_sequence "
-        "(writer TEXT PRIMARY KEY, next_seq INTEGER NOT NULL)"
-    )
-    (number,) = sql.execute(
-        "INSERT INTO landed_sequence VALUES (?, 2) "
-        "ON CONFLICT (writer) DO UPDATE SET next_seq = next_seq + 1 RETURNING next_seq - 1",
-        (writer,),
-    ).fetchone()
-    return int(number)
-
-
-def from_row(row: DatabaseRow, column: str = "client_seq") -> Sequence:
-    """Return an event's sequence number from a column of your own database row.
-
-    The column must hold a number from ``allocate_sequence``.
-
-    Raises:
-        ConfigurationError: The column does not hold an integer of 1 or greater.
-    """
-    return Sequence(row[column], f"row column {column}", _FACTORY_TOKEN)
 
 
 class Written(NamedTuple):

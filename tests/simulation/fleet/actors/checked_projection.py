@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 
 from landed._internal.clock import Clock
 from landed.log.ids import AggregateKey
-from landed.log.projections import MemoryProjection
 from landed.log.projections.base import Advance
+from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.history import History
 
 

@@ -7,10 +7,11 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
+from landed.log import Command, SafeLoop, ServiceIdentity
 from landed.log.client.base import Log
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool import Pool
-from landed.log.commands import Command, CommandOutcome, SafeLoop, ServiceIdentity, StateAt
+from landed.log.commands.models import CommandOutcome, StateAt
 from landed.log.ids import AggregateKey
 from landed.log.projections.base import Projection
 from tests.simulation.fleet.actors.cancellation import CancelledAtStep

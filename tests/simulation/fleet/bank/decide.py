@@ -7,7 +7,8 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log.commands import Accept, Command, Decision, NewEvent, Reject
+from landed.log import Accept, Command, NewEvent, Reject
+from landed.log.commands.models import Decision
 from landed.log.ids import AggregateKey, EventId
 from tests.simulation.fleet.bank.domain import (
     AMOUNT_CENTS_MAX,

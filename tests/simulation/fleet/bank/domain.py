@@ -13,7 +13,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log.commands import fingerprint
+from landed.log import fingerprint
 from landed.log.errors import UndecodableEventError
 from landed.log.ids import AggregateKey
 from landed.log.model import Event

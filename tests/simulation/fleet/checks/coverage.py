@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from landed.log.commands import Done, ResponseSource
+from landed.log import Done
+from landed.log.commands.models import ResponseSource
 from landed.log.model import FeedKind, Write
 from tests.simulation.fleet.history import History
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from uuid import UUID
 
-from landed.log.commands import ResponseSource
+from landed.log.commands.models import ResponseSource
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Batch, Delete, Event, FeedKind, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT

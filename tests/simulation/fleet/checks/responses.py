@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
-from landed.log.commands import Applied, KeyReused, ResponseSource
+from landed.log.commands.models import Applied, KeyReused, ResponseSource
 from landed.log.ids import AggregateKey
 from landed.log.model import Event
 from tests.simulation.fleet.bank.domain import decode, order_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from landed.log.commands import ResponseSource
+from landed.log.commands.models import ResponseSource
 from tests.simulation.fleet.history import History
 
 

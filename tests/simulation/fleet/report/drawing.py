@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from html import escape
 from typing import Final, NamedTuple
 
-from landed.log.commands import Done
+from landed.log import Done
 from tests.simulation.fleet.history import History, TimelineEntry
 from tests.simulation.fleet.report.timeline import sentence
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from landed.log.commands import CommandRejected, Done
+from landed.log import CommandRejected, Done
 from landed.log.ids import AggregateKey
 from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import Deposit, Transfer, Withdrawal, account_key

@@ -6,8 +6,7 @@ from uuid import UUID
 from landed.log.commands.catch_up import CatchUpReader, KnownLog, catch_up
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Batch, Event, Page
-from landed.log.projections import OwnWrites
-from landed.log.projections.base import RecordedResult, View
+from landed.log.projections.base import OwnWrites, RecordedResult, View
 from tests.simulation.fleet.bank.domain import (
     Accounts,
     BankEventType,

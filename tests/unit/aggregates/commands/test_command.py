@@ -6,15 +6,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.commands import (
-    Accept,
-    Command,
-    CommandRejected,
-    Done,
-    NewEvent,
-    Reject,
-    fingerprint,
-)
+from landed.log import Accept, Command, CommandRejected, Done, NewEvent, Reject, fingerprint
 from landed.log.ids import AggregateKey
 from tests.simulation.fleet.bank.domain import Deposit, fingerprint_of
 from tests.stories.fleet import X, fleet, key

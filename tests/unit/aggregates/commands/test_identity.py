@@ -7,7 +7,7 @@ from uuid import UUID
 import pytest
 
 from landed._internal.errors import ConfigurationError
-from landed.log.commands import ServiceIdentity, fingerprint
+from landed.log import ServiceIdentity, fingerprint
 
 SERVICE = "0d9e9cd1-0000-4000-8000-000000000001"
 OLD = "0d9e9cd1-0000-4000-8000-000000000002"

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from landed._internal.errors import ConfigurationError
-from landed.log.commands import RetryPolicy
+from landed.log import RetryPolicy
 
 
 def test_the_default_retry_policy_has_5_attempts_a_20_second_deadline_and_a_90_second_window() -> (

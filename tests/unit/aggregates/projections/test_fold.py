@@ -11,7 +11,14 @@ from hypothesis import strategies as st
 from landed.log.errors import UndecodableEventError
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Batch, Event
-from landed.log.projections import Folded, OwnWrites, VersionGap, View, fold_page, from_snapshot
+from landed.log.projections.base import (
+    Folded,
+    OwnWrites,
+    VersionGap,
+    View,
+    fold_page,
+    from_snapshot,
+)
 from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key, fingerprint_of
 from tests.stories.snapshots import SNAPSHOT, SnapshotAccounts
 

@@ -9,8 +9,8 @@ import pytest
 
 from landed._internal.clock import MonotonicMs, WallMs
 from landed.log.ids import AggregateKey, ClientId, EventId
-from landed.log.projections import Advance, MemoryProjection, RecordedResult, ResultEntry, View
-from landed.log.projections.base import Projection
+from landed.log.projections.base import Advance, Projection, RecordedResult, ResultEntry, View
+from landed.log.projections.memory import MemoryProjection
 from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()

@@ -13,11 +13,12 @@ import psycopg
 import pytest
 
 from landed._internal.errors import ConfigurationError, StorageError
+from landed.log import PostgresProjection
 from landed.log.ids import ClientId
 from landed.log.postgres.connections import Connections
 from landed.log.postgres.dsn import parse_dsn
-from landed.log.projections import RecordedResult, ResultEntry
-from landed.log.projections.postgres import PostgresProjection, store
+from landed.log.projections.base import RecordedResult, ResultEntry
+from landed.log.projections.postgres import store
 from landed.log.projections.postgres.store import rebuild
 from tests.unit.aggregates.projections.test_port import CLIENT, DOMAIN, id_of, key, look, met, step
 

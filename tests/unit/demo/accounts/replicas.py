@@ -11,9 +11,9 @@ from uuid import UUID, uuid5
 import httpx
 
 from demo.accounts import AccountService, Settings
+from landed.log import RetryPolicy, ServiceIdentity
 from landed.log.client.base import Log
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.commands import RetryPolicy, ServiceIdentity
 from landed.log.errors import AggregateMissingError
 from landed.log.limits import Limits
 from landed.log.model import Event, Read

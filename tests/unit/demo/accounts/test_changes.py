@@ -11,7 +11,7 @@ import pytest
 from demo.accounts import changes as changes_room
 from demo.accounts.changes import WAITING_ACCOUNTS_MAX, Change, Changes, Listener
 from demo.accounts.history import history_of
-from landed.log.commands import StateAt
+from landed.log.commands.models import StateAt
 from landed.log.errors import ReadFailedError
 from landed.log.ids import AggregateKey
 from landed.log.model import ANY, Event, Write

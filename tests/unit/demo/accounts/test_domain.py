@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.log.commands import Accept, Reject
+from landed.log import Accept, Reject
 from landed.log.errors import UndecodableEventError
 from landed.log.ids import EventId
 from landed.log.model import Event

@@ -11,7 +11,7 @@ from fastapi import Request
 from demo.accounts.problems import ProblemError
 from demo.accounts.reading import read_json
 from landed._internal.errors import OutcomeUnknownError
-from landed.log.commands import RetryPolicy, ServiceIdentity
+from landed.log import RetryPolicy, ServiceIdentity
 from landed.log.errors import NoFeedError
 from landed.log.ids import ClientId
 from landed.log.model import Delete, DeletePart, Trim

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from demo.accounts.headers import RequestKey, read_key
 from landed._internal.idempotency_key import BadKeyError, key_text
-from landed.log.commands import ServiceIdentity
+from landed.log import ServiceIdentity
 
 CLIENT = "0d9e9cd1-0000-4000-8000-000000000001"
 IDENTITY = ServiceIdentity.from_config(CLIENT)

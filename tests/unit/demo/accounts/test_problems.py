@@ -7,15 +7,13 @@ import json
 import pytest
 
 from demo.accounts.problems import TABLE, problem, problem_of, respond
-from landed.log.commands import (
+from landed.log import CommandRejected, Done, Reject
+from landed.log.commands.models import (
     Applied,
-    CommandRejected,
     Conflicted,
-    Done,
     Fault,
     FaultKind,
     KeyReused,
-    Reject,
     ResponseSource,
     Unavailable,
     Unresolved,

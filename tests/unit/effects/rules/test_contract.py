@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from typing import get_args
 
 import pytest
 from hypothesis import given
@@ -19,7 +20,6 @@ from landed.effects.contracts import (
     Fence,
     KeySupport,
     Lookup,
-    PayloadEquality,
     SameKey,
     StatusMap,
     StoredErrors,
@@ -29,15 +29,15 @@ from landed.effects.contracts import (
 )
 from landed.effects.models import Finality
 
-SAFE = Contract(key=KeySupport(same_key=SameKey.REPLAYS, retention_s=7 * 86_400.0))
+SAFE = Contract(key=KeySupport(same_key="replays_first_result", retention_s=7 * 86_400.0))
 FINE = Contract(
     key=KeySupport(
-        same_key=SameKey.REPLAYS,
-        payload_equality=PayloadEquality.REJECTED,
+        same_key="replays_first_result",
+        payload_equality="rejects_difference",
         retention_s=7 * 86_400.0,
     ),
     statuses=StatusMap(success=("200",), is_success_durable=True),
-    stores_errors=StoredErrors.NONE,
+    stores_errors="none",
 )
 
 
@@ -53,15 +53,15 @@ def test_a_contract_with_strong_guarantees_has_no_warning():
     ("contract", "sentence"),
     [
         (Contract(), "the API does not deduplicate"),
-        (replace(FINE, ambiguity=Ambiguity.DUPLICATES_TOLERATED), "without a reason"),
+        (replace(FINE, ambiguity="duplicates_tolerated"), "without a reason"),
         (replace(FINE, statuses=StatusMap(success=("200",))), "success is not durable"),
         (replace(FINE, retry_window_s=8 * 86_400.0), "the idempotency key expires"),
         (
-            replace(FINE, lookup=Lookup(lag_s=None, absence=Finality.EXPIRY)),
+            replace(FINE, lookup=Lookup(lag_s=None, absence="expiry")),
             "without a bound on its lag",
         ),
-        (replace(FINE, lookup=Lookup(absence=Finality.QUIESCENCE)), "quiescence_s"),
-        (replace(FINE, lookup=Lookup(absence=Finality.TOMBSTONE)), "rely on a tombstone"),
+        (replace(FINE, lookup=Lookup(absence="quiescence")), "quiescence_s"),
+        (replace(FINE, lookup=Lookup(absence="tombstone")), "rely on a tombstone"),
     ],
 )
 def test_an_inconsistent_contract_is_rejected_with_an_explanation(contract, sentence):
@@ -87,8 +87,8 @@ def test_a_contract_with_weak_guarantees_produces_warnings():
         check(
             replace(
                 SAFE,
-                key=KeySupport(same_key=SameKey.REPLAYS),
-                lookup=Lookup(absence=Finality.QUIESCENCE, quiescence_s=5.0),
+                key=KeySupport(same_key="replays_first_result"),
+                lookup=Lookup(absence="quiescence", quiescence_s=5.0),
             )
         )
     )
@@ -97,8 +97,8 @@ def test_a_contract_with_weak_guarantees_produces_warnings():
 
 
 def test_a_contract_description_shows_given_documentation_fields_and_marks_others_not_recorded():
-    key = KeySupport(scope="tenant", payload_equality=PayloadEquality.IGNORED)
-    given = Contract(source="docs.acme.test", key=key, stores_errors=StoredErrors.ALL)
+    key = KeySupport(scope="tenant", payload_equality="ignores_difference")
+    given = Contract(source="docs.acme.test", key=key, stores_errors="all")
     names = ("source", "key scope", "payload equality", "stored errors")
     shown = Api("acme", contract=given).contract.describe()
     assert [shown[name] for name in names] == [
@@ -165,17 +165,19 @@ SECONDS = st.sampled_from([0.0, 1.5, 86_400.0])
 CONTRACTS = st.builds(
     Contract,
     key=st.none()
-    | st.builds(KeySupport, same_key=st.sampled_from(SameKey), retention_s=st.none() | SECONDS),
+    | st.builds(
+        KeySupport, same_key=st.sampled_from(get_args(SameKey)), retention_s=st.none() | SECONDS
+    ),
     statuses=st.builds(
         StatusMap, success=CODES, rejections=CODES, is_success_durable=st.booleans()
     ),
-    stores_errors=st.none() | st.sampled_from(StoredErrors),
+    stores_errors=st.none() | st.sampled_from(get_args(StoredErrors)),
     lookup=st.none()
-    | st.builds(Lookup, lag_s=st.none() | SECONDS, absence=st.sampled_from(Finality)),
+    | st.builds(Lookup, lag_s=st.none() | SECONDS, absence=st.sampled_from(get_args(Finality))),
     fence=st.none() | st.builds(Fence, rejected_by=st.just((412, 409))),
     tombstone=st.none() | st.builds(Tombstone, retention_s=st.none() | SECONDS),
     expiry=st.none() | st.builds(Expiry),
-    ambiguity=st.sampled_from(Ambiguity),
+    ambiguity=st.sampled_from(get_args(Ambiguity)),
     source=st.text(max_size=8).filter(str.isprintable),
 )
 
@@ -190,3 +192,12 @@ def test_an_api_contract_is_unchanged_after_it_is_serialized_and_parsed(contract
 def test_parsing_a_stored_contract_with_an_unknown_field_raises():
     with pytest.raises(ValueError, match="unsupported field"):
         contract_of(FINE.declaration().replace(b'"source"', b'"sauce"'))
+
+
+@pytest.mark.parametrize(
+    ("part", "option"), [(KeySupport, "same_key"), (Lookup, "absence"), (Contract, "ambiguity")]
+)
+@pytest.mark.parametrize("word", ["replay", None])
+def test_a_misspelled_guarantee_is_rejected(part, option, word):
+    with pytest.raises(ConfigurationError, match=f"{option} must be one of"):
+        part(**{option: word})

@@ -10,13 +10,11 @@ from hypothesis import strategies as st
 
 from landed.effects.contracts import (
     RESEND_MARGIN_S,
-    Ambiguity,
     Contract,
     Expiry,
     Fence,
     KeySupport,
     Lookup,
-    SameKey,
 )
 from landed.effects.models import (
     TERMINAL,
@@ -26,7 +24,6 @@ from landed.effects.models import (
     Certainty,
     EffectState,
     Fenced,
-    Finality,
     InFlight,
     KeyConflict,
     NotExecuted,
@@ -51,8 +48,10 @@ from landed.effects.transitions import (
 
 S = 1_000_000
 WORST = Contract()
-REPLAYS = Contract(key=KeySupport(same_key=SameKey.REPLAYS, retention_s=86_400.0), timeout_s=30.0)
-ONCE = Contract(key=KeySupport(same_key=SameKey.DEDUPLICATES, retention_s=86_400.0))
+REPLAYS = Contract(
+    key=KeySupport(same_key="replays_first_result", retention_s=86_400.0), timeout_s=30.0
+)
+ONCE = Contract(key=KeySupport(same_key="deduplicates_without_result", retention_s=86_400.0))
 KEY_FIRST = replace(WORST, fence=Fence(is_key_consulted_first=True))
 OUTCOMES = [
     Success(b""),
@@ -147,13 +146,13 @@ def test_resending_after_an_unknown_outcome_needs_a_valid_key_proven_absence_or_
     assert not may_resend(unknown(), WORST, now_us=0)
     assert may_resend(unknown(is_final=True), WORST, now_us=2**60)
     tolerated = replace(
-        WORST, ambiguity=Ambiguity.DUPLICATES_TOLERATED, ambiguity_reason="idempotent anyway"
+        WORST, ambiguity="duplicates_tolerated", ambiguity_reason="idempotent anyway"
     )
     assert may_resend(unknown(), tolerated, now_us=2**60)
 
 
 def test_resends_stop_after_the_retry_window_when_the_apis_key_retention_is_unknown():
-    contract = Contract(key=KeySupport(same_key=SameKey.REPLAYS), retry_window_s=3600.0)
+    contract = Contract(key=KeySupport(same_key="replays_first_result"), retry_window_s=3600.0)
     assert resend_limit_us(unknown(key_known_since_us=5), contract) == 5 + 3600 * S
     assert resend_limit_us(unknown(key_known_since_us=None), contract) is None
 
@@ -176,41 +175,39 @@ def absence(contract, *, checked_s, deadline_s=100.0, newer_s=None):
 
 def test_a_not_found_lookup_is_final_only_given_request_expiry_a_fence_or_a_declared_quiet_period():
     plain = Contract(lookup=Lookup(lag_s=0.0))
-    assert absence(plain, checked_s=10**9) is Finality.NONE
-    expiring = Contract(
-        lookup=Lookup(lag_s=20.0, absence=Finality.EXPIRY), expiry=Expiry(tolerance_s=5.0)
-    )
-    assert absence(expiring, checked_s=124.9) is Finality.NONE
-    assert absence(expiring, checked_s=125.0) is Finality.EXPIRY
-    assert absence(replace(expiring, expiry=None), checked_s=10**9) is Finality.NONE
-    assert absence(expiring, checked_s=10**9, deadline_s=None) is Finality.NONE
-    quiet = Contract(lookup=Lookup(lag_s=20.0, absence=Finality.QUIESCENCE, quiescence_s=50.0))
-    assert absence(quiet, checked_s=169.9) is Finality.NONE
-    assert absence(quiet, checked_s=170.0) is Finality.QUIESCENCE
+    assert absence(plain, checked_s=10**9) == "none"
+    expiring = Contract(lookup=Lookup(lag_s=20.0, absence="expiry"), expiry=Expiry(tolerance_s=5.0))
+    assert absence(expiring, checked_s=124.9) == "none"
+    assert absence(expiring, checked_s=125.0) == "expiry"
+    assert absence(replace(expiring, expiry=None), checked_s=10**9) == "none"
+    assert absence(expiring, checked_s=10**9, deadline_s=None) == "none"
+    quiet = Contract(lookup=Lookup(lag_s=20.0, absence="quiescence", quiescence_s=50.0))
+    assert absence(quiet, checked_s=169.9) == "none"
+    assert absence(quiet, checked_s=170.0) == "quiescence"
     fenced = Contract(fence=Fence(), lookup=Lookup(lag_s=0.0))
-    assert absence(fenced, checked_s=7, newer_s=7) is Finality.FENCE
-    assert absence(fenced, checked_s=7) is Finality.NONE
-    assert absence(plain, checked_s=7, newer_s=7) is Finality.NONE
-    eventual = Contract(lookup=Lookup(lag_s=None, absence=Finality.EXPIRY), expiry=Expiry())
-    assert absence(eventual, checked_s=10**9) is Finality.NONE
+    assert absence(fenced, checked_s=7, newer_s=7) == "fence"
+    assert absence(fenced, checked_s=7) == "none"
+    assert absence(plain, checked_s=7, newer_s=7) == "none"
+    eventual = Contract(lookup=Lookup(lag_s=None, absence="expiry"), expiry=Expiry())
+    assert absence(eventual, checked_s=10**9) == "none"
 
 
 def test_a_not_found_lookup_is_final_only_after_the_last_possible_execution_plus_the_apis_lookup_lag():
     lagging = Lookup(lag_s=20.0)
     fenced = Contract(fence=Fence(), lookup=lagging)
-    assert absence(fenced, checked_s=226.9, newer_s=207) is Finality.NONE, (
+    assert absence(fenced, checked_s=226.9, newer_s=207) == "none", (
         "it may have been executed at 206"
     )
-    assert absence(fenced, checked_s=227.0, newer_s=207) is Finality.FENCE
+    assert absence(fenced, checked_s=227.0, newer_s=207) == "fence"
     unstated = replace(fenced, lookup=Lookup(lag_s=None))
-    assert absence(unstated, checked_s=10**9, newer_s=207) is Finality.NONE
+    assert absence(unstated, checked_s=10**9, newer_s=207) == "none"
     last_s = 100.0 + 50.0  # a request may arrive until then, and be executed
-    quiet = replace(lagging, absence=Finality.QUIESCENCE, quiescence_s=50.0)
-    assert absence(Contract(lookup=quiet), checked_s=last_s + 19.9) is Finality.NONE
-    assert absence(Contract(lookup=quiet), checked_s=last_s + 20.0) is Finality.QUIESCENCE
+    quiet = replace(lagging, absence="quiescence", quiescence_s=50.0)
+    assert absence(Contract(lookup=quiet), checked_s=last_s + 19.9) == "none"
+    assert absence(Contract(lookup=quiet), checked_s=last_s + 20.0) == "quiescence"
 
 
 def test_a_not_found_lookup_after_a_quiet_period_counts_as_contractual_and_not_as_proven():
-    assert certainty_of(Finality.QUIESCENCE, so_far=None) is Certainty.CONTRACTUAL
-    assert certainty_of(Finality.EXPIRY, so_far=None) is Certainty.PROVEN
-    assert certainty_of(Finality.EXPIRY, so_far=Certainty.CONTRACTUAL) is Certainty.CONTRACTUAL
+    assert certainty_of("quiescence", so_far=None) is Certainty.CONTRACTUAL
+    assert certainty_of("expiry", so_far=None) is Certainty.PROVEN
+    assert certainty_of("expiry", so_far=Certainty.CONTRACTUAL) is Certainty.CONTRACTUAL

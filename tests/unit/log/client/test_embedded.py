@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-import landed
+import landed.log
 from landed._internal.errors import ConfigurationError, Outcome, OutcomeUnknownError
 from landed.log.client.base import for_decisions
 from landed.log.client.embedded import EmbeddedLog
@@ -153,7 +153,7 @@ async def test_the_embedded_log_rejects_an_invalid_request_without_failing_concu
     request_,
 ):
     """Found in the commit, it would stop the engine; kept, it could never be read over a wire."""
-    async with await landed.connect("memory:") as log:
+    async with await landed.log.connect("memory:") as log:
         verbs = {Write: log.write, Trim: log.trim, Delete: log.delete, Read: log.read}
         verb = verbs.get(type(request_), log.feed)
         responses = await asyncio.gather(

@@ -6,12 +6,12 @@ from random import Random
 
 import pytest
 
-import landed
+import landed.log
 from landed._internal.errors import ConfigurationError
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.client.options import Address, Consistency, PoolOptions, parse_address
 from landed.log.client.pool import Pool
-from landed.log.connect import connect
+from landed.log.factory import connect
 from tests.unit.log.client.node import HostileNode, read, running, scene
 
 WRONG = [
@@ -111,7 +111,7 @@ async def test_connect_takes_nodes_and_pool_options_from_the_url_and_keyword_arg
 
 
 async def test_a_memory_url_opens_an_in_process_log():
-    async with await landed.connect("memory:?cached_heads_max=10") as log:
+    async with await landed.log.connect("memory:?cached_heads_max=10") as log:
         assert isinstance(log, EmbeddedLog)
         assert (await log.info()).position == 0
 
@@ -119,7 +119,7 @@ async def test_a_memory_url_opens_an_in_process_log():
 @pytest.mark.real_loop
 async def test_a_pool_raises_when_used_from_another_event_loop():
     pool = Pool(PoolOptions(addresses=["127.0.0.1:1"]), jitter=Random(1))
-    with pytest.raises(landed.NotSentError):
+    with pytest.raises(landed.log.NotSentError):
         await pool.read(read())
 
     def elsewhere():

@@ -6,11 +6,11 @@ import asyncio
 import sys
 from uuid import UUID
 
+from landed.log import PostgresProjection
 from landed.log.ids import ClientId
 from landed.log.postgres.connections import open_connection
 from landed.log.postgres.dsn import parse_dsn
 from landed.log.postgres.migrations import LOCK_KEY, Migration, migrate
-from landed.log.projections.postgres import PostgresProjection
 
 SLOW = (Migration(1, "CREATE TABLE landed.slow (i int); SELECT pg_sleep(0.02)"),)
 

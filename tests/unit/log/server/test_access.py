@@ -16,7 +16,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-import landed
+import landed.log
 from landed._internal.errors import ConfigurationError
 from landed._internal.sockets import client_context, load_certificate, server_context
 from landed.cli import app as door
@@ -58,7 +58,7 @@ async def test_a_caller_can_write_only_under_its_own_client_id(tmp_path):
     """Guards against a till that books under another till's name."""
     async with running(host=str(tmp_path / "log"), access=Access(callers(tmp_path))) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, api_key=KEY) as log:
+        async with await landed.log.connect(url, api_key=KEY) as log:
             assert (await log.write(write(1, 1))).versions == (1,)
             with rejected("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
@@ -80,13 +80,13 @@ async def test_a_key_pair_caller_is_authenticated_only_with_the_matching_private
     access = Access(tmp_path / "callers.toml")
     async with running(host=str(tmp_path / "log"), access=access) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, identity_key=str(mine)) as log:
+        async with await landed.log.connect(url, identity_key=str(mine)) as log:
             await log.write(write(1, 1, client=pair.client_id))
             with rejected("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
         public = base64.b64encode(pair.public).decode()
         for proof in ({"identity_key": str(other)}, {"api_key": public[:256]}):
-            async with await landed.connect(url, **proof) as log:
+            async with await landed.log.connect(url, **proof) as log:
                 with pytest.raises(IdentityRejectedError):
                     await log.write(write(1, 2, client=pair.client_id))
         assert access.by_key(Identify(api_key=public)) == Failure(KEY_UNKNOWN)
@@ -99,7 +99,9 @@ async def test_an_organisation_scoped_caller_can_watch_but_cannot_read_the_feed(
     monkeypatch.setattr("landed.log.client.watch.PAUSE_S", 0.01)
     access = Access(callers(tmp_path, organisation=str(key(1).org)))
     async with running(host=str(tmp_path / "log"), access=access) as scene:
-        async with await landed.connect(f"landed+unix://{scene.server.host}", api_key=KEY) as log:
+        async with await landed.log.connect(
+            f"landed+unix://{scene.server.host}", api_key=KEY
+        ) as log:
             batches = log.watch(key(1))
             for seq in range(1, 9):
                 await log.write(write(1, seq))
@@ -130,7 +132,7 @@ async def test_a_caller_allowed_any_client_id_can_write_under_several_client_ids
         host=str(tmp_path / "log"), access=Access(callers(tmp_path, client_id="any"))
     ) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, api_key=KEY) as log:
+        async with await landed.log.connect(url, api_key=KEY) as log:
             for number, device in enumerate((CLIENT, OTHER)):
                 await log.write(write(number, 1, client=device))
 
@@ -140,7 +142,7 @@ async def test_a_read_only_caller_cannot_write(tmp_path):
         host=str(tmp_path / "log"), access=Access(callers(tmp_path, may="read"))
     ) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, api_key=KEY) as log:
+        async with await landed.log.connect(url, api_key=KEY) as log:
             with rejected("till has read-only access"):
                 await log.write(write(1, 1))
             assert (await log.feed(FeedRead(0))).entries == ()
@@ -151,7 +153,7 @@ async def test_a_caller_cannot_access_another_organisations_aggregates(tmp_path)
     elsewhere = Access(callers(tmp_path, organisation=str(OTHER)))
     async with running(host=str(tmp_path / "log"), access=elsewhere) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, api_key=KEY) as log:
+        async with await landed.log.connect(url, api_key=KEY) as log:
             for requested in (
                 log.write(write(1, 1)),
                 log.read(Read(key(1))),
@@ -172,7 +174,7 @@ async def test_a_caller_cannot_access_another_organisations_aggregates(tmp_path)
 async def test_a_caller_with_an_unknown_key_is_rejected_and_disconnected(tmp_path, shown):
     async with running(host=str(tmp_path / "log"), access=Access(callers(tmp_path))) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, api_key=shown) as log:
+        async with await landed.log.connect(url, api_key=shown) as log:
             with pytest.raises(
                 (NotAllowedError, IdentityRejectedError), match="set LANDED_API_KEY"
             ):
@@ -199,7 +201,7 @@ async def test_revoking_an_api_key_closes_the_connections_that_use_it(tmp_path):
     access = Access(path)
     async with running(host=str(tmp_path / "log"), access=access) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, api_key=KEY) as log:
+        async with await landed.log.connect(url, api_key=KEY) as log:
             await log.write(write(1, 1))
             callers(tmp_path, key=hashed(b"another"))
             access.reload()
@@ -218,14 +220,20 @@ async def test_mutual_tls_identifies_the_caller_and_verifies_both_sides(tmp_path
     async with running(access=access, tls=tls) as scene:
         url = f"landed+tls://127.0.0.1:{scene.port}"
         till, thief = authority.issue("till.example"), stranger.issue("till.example.org")
-        async with await landed.connect(url, tls_ca=str(authority.ca), tls_cert=str(till)) as log:
+        async with await landed.log.connect(
+            url, tls_ca=str(authority.ca), tls_cert=str(till)
+        ) as log:
             await log.write(write(1, 1))
             with rejected("till must use client ID"):
                 await log.write(write(1, 1, client=OTHER))
-        async with await landed.connect(url, tls_ca=str(stranger.ca), tls_cert=str(till)) as log:
+        async with await landed.log.connect(
+            url, tls_ca=str(stranger.ca), tls_cert=str(till)
+        ) as log:
             with pytest.raises(ConnectFailedError, match="CERTIFICATE_VERIFY_FAILED"):
                 await log.write(write(1, 2))
-        async with await landed.connect(url, tls_ca=str(authority.ca), tls_cert=str(thief)) as log:
+        async with await landed.log.connect(
+            url, tls_ca=str(authority.ca), tls_cert=str(thief)
+        ) as log:
             with pytest.raises(landed.LandedError):
                 await log.write(write(1, 2))
         assert scene.server.log_position == 1
@@ -238,7 +246,7 @@ async def test_a_tls_connection_to_the_log_server_carries_a_large_event_and_many
     server = authority.issue("log.example")
     async with running(tls=server_context(server, server)) as scene:
         url = f"landed+tls://127.0.0.1:{scene.port}"
-        async with await landed.connect(url, tls_ca=str(authority.ca)) as log:
+        async with await landed.log.connect(url, tls_ca=str(authority.ca)) as log:
             await log.write(write(1, 1, value=bytes(900_000)))
             await asyncio.gather(*[log.write(write(n, 1)) for n in range(2, 200)])
             page = await log.read(Read(key(1)))
@@ -261,7 +269,7 @@ async def test_the_server_closes_the_oldest_connections_when_too_many_tls_handsh
     async with tls_running(tmp_path, handshake_timeout_s=600, **{limit: 20}) as scene:
         with silent(scene.port, 64) as clients:
             url = f"landed+tls://127.0.0.1:{scene.port}"
-            async with await landed.connect(url, tls_ca=str(tmp_path / "authority.pem")) as log:
+            async with await landed.log.connect(url, tls_ca=str(tmp_path / "authority.pem")) as log:
                 await log.write(write(1, 1))
             for one in clients[:44]:
                 assert await asyncio.to_thread(one.recv, 1) == b""
@@ -349,7 +357,7 @@ def test_a_callers_file_writable_by_other_users_is_rejected(tmp_path):
 
 async def test_connecting_with_an_api_key_over_plain_tcp_is_rejected():
     with pytest.raises(ConfigurationError, match=r"landed\+tls://"):
-        await landed.connect("landed://127.0.0.1:1", api_key=KEY)
+        await landed.log.connect("landed://127.0.0.1:1", api_key=KEY)
 
 
 def test_only_the_owner_and_group_can_connect_to_a_socket_file(tmp_path):
@@ -380,7 +388,7 @@ async def test_the_server_keeps_its_old_tls_certificate_if_the_new_one_fails_to_
         load_certificate(tls, new, old)
     async with running(tls=tls) as scene:
         url = f"landed+tls://127.0.0.1:{scene.port}"
-        async with await landed.connect(url, tls_ca=str(authority.ca)) as log:
+        async with await landed.log.connect(url, tls_ca=str(authority.ca)) as log:
             await log.write(write(1, 1))
 
 
@@ -440,7 +448,7 @@ async def test_an_unresponsive_idle_tls_client_is_dropped_once_and_idle_checks_c
 async def test_a_malformed_api_key_is_rejected_before_connecting(key):
     """Guards against a pool that dials on and on with a key that does not fit into a request."""
     with pytest.raises(ConfigurationError, match="must be one line"):
-        await landed.connect("landed+tls://127.0.0.1:1", api_key=key)
+        await landed.log.connect("landed+tls://127.0.0.1:1", api_key=key)
 
 
 async def test_with_both_credentials_the_api_key_sets_permissions_and_the_key_pair_the_client_id(
@@ -451,7 +459,7 @@ async def test_with_both_credentials_the_api_key_sets_permissions_and_the_key_pa
     access = Access(callers(tmp_path, client_id="any", organisation=str(key(1).org)))
     async with running(host=str(tmp_path / "log"), access=access) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, api_key=KEY, identity_key=str(pem)) as log:
+        async with await landed.log.connect(url, api_key=KEY, identity_key=str(pem)) as log:
             assert (await log.write(write(1, 1, client=pair.client_id))).versions == (1,)
             with pytest.raises(NotAllowedError, match=str(pair.client_id)):
                 await log.write(write(1, 1, client=OTHER))

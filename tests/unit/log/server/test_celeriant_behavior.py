@@ -6,8 +6,10 @@ from uuid import UUID
 
 import pytest
 
-import landed
-from landed.log import AggregateKey, ClientId, Delete, DeletePart, IdentityRejectedError, Trim
+import landed.log
+from landed.log import AggregateKey, Delete, DeletePart, Trim
+from landed.log.errors import IdentityRejectedError
+from landed.log.ids import ClientId
 from landed.log.limits import Limits
 from landed.log.protocol.key_pair import KeyPair
 from landed.log.protocol.messages import (
@@ -78,7 +80,7 @@ async def test_a_watch_of_one_shard_reports_only_that_shards_changes(shard, numb
 async def test_landeds_client_watches_and_lists_aggregates_on_every_shard():
     async with (
         running(TWO_SHARDS) as scene,
-        await landed.connect(f"landed://127.0.0.1:{scene.port}") as log,
+        await landed.log.connect(f"landed://127.0.0.1:{scene.port}") as log,
     ):
         for number in (1, 2):
             batches = log.watch(key(number))
@@ -131,6 +133,6 @@ async def test_an_unregistered_key_pair_without_an_api_key_gets_the_code_for_a_m
     pem = new_key_pair(tmp_path / "mine.pem")
     async with running(host=str(tmp_path / "log"), access=Access(callers(tmp_path))) as scene:
         url = f"landed+unix://{scene.server.host}"
-        async with await landed.connect(url, identity_key=str(pem)) as log:
+        async with await landed.log.connect(url, identity_key=str(pem)) as log:
             with pytest.raises(IdentityRejectedError, match=r"10005.*keygen"):
                 await log.write(write(1, 1))

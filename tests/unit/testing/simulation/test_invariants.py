@@ -5,15 +5,8 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.commands import (
-    CommandRejected,
-    Conflicted,
-    Done,
-    Reject,
-    ResponseSource,
-    Unresolved,
-)
-from landed.log.commands.models import Applied
+from landed.log import CommandRejected, Done, Reject
+from landed.log.commands.models import Applied, Conflicted, ResponseSource, Unresolved
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Batch, Delete, DeletePart, Event, FeedEntry, FeedKind, Part, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-import landed
+import landed.log
 from landed._internal.errors import StorageError
 from landed.log import Read, Write
 from landed.log.errors import AggregateMissingError
@@ -37,7 +37,7 @@ def find_payloads(folder: Path) -> set[tuple[int, int]]:
 async def test_no_file_contains_a_trimmed_or_deleted_payload_after_reclaim(tmp_path, seed):
     """The removals make SQLite move the remaining rows between pages, which leaves copies behind."""
     rng, numbers = Random(seed), list(range(40))
-    async with await landed.connect(f"sqlite:///{tmp_path}/log.db") as log:
+    async with await landed.log.connect(f"sqlite:///{tmp_path}/log.db") as log:
         for version in range(1, 31):
             sizes = [rng.choice((0, 3, 20, 60, 150, 700)) for _ in numbers]
             await asyncio.gather(*(log.write(write(n, version, sizes[n])) for n in numbers))
@@ -53,7 +53,7 @@ async def test_no_file_contains_a_trimmed_or_deleted_payload_after_reclaim(tmp_p
 
 
 async def test_reclaim_raises_while_another_reader_keeps_deleted_events_in_the_wal(tmp_path):
-    async with await landed.connect(f"sqlite:///{tmp_path}/log.db") as log:
+    async with await landed.log.connect(f"sqlite:///{tmp_path}/log.db") as log:
         await log.write(write(1, 1))
         with raw(tmp_path / "log.db") as reader:
             reader.execute("BEGIN")
@@ -75,7 +75,7 @@ async def test_a_read_reports_a_delete_only_once_other_requests_see_it_too(tmp_p
         assert may_return.wait(60)
 
     url = f"sqlite:///{tmp_path}/log.db?inline_commit_ms=0&readers_max=1"
-    async with await landed.connect(url) as log:
+    async with await landed.log.connect(url) as log:
         await asyncio.gather(log.write(write(1, 1)), log.write(write(2, 1)))
         monkeypatch.setattr(SqliteStore, "commit", return_late)
         deleting = asyncio.create_task(log.delete(delete(1)))
