@@ -16,6 +16,7 @@ from contextlib import (
     suppress,
 )
 from functools import partial
+from itertools import chain
 from typing import Final
 from uuid import UUID
 
@@ -73,26 +74,11 @@ def _is_suspect(claim: queue.Claim) -> bool:
     return claim.expired_leases > 1
 
 
-def _assign_slots(claims: Sequence[queue.Claim], sizes: Mapping[str, int]) -> list[queue.Claim]:
-    """Return the claims, with one ``slot`` for up to a batch of each function's tasks."""
-    assigned: list[queue.Claim] = []
-    by_tenant: dict[str, dict[str | None, list[queue.Claim]]] = {}
-    for claim in claims:
-        if claim.function in sizes and not _is_suspect(claim):
-            by_tenant.setdefault(claim.function, {}).setdefault(claim.row.tenant, []).append(claim)
-        else:
-            assigned.append(claim)
-    for function, groups in by_tenant.items():
-        own, size = [claim for group in groups.values() for claim in group], sizes[function]
-        assigned += [replace(one, slot=own[at - at % size].task_id) for at, one in enumerate(own)]
-    return assigned
-
-
 def _split_batches(loaded: Sequence[LoadedTask]) -> list[list[LoadedTask]]:
-    """Divide the tasks of one slot by tenant. A task that has failed or lost a worker runs alone."""
+    """Divide the tasks of one slot by tenant. A task that has failed runs alone."""
     batches: dict[object, list[LoadedTask]] = {}
     for task in loaded:
-        is_new = task.row.last_error is None and not task.claim.expired_leases
+        is_new = task.row.last_error is None
         batches.setdefault(task.call.cause.tenant if is_new else task.row.task_id, []).append(task)
     return list(batches.values())
 
@@ -198,6 +184,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         time, the least suspect first, keeps an innocent one from being interrupted again. Other tasks are not held back,
         because a job may run for hours.
         """
+        names = {claim.function for claim in claims}
         if suspects := [claim for claim in claims if _is_suspect(claim)]:
             allowed = (
                 None
@@ -205,7 +192,24 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                 else min(suspects, key=lambda claim: claim.expired_leases)
             )
             claims = [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
-        return _assign_slots(claims, self._slots.batches) if self._slots.batches else claims
+        chosen = [claim for claim in claims if claim.function not in self._slots.batches]
+        for name in sorted(names & self._slots.batches.keys()):
+            chosen += self._assign_slots(name, [one for one in claims if one.function == name])
+        return chosen
+
+    def _assign_slots(self, name: str, claims: Sequence[queue.Claim]) -> list[queue.Claim]:
+        """Return the tasks of a function with ``batch=`` to run now, with one ``slot`` for each batch."""
+        # Tasks that have lost their worker run alone, and only a few are held at a time. A second
+        # crash would otherwise turn hundreds of them into suspects.
+        lost = [claim for claim in claims if claim.expired_leases]
+        self._slots.set_batching(name, is_batching=bool(claims) and not lost)
+        by_tenant: dict[str | None, list[queue.Claim]] = {}
+        for claim in claims:
+            if not claim.expired_leases:
+                by_tenant.setdefault(claim.row.tenant, []).append(claim)
+        new, size = list(chain(*by_tenant.values())), self._slots.batches[name]
+        batched = [replace(one, slot=new[at - at % size].task_id) for at, one in enumerate(new)]
+        return [*lost[: 2 * self._settings.concurrency], *batched]
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Record whether the worker is shutting down. While it is, no new tasks start."""

@@ -28,7 +28,7 @@ class _Function:
     concurrency: int | None
     """``None`` if the function uses the shared slots."""
     batch: int
-    """The most tasks that one slot runs together."""
+    """The most tasks that are claimed for one slot at present."""
     names: list[str] = field(default_factory=list)
     depth: int = _DEPTH
     """Depends on the duration of the function's last task."""
@@ -58,12 +58,8 @@ class Slots:
             function = _Function(handler.limits.concurrency, batch)
             function = self._functions.setdefault(id(handler.limits), function)
             function.names += handler.names
-        self.batches = {
-            name: one.batch
-            for one in self._functions.values()
-            if one.batch > 1
-            for name in one.names
-        }
+        self._by_name = {name: one for one in self._functions.values() for name in one.names}
+        self.batches = {name: one.batch for name, one in self._by_name.items() if one.batch > 1}
         """The batch size of each function whose tasks can share a slot, by name."""
         sharing = sum(function.concurrency is None for function in self._functions.values())
         self._concurrency = concurrency
@@ -88,6 +84,10 @@ class Slots:
         """
         self._is_closed = is_closed
         self._grant()
+
+    def set_batching(self, name: str, *, is_batching: bool) -> None:
+        """Set whether a function with ``batch=`` claims whole batches, or single tasks like any other."""
+        self._by_name[name].batch = self.batches[name] if is_batching else 1
 
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
         """Return how many more tasks the worker may take from the queue, per function.
@@ -119,7 +119,8 @@ class Slots:
                 room = share - count_ if count_ <= refill_at else 0
             limits |= dict.fromkeys(function.names, room * function.batch)
         total = total if any(limits.values()) else 0
-        return ClaimRequest(limit=total, limits=limits, batches=self.batches)
+        batches = {name: self._by_name[name].batch for name in self.batches}
+        return ClaimRequest(limit=total, limits=limits, batches=batches)
 
     @asynccontextmanager
     async def occupy(self, handler: Handler) -> AsyncIterator[bool]:

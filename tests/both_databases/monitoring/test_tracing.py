@@ -17,6 +17,7 @@ from sqlalchemy import Engine, event, select, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed import Batch
 from landed.db import tables
 from landed.worker.registry import ReceivedEvent
 from landed.worker.tasks import all_tasks
@@ -86,6 +87,36 @@ def ancestries(spans: InMemorySpanExporter) -> list[str]:
         return f"{path(parent)} > {span.name.removeprefix('landed.')}"
 
     return sorted(map(path, by_id.values()))
+
+
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_that_trace(
+    app_db: AppDb, spans: InMemorySpanExporter
+) -> None:
+    app, tracer = SampleApp(app_db), trace.get_tracer("application")
+
+    @app.landed.job
+    def pack(db: Session, order: int) -> None: ...
+
+    @app.landed.job(batch=10)
+    def reserve(orders: Batch[int], db: Session) -> None:
+        with orders.cause(2):
+            pack.later(db, 2)
+
+    async with app:
+        for order in (1, 2):
+            with tracer.start_as_current_span(f"order{order}"), app.sessions.begin() as db:
+                reserve.later(db, order)
+        await app.work()
+    by_name = {span.name: span for span in spans.get_finished_spans()}
+    linked = {link.context.span_id for link in by_name["landed.batch"].links}
+    assert linked == {by_name[name].context.span_id for name in ("order1", "order2")}
+    assert ancestries(spans)[1:] == [
+        "order1",
+        "order2",
+        "order2 > handle",
+        "order2 > handle > handle",
+    ]
 
 
 @pytest.mark.real_loop

@@ -16,7 +16,7 @@ from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import ReceivedEvent
+from landed import Batch, ReceivedEvent
 from landed.cli.app import run
 from landed.db.tables import attempts, effects, finished_tasks, receipts, replays
 from landed.ops.replays.retained import Replay, Selection
@@ -383,6 +383,35 @@ async def test_a_replay_stops_at_an_event_without_an_order_key_and_says_how_to_c
         assert (await shop.text("replay", "eu", "--since", output.split()[-1], *APPROVED))[0] == 0
         await shop.work()
     assert shop.notes() == ["evt_1", "evt_2"] * 2
+
+
+@sync_and_async
+async def test_a_replay_of_a_batch_handler_and_its_dry_run_enqueue_nothing_again(
+    shop: Shop, driver
+):
+    @shop.landed.effect(shop.api, key=None)
+    async def notify(api: Any, id: str) -> None:
+        await api.post(f"/{id}")
+
+    def audit(events: Batch[ReceivedEvent], db: Session) -> None:
+        for event in reversed(events):
+            with events.cause(event):
+                db.execute(note("audited"))
+                notify.later(db, event.id)
+
+    async def audit_async(events: Batch[ReceivedEvent], db: AsyncSession) -> None:
+        await db.run_sync(lambda session: audit(events, session))
+
+    shop.stripe.on("paid", name="audit", batch=10)(audit_async if driver else audit)
+    async with shop:
+        await shop.handle(1, 2)
+        await shop.handle(3)
+        _, foreseen = await shop.json("replay", "stripe", *SINCE, "--dry-run")
+        await shop.json("replay", "stripe", *SINCE, *APPROVED)
+        await shop.work()
+    assert (foreseen["effects"], foreseen["failures"]) == ([], [])
+    assert shop.notes().count("audited") == 6
+    assert shop.charged() == ["1", "2", "3", "evt_1", "evt_2", "evt_3"]
 
 
 async def test_a_dry_run_does_not_call_a_handler_whose_commits_would_be_real(shop: Shop):

@@ -17,6 +17,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Batch, ConfigurationError, ReceivedEvent, Result
+from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_own_transaction import EACH_WAY, ON_POSTGRES, failures
@@ -278,6 +279,33 @@ async def test_tasks_accumulate_while_all_slots_are_busy(app_db):
         release.set()
         await until(lambda: sum(sizes) == 9)
     assert sizes == [1, 8]
+
+
+@on_postgres
+async def test_the_tasks_of_a_killed_worker_run_alone_and_few_are_held_at_a_time(app_db):
+    app, sizes, release = App(app_db.url), [], asyncio.Event()
+
+    @app.landed.job(batch=50, retries=0)
+    async def work(items: Batch[int], db: AsyncSession) -> None:
+        sizes.append(len(items))
+        await release.wait()
+
+    def count_leased() -> int:
+        with app_db.engine.connect() as conn:
+            return conn.scalar(text("SELECT count(lease_token) FROM landed.landed_tasks"))
+
+    async with app.started():
+        await app.enqueue(work, *range(30))
+        killed = {"queue": "handle", "owner": "killed", "limit": 30, "lease_us": -1}
+        app_db.transact(lambda conn: worker_lives.claim(app_db.on(conn), **killed))
+        async with app.working(concurrency=2):
+            await until(lambda: len(sizes) == 2)
+            assert count_leased() == 4
+            release.set()
+            await until(lambda: len(sizes) == 30)
+            await app.enqueue(work, *range(10))
+            await until(lambda: sum(sizes) == 40)
+    assert (set(sizes[:30]), max(sizes) > 1) == ({1}, True)
 
 
 def test_a_batch_for_a_unit_test_accepts_only_its_own_items_as_causes():

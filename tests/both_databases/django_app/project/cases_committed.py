@@ -77,6 +77,16 @@ def new_key(value="k"):
     return landed.idempotency_key(RequestFactory().post("/", headers={"idempotency-key": value}))
 
 
+@pytest.mark.parametrize("missing", [[], [0]])
+def test_a_batch_commits_in_one_atomic_block_or_else_each_task_alone(missing):
+    ids = [Order.objects.create().pk for _ in range(3)]
+    effects.review.later_many([(id,) for id in ids + missing])
+    work()
+    size = 1 if missing or connection.vendor == "sqlite" else 3
+    expected = [(id, what) for id in ids for what in ("job", f"one of {size}")]
+    assert sorted(Entry.objects.values_list("order_id", "what")) == expected
+
+
 def test_health_checks_need_no_login_and_the_metrics_endpoint_needs_its_token(
     monkeypatch, settings
 ):

@@ -10,7 +10,7 @@ from pathlib import Path
 from asgiref.sync import sync_to_async
 from django.db import IntegrityError, connection, transaction
 
-from landed import Landed
+from landed import Batch, Landed
 from landed.frameworks.django import connection as adapter
 from landed.providers import Stripe
 from trials.models import Entry, Order
@@ -65,6 +65,14 @@ def deadlocked(order: int):
 @landed.job(key="{order}", atomic=True)
 def expire(order: int):
     Entry.objects.create(order_id=order, what="job")
+
+
+@landed.job(key="{orders}", batch=10, retries=0, atomic=True)
+def review(orders: Batch[int]):
+    for order in orders:
+        Entry.objects.create(order=Order.objects.get(pk=order), what=f"one of {len(orders)}")
+        with orders.cause(order):
+            expire.later(order)
 
 
 @landed.job(key="{order}", retries=0, atomic=True)
