@@ -2,12 +2,12 @@
 
 examples:
   python -m benchmarks                  run every scenario
-  python -m benchmarks --quick main     print the main table, from small samples
-  python -m benchmarks jobs jobs-trips  run two scenarios
+  python -m benchmarks --quick          the same with a tenth of the tasks
+  python -m benchmarks jobs effects     run two scenarios
   python -m benchmarks --publish        run everything, then update the README's table and chart
   python -m benchmarks --load benchmarks/results/latest.json --publish
                                         publish an earlier run
-  python -m benchmarks --src ../other/src main
+  python -m benchmarks --src ../other/src jobs
                                         measure another checkout of Landed
 
 The run starts its own PostgreSQL in a temporary folder. Set TMPDIR to measure another disk.
@@ -30,7 +30,7 @@ import psutil
 import psycopg
 from benchmarks.harness import Bench
 from benchmarks.report import HERE, Results
-from benchmarks.scenarios import MAIN, PEERS, SCENARIOS
+from benchmarks.scenarios import PEERS, SCENARIOS
 
 import landed
 from tests.support import postgres
@@ -119,8 +119,7 @@ def describe_conditions(options: argparse.Namespace) -> dict:
 
 def parse_options() -> argparse.Namespace:
     summary, _, examples = __doc__.partition("\n\n")
-    scenarios = "".join(f"  {name:17}{run.__doc__}\n" for name, run in SCENARIOS.items())
-    scenarios = f"  {'main':17}The next {len(MAIN)} scenarios.\n{scenarios}"
+    scenarios = "".join(f"  {name:11}{run.__doc__}\n" for name, run in SCENARIOS.items())
     parser = argparse.ArgumentParser(
         prog="python -m benchmarks",
         description=summary,
@@ -129,7 +128,7 @@ def parse_options() -> argparse.Namespace:
     )
     add = parser.add_argument
     add("names", nargs="*", metavar="SCENARIO", help="default: all")
-    add("--quick", action="store_true", help="use small samples and tables")
+    add("--quick", action="store_true", help="use a tenth of the tasks, and smaller tables")
     add("--rounds", type=int, metavar="N", help="measurements per side (default: 3; quick: 2)")
     add(
         "--json",
@@ -148,19 +147,14 @@ def parse_options() -> argparse.Namespace:
     add("--load", type=Path, metavar="FILE", help="show saved results instead of measuring")
     add("--publish", action="store_true", help="update the table and chart in the README")
     options = parser.parse_args()
-    options.names = [one for name in options.names for one in (MAIN if name == "main" else [name])]
     if not (options.src / "landed/__init__.py").exists():
         parser.error(f"{options.src} does not contain the package `landed`")
-    if options.src != SRC and "storage" in (options.names or SCENARIOS):
-        parser.error(
-            "the storage scenario does not support --src. Name the scenarios, such as main"
-        )
     if unknown := [name for name in options.names if name not in SCENARIOS]:
         parser.error(f"unknown scenario {unknown[0]}. Choose from: {', '.join(SCENARIOS)}")
     if options.load and (options.names or options.quick or options.rounds):
         parser.error("--load measures nothing, so it takes no scenario, --quick or --rounds")
-    if options.publish and not set(MAIN) <= set(options.names or MAIN):
-        parser.error("--publish replaces the whole table, so it needs at least `main`")
+    if options.publish and options.names:
+        parser.error("--publish replaces the whole table, so it takes no scenario")
     if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds must be at least 1")
     if not options.load and sys.platform != "linux":

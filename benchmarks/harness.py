@@ -20,7 +20,6 @@ from typing import Any, NamedTuple, TypeVar
 
 import psutil
 import psycopg
-from benchmarks.proxy import Proxy
 from benchmarks.report import Sample
 
 from tests.support.postgres import Cluster
@@ -29,35 +28,15 @@ T = TypeVar("T")
 R = TypeVar("R")
 HERE = Path(__file__).parent
 TIMEOUT_S = 120
-QUIET_S = 0.3
-"""A worker that has written nothing for this long has finished."""
-WRITES = """
-    SELECT pg_current_snapshot()::text, count(backend_xid) FROM pg_stat_activity
-    WHERE datname = current_database()
-"""
 WEBHOOK_SECRET = "whsec_" + "0123456789abcdef" * 2
-
-
-class Library(NamedTuple):
-    queue: str
-    """Its class in ``benchmarks.apps.queues``."""
-    unfinished: str | None = None
-    """A query that returns rows until the completion of every due task is stored."""
-
-
-LIBRARIES = {
-    "Landed": Library("LandedQueue"),  # its tables are not public, and differ between versions
-    "no queue": Library("NoQueue"),
-    "pgqueuer, 8 calls at once": Library("LimitedPgqueuerQueue", "SELECT FROM pgqueuer"),
-    "pgqueuer": Library("PgqueuerQueue", "SELECT FROM pgqueuer"),
-    "procrastinate": Library(
-        "ProcrastinateQueue", "SELECT FROM procrastinate_jobs WHERE status IN ('todo', 'doing')"
-    ),
-    "DBOS": Library(
-        "DbosQueue", "SELECT FROM dbos.workflow_status WHERE status IN ('ENQUEUED', 'PENDING')"
-    ),
-    "hand-written": Library("", "SELECT FROM outbox WHERE due IS NOT NULL"),
+UNFINISHED = {
+    "Landed": "SELECT FROM landed.landed_tasks",
+    "pgqueuer": "SELECT FROM pgqueuer",
+    "procrastinate": "SELECT FROM procrastinate_jobs WHERE status IN ('todo', 'doing')",
+    "DBOS": "SELECT FROM dbos.workflow_status WHERE status IN ('ENQUEUED', 'PENDING')",
+    "hand-written": "SELECT FROM outbox WHERE due IS NOT NULL",
 }
+"""For each library, a query that returns rows until the completion of every task is stored."""
 
 
 class Request(NamedTuple):
@@ -79,12 +58,12 @@ class Bench:
     """The folder from which the applications import Landed."""
     cleanup: ExitStack = field(default_factory=ExitStack)
 
-    def size(self, full: T, quick: T) -> T:
-        return quick if self.is_quick else full
+    def size(self, full: int) -> int:
+        return full // 10 if self.is_quick else full
 
-    def deploy(self, library: str, *, has_proxy: bool = False) -> Deployment:
-        """Create an empty database. A proxy counts round trips, and distorts times."""
-        return Deployment(self, library, has_proxy=has_proxy)
+    def deploy(self, library: str) -> Deployment:
+        """Create an empty database."""
+        return Deployment(self, library)
 
     def interleave(self, sides: Mapping[str, T], measure: Callable[[T], R]) -> dict[str, list[R]]:
         """Measure each side once per round. Every other round runs in reverse order."""
@@ -99,7 +78,7 @@ class Bench:
 class Deployment:
     """One side of a comparison: a database and the processes that use it."""
 
-    def __init__(self, bench: Bench, library: str, *, has_proxy: bool) -> None:
+    def __init__(self, bench: Bench, library: str) -> None:
         self.library, self._cleanup, cluster = library, bench.cleanup, bench.cluster
         name = cluster.create()
         self._cleanup.callback(cluster.drop, name)
@@ -110,34 +89,26 @@ class Deployment:
         self._postgres = psutil.Process(self.db.info.backend_pid).parent()
         folder = bench.folder / name
         folder.mkdir()
-        self.proxy = Proxy(folder, cluster.sockets)
-        self._cleanup.callback(self.proxy.close)
         self._marks_file = self._cleanup.enter_context((folder / "marks").open("w+"))
         self._marks: dict[str, dict[int, float]] = defaultdict(dict)
         self._partial_line = ""
         self._next_key = 1
         self._measured: list[int] = []
-        sockets = folder if has_proxy else cluster.sockets
         self._environment = {
             **{key: value for key, value in os.environ.items() if "proxy" not in key.lower()},
             "PYTHONPATH": str(bench.src),
-            "BENCH_DATABASE_URL": f"postgresql://postgres@/{name}?host={sockets}",
+            "BENCH_DATABASE_URL": f"postgresql://postgres@/{name}?host={cluster.sockets}",
             "BENCH_PROVIDER_URL": f"http://127.0.0.1:{free_port()}",
             "BENCH_MARKS": str(folder / "marks"),
             "STRIPE_WEBHOOK_SECRET": WEBHOOK_SECRET,
         }
 
     def start_app(self, target: str, *, is_measured: bool = True, **environment: str) -> App:
-        """Run a class such as ``"queues:LandedQueue"`` from ``benchmarks.apps`` in a process."""
+        """Run a class such as ``"queues:LandedJobs"`` from ``benchmarks.apps`` in a process."""
         arguments = ["benchmarks.apps.driver", f"benchmarks.apps.{target}"]
         app = App(self, self._spawn(arguments, environment, is_measured=is_measured))
         app.wait_for_reply()
         return app
-
-    def start_queue(self, *functions: str) -> App:
-        """Start the library's queue application, without a worker."""
-        target = f"queues:{LIBRARIES[self.library].queue}"
-        return self.start_app(target, BENCH_FUNCTIONS=",".join(functions))
 
     def start_provider(self) -> None:
         self.start_app("provider:Provider", is_measured=False)
@@ -192,32 +163,20 @@ class Deployment:
         wait_until(lambda: wanted <= self.marks(event).keys(), f"{event} in {self.library}")
         return [self._marks[event][key] for key in keys]
 
-    def wait_until_finished(self) -> float:
-        """Wait until the last completion is stored, and return the time at which it was."""
-        if query := LIBRARIES[self.library].unfinished:
-            query = f"{query} LIMIT 1".encode()
-            wait_until(lambda: not self.db.execute(query).rowcount, f"{self.library} to finish")
-            return time.monotonic()
-        seen, written_at = None, time.monotonic()
-
-        def is_quiet() -> bool:
-            nonlocal seen, written_at
-            snapshot, writers = self.db.execute(WRITES).fetchone()
-            if writers or snapshot != seen:
-                seen, written_at = snapshot, time.monotonic()
-            return time.monotonic() - written_at > QUIET_S
-
-        wait_until(is_quiet, f"{self.library} to finish")
-        return written_at
+    def wait_until_finished(self, event: str, keys: Sequence[int]) -> None:
+        """Wait until the event has occurred for each key, and the last completion is stored."""
+        self.wait_for(event, keys)
+        query = f"{UNFINISHED[self.library]} LIMIT 1".encode()
+        wait_until(lambda: not self.db.execute(query).rowcount, f"{self.library} to finish")
 
     @contextmanager
     def meter(self, count: int) -> Iterator[Meter]:
         """Measure the time and the CPU that a block takes for ``count`` tasks."""
-        cpu_s, trips = self._cpu_s(), self.proxy.round_trips
+        cpu_s = self._cpu_s()
         meter = Meter(count, started=time.monotonic())
         yield meter
         meter.ended = meter.ended or time.monotonic()
-        meter.cpu_s, meter.trips = self._cpu_s() - cpu_s, self.proxy.round_trips - trips
+        meter.cpu_s = self._cpu_s() - cpu_s
 
     def _cpu_s(self) -> float:
         """Return the CPU time of the application and of PostgreSQL, without our own session."""
@@ -241,20 +200,9 @@ class Meter:
     started: float
     ended: float = 0.0
     cpu_s: float = 0.0
-    trips: int = 0
 
-    @property
-    def per_s(self) -> float:
-        return self.count / (self.ended - self.started)
-
-    def rate(self) -> Sample:
-        return Sample(self.per_s, self.cpu().value)
-
-    def round_trips(self) -> Sample:
-        return Sample(self.trips / self.count)
-
-    def cpu(self) -> Sample:
-        return Sample(1000 * self.cpu_s / self.count)
+    def sample(self) -> Sample:
+        return Sample(self.count / (self.ended - self.started), 1000 * self.cpu_s / self.count)
 
 
 @dataclass
@@ -275,10 +223,9 @@ class App:
         if not replies.readline():
             raise RuntimeError(f"{self.deployment.library} exited. Its error is shown above.")
 
-    def enqueue(self, kind: str, count: int = 1, *, ms: int = 0, batch: int = 100) -> range:
-        """Enqueue tasks that take ``ms`` milliseconds, ``batch`` per transaction."""
+    def enqueue(self, count: int) -> range:
         keys = self.deployment.new_keys(count)
-        self.call("enqueue", kind=kind, first=keys[0], count=count, batch=batch, ms=ms)
+        self.call("enqueue", first=keys[0], count=count)
         return keys
 
     @contextmanager

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 HERE = Path(__file__).parent
 PUBLISHED = HERE / "published.json"
-HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ms per task", "Target")
+HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio", "Target")
 GENERATED = re.compile(r"(?<=<!-- generated -->\n).*(?=<!-- end generated -->)", re.DOTALL)
 
 
@@ -27,66 +27,58 @@ class Sample(NamedTuple):
 
 @dataclass
 class Row:
-    """A comparison of the side ``"Landed"`` with the side ``against``.
+    """Landed's samples, and those of the side ``against`` in the same rounds.
 
-    More is better if ``unit`` is ``"per s"``; otherwise less is better. ``at_least`` and
-    ``at_most`` are targets for the ratio. ``limit`` is a maximum for Landed's own value.
+    More is better if ``unit`` is ``"per s"``; otherwise less is better. The targets are for ratios.
     """
 
     title: str
-    unit: str
-    samples: dict[str, list[Sample]]
+    own: list[Sample]
     against: str
-    at_least: float | None = None
-    at_most: float | None = None
-    limit: float | None = None
+    other: list[Sample]
+    unit: str = "per s"
+    rate_at_least: float | None = None
+    cpu_at_most: float | None = None
 
     def __post_init__(self) -> None:
-        sides = ("Landed", self.against)
-        self.samples = {side: [Sample(*one) for one in self.samples[side]] for side in sides}
+        self.own = [Sample(*one) for one in self.own]
+        self.other = [Sample(*one) for one in self.other]
 
-    def value(self, side: str) -> float:
-        return median(sample.value for sample in self.samples[side])
-
-    @property
-    def ratios(self) -> list[float]:
-        """Landed's value divided by the other side's, for each round."""
-        rounds = zip(self.samples["Landed"], self.samples[self.against], strict=True)
-        return [own.value / theirs.value for own, theirs in rounds]
+    def ratios(self, name: str) -> list[float]:
+        """Return Landed's ``value`` or ``cpu_ms`` divided by the other side's, for each round."""
+        rounds = zip(self.own, self.other, strict=True)
+        return [getattr(a, name) / getattr(b, name) for a, b in rounds if getattr(b, name)]
 
     @property
     def advantage(self) -> float:
         """How many times better Landed is; below 1 if it is worse."""
-        return median(self.ratios) ** (1 if self.unit == "per s" else -1)
+        return median(self.ratios("value")) ** (1 if self.unit == "per s" else -1)
 
     def target(self) -> str:
-        ratio = median(self.ratios)
-        if self.limit is not None:
-            target, is_met = f"≤ {self.limit:g} {self.unit}", self.value("Landed") <= self.limit
-        elif self.at_least is not None:
-            target, is_met = f"≥ {self.at_least:g}", ratio >= self.at_least
-        elif self.at_most is not None:
-            target, is_met = f"≤ {self.at_most:g}", ratio <= self.at_most
-        else:
-            return ""
-        return f"{target}: {'met' if is_met else '**missed**'}"
+        targets = {}
+        if (least := self.rate_at_least) is not None:
+            targets[f"rate ≥ {least:g}"] = median(self.ratios("value")) >= least
+        if (most := self.cpu_at_most) is not None:
+            targets[f"CPU ≤ {most:g}"] = median(self.ratios("cpu_ms")) <= most
+        return "; ".join(
+            f"{target}: {'met' if is_met else '**missed**'}" for target, is_met in targets.items()
+        )
 
     def cells(self) -> tuple[str, ...]:
-        ratios = self.ratios
-        spread = f" ({number(min(ratios))} to {number(max(ratios))})" if len(ratios) > 1 else ""
-        cpu = [
-            number(median(sample.cpu_ms for sample in samples))
-            for samples in self.samples.values()
-            if samples[0].cpu_ms is not None
-        ]
         return (
             self.title,
-            f"{number(self.value('Landed'))} {self.unit}",
-            f"{self.against}: {number(self.value(self.against))}",
-            f"**{number(median(ratios))}**{spread}",
-            " / ".join(cpu),
+            self._format_side(self.own),
+            f"{self.against}: {self._format_side(self.other)}",
+            format_ratios(self.ratios("value")),
+            format_ratios(self.ratios("cpu_ms")),
             self.target(),
         )
+
+    def _format_side(self, samples: list[Sample]) -> str:
+        text = f"{number(median(one.value for one in samples))} {self.unit}"
+        if samples[0].cpu_ms is None:
+            return text
+        return f"{text}, {number(median(one.cpu_ms for one in samples))} ms CPU"
 
 
 @dataclass
@@ -146,15 +138,9 @@ class Results:
         readme.write_text(updated, encoding="utf-8")
 
     def chart(self) -> str:
-        """Draw each rate, delay and CPU comparison with another library as a bar, in SVG."""
-        rows = [
-            row
-            for row in self.rows
-            if row.limit is None
-            and row.unit != "round trips"
-            and not row.against.startswith(("Landed", "no queue"))
-        ]
-        width, top, step, middle, reach = 900, 52, 24, 680, 150
+        """Draw each comparison of rates or delays with other code as a bar, in SVG."""
+        rows = [row for row in self.rows if not row.against.startswith("Landed")]
+        width, top, step, middle, reach = 940, 52, 24, 740, 140
         height = top + step * len(rows) + 12
         scale = reach / max([math.log(4), *(abs(math.log(row.advantage)) for row in rows)])
 
@@ -165,7 +151,7 @@ class Results:
 
         parts = [
             f'<rect width="{width}" height="{height}" rx="6" fill="#fff"/>',
-            label(16, 30, "Landed compared with (logarithmic scale)", color="#59636e"),
+            label(16, 30, "Rates and delays, compared with (logarithmic scale)", color="#59636e"),
             label(middle - 10, 30, "← Landed is worse", "end", "#bc4c00"),
             label(middle + 10, 30, "Landed is better →", color="#0969da"),
         ]
@@ -192,6 +178,11 @@ class Results:
             f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}"'
             f' width="{width}" font-family="system-ui, sans-serif" font-size="13">\n{body}\n</svg>\n'
         )
+
+
+def format_ratios(ratios: list[float]) -> str:
+    spread = f" ({number(min(ratios))} to {number(max(ratios))})" if len(ratios) > 1 else ""
+    return f"**{number(median(ratios))}**{spread}" if ratios else ""
 
 
 def number(value: float) -> str:

@@ -5,32 +5,35 @@ import json
 import os
 from collections import defaultdict
 from contextlib import suppress
+from typing import Any
 
 import nats
-from benchmarks.apps.common import mark
-from benchmarks.apps.orders import sessions
+from benchmarks.apps.common import BATCH, mark, sessions
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from landed import Landed, ReceivedEvent
+from landed import Batch, Landed, ReceivedEvent
 
 SERVER, _, SUBJECT = os.environ["BENCH_BROKER_URL"].rpartition("/")
 WRITE_ROW = text("INSERT INTO results VALUES (:n)")
 
 
-class LandedService:
+class LandedSingle:
     async def open(self) -> None:
-        self.landed = landed = Landed("warehouse", sessions)
-        orders = landed.inbox("orders", f"{SERVER}/{SUBJECT}?start=earliest")
-        stock = landed.outbox("stock", f"{SERVER}/{SUBJECT}out")
+        self.landed = Landed("warehouse", sessions)
+        self.stock = self.landed.outbox("stock", f"{SERVER}/{SUBJECT}out")
+        self.register(self.landed.inbox("orders", f"{SERVER}/{SUBJECT}?start=earliest"))
+        await self.landed.start()
 
+    def register(self, orders: Any) -> None:
         @orders.on("order.placed")
         async def reserve(event: ReceivedEvent, db: AsyncSession) -> None:
-            await db.execute(WRITE_ROW, {"n": event.data["n"]})
-            await stock.publish(db, "stock.changed", event.data, key=event.data["sku"])
-            mark("message.end", event.data["n"])
+            await self.reserve(event, db)
 
-        await landed.start()
+    async def reserve(self, event: ReceivedEvent, db: AsyncSession) -> None:
+        await db.execute(WRITE_ROW, {"n": event.data["n"]})
+        await self.stock.publish(db, "stock.changed", event.data, key=event.data["sku"])
+        mark("end", event.data["n"])
 
     async def prepare(self) -> None:
         self.worker = self.landed.worker()
@@ -43,6 +46,15 @@ class LandedService:
         await self.running
 
 
+class LandedBatches(LandedSingle):
+    def register(self, orders: Any) -> None:
+        @orders.on("order.placed", batch=BATCH)
+        async def reserve(events: Batch[ReceivedEvent], db: AsyncSession) -> None:
+            for event in events:
+                with events.cause(event):
+                    await self.reserve(event, db)
+
+
 STORE_ID = text("INSERT INTO events VALUES (:id, :body) ON CONFLICT DO NOTHING RETURNING 1")
 ENQUEUE = text("INSERT INTO outbox (kind, order_id, response) VALUES ('stock', :n, :body)")
 UNSENT = text(
@@ -51,7 +63,7 @@ UNSENT = text(
 COMPLETE = text("UPDATE outbox SET due = NULL WHERE id = ANY (:ids)")
 
 
-class HandWrittenService:
+class HandWritten:
     """Handles a message before it acknowledges it, 8 keys at a time. It has no retries and no quarantine."""
 
     async def open(self) -> None:
@@ -76,18 +88,26 @@ class HandWrittenService:
                 for message in await self.subscription.fetch(200, timeout=1):
                     event = json.loads(message.data)
                     by_key[event["partitionkey"]].append((event, message))
-            await asyncio.gather(*map(self.handle_in_order, by_key.values()))
+            await self.handle_all(list(by_key.values()))
 
-    async def handle_in_order(self, messages: list) -> None:
-        for event, message in messages:
-            async with self.slots, sessions.begin() as db:
+    async def handle_all(self, by_key: list[list]) -> None:
+        async def handle_in_order(messages: list) -> None:
+            for one in messages:
+                await self.handle([one])
+
+        await asyncio.gather(*map(handle_in_order, by_key))
+
+    async def handle(self, messages: list) -> None:
+        async with self.slots, sessions.begin() as db:
+            for event, message in messages:
                 if await db.scalar(STORE_ID, {"id": event["id"], "body": message.data}):
                     n, changed = event["data"]["n"], {**event, "type": "stock.changed"}
                     await db.execute(WRITE_ROW, {"n": n})
                     await db.execute(ENQUEUE, {"n": n, "body": json.dumps(changed)})
-                    mark("message.end", n)
+                    mark("end", n)
+        for _, message in messages:
             await message.ack()
-            self.wakeup.set()
+        self.wakeup.set()
 
     async def relay(self) -> None:
         while not self.is_stopping:
@@ -102,3 +122,15 @@ class HandWrittenService:
 
     async def publish(self, id: int, body: str) -> None:
         await self.js.publish(f"{SUBJECT}out", body.encode(), headers={"Nats-Msg-Id": str(id)})
+
+
+class HandWrittenBatches(HandWritten):
+    """Runs the same statements in a loop, with one transaction for each batch."""
+
+    async def handle_all(self, by_key: list[list]) -> None:
+        batches: list[list] = []
+        for messages in by_key:  # a key stays in one batch, and so in order
+            if not batches or len(batches[-1]) >= BATCH:
+                batches.append([])
+            batches[-1] += messages
+        await asyncio.gather(*map(self.handle, batches))

@@ -10,8 +10,8 @@ from contextlib import asynccontextmanager, suppress
 from datetime import timedelta
 
 import httpx
-from benchmarks.apps.common import PROVIDER_URL, mark
-from benchmarks.apps.orders import Order, sessions
+from benchmarks.apps.common import PROVIDER_URL, mark, sessions
+from benchmarks.apps.orders import Order
 from fastapi import FastAPI, HTTPException, Request, Response
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
@@ -22,7 +22,7 @@ from landed.providers import Stripe
 
 
 def send_email(order: int, _to: str) -> None:
-    mark("email.end", order)
+    mark("email", order)
 
 
 def with_landed() -> FastAPI:
@@ -37,7 +37,7 @@ def with_landed() -> FastAPI:
 
     @landed.effect(Api("payments", PROVIDER_URL, idempotency_ttl=timedelta(days=1)), key="{order}")
     async def capture(api: httpx.AsyncClient, order: int) -> httpx.Response:
-        return await api.post(f"/capture/{order}/0")
+        return await api.post(f"/{order}")
 
     @capture.done
     async def captured(result: Result, db: AsyncSession) -> None:
@@ -78,7 +78,7 @@ def hand_written() -> FastAPI:
             async with sessions.begin() as db:
                 await db.execute(COMPLETE, {"id": id, "response": ""})
             return
-        response = await http.post(f"/capture/{order_id}/0", headers={"idempotency-key": str(id)})
+        response = await http.post(f"/{order_id}", headers={"idempotency-key": str(id)})
         async with sessions.begin() as db:
             await db.execute(COMPLETE, {"id": id, "response": response.text})
             order = await db.get_one(Order, order_id)

@@ -8,17 +8,15 @@ import json
 from collections.abc import AsyncIterator
 from typing import Annotated
 
-from benchmarks.apps.common import ASYNCPG_URL, POOL
+from benchmarks.apps.common import sessions
 from fastapi import Depends, FastAPI, Header, HTTPException, Request, Response
 from pydantic import BaseModel
 from sqlalchemy import text
-from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
+from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from landed import Key, Landed
 from landed.fastapi import install
-
-sessions = async_sessionmaker(create_async_engine(ASYNCPG_URL, **POOL))
 
 
 class Base(DeclarativeBase): ...

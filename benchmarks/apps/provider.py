@@ -1,4 +1,4 @@
-"""An HTTP provider. ``POST /KIND/KEY/MS`` returns 200 after MS milliseconds."""
+"""An HTTP provider. ``POST /KEY`` returns 200 at once."""
 
 import asyncio
 import re
@@ -22,10 +22,9 @@ class Provider:
                 head = await reader.readuntil(b"\r\n\r\n")
                 if length := re.search(rb"content-length: (\d+)", head, re.IGNORECASE):
                     await reader.readexactly(int(length[1]))
-                _, kind, key, ms = head.split()[1].decode().split("/")
-                mark(f"{kind}.start", int(key))
-                await asyncio.sleep(int(ms) / 1000)
-                mark(f"{kind}.end", int(key))
+                key = int(head.split()[1].removeprefix(b"/"))
+                mark("start", key)
+                mark("end", key)
                 writer.write(RESPONSE)
         except (asyncio.IncompleteReadError, ConnectionError):
             writer.close()

@@ -15,4 +15,3 @@ CREATE TABLE outbox (
     UNIQUE (kind, order_id)
 );
 CREATE INDEX ON outbox (due) WHERE due IS NOT NULL;
-CREATE TABLE log (aggregate uuid, version bigint, payload bytea, PRIMARY KEY (aggregate, version));

@@ -381,7 +381,7 @@ async def test_reading_a_rabbitmq_queue_that_has_another_consumer_raises(broker,
 
 @pytest.mark.only_on("kafka", "rabbitmq", "nats", slow=True)
 async def test_a_broker_readers_memory_stays_bounded_with_a_large_backlog(broker, name):
-    """The backlog has 96 MB. ``make bench`` measures a whole worker with a million messages."""
+    """The backlog has 96 MB."""
     async with peer_of(broker) as peer:
         await peer.create(name)
         for _ in range(24):

@@ -13,10 +13,7 @@ def test_the_benchmark_readmes_table_and_chart_match_the_published_results() -> 
 
 
 def test_benchmark_targets_treat_a_lower_rate_as_worse_and_a_lower_delay_as_better() -> None:
-    samples = {"Landed": [Sample(50)], "other": [Sample(100)]}
-    rate = Row("rate", "per s", samples, "other", at_least=0.8)
-    delay = Row("delay", "ms", samples, "other", at_most=0.8)
-    count = Row("count", "statements", samples, "other", limit=40)
-    assert (0.5, "≥ 0.8: **missed**") == (rate.advantage, rate.target())
-    assert (2, "≤ 0.8: met") == (delay.advantage, delay.target())
-    assert "≤ 40 statements: **missed**" == count.target()
+    own, other = [Sample(50, cpu_ms=2)], [Sample(100, cpu_ms=4)]
+    rate = Row("rate", own, "other", other, rate_at_least=0.8, cpu_at_most=0.8)
+    assert (0.5, "rate ≥ 0.8: **missed**; CPU ≤ 0.8: met") == (rate.advantage, rate.target())
+    assert 2 == Row("delay", own, "other", other, unit="ms").advantage
