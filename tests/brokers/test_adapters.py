@@ -304,6 +304,28 @@ async def test_the_nats_reader_keeps_order_when_a_stale_reader_fetched_an_earlie
 
 
 @pytest.mark.only_on("nats")
+async def test_the_nats_reader_does_not_stall_after_a_fetch_that_timed_out_halfway(
+    broker, name, monkeypatch
+):
+    from nats.aio.subscription import Subscription
+
+    next_msg, is_late = Subscription.next_msg, iter([False, True])
+
+    async def next_msg_on_a_busy_loop(self, *args, **kwargs):
+        if next(is_late, False):
+            await until(lambda: self.pending_msgs >= 9)
+            raise TimeoutError
+        return await next_msg(self, *args, **kwargs)
+
+    async with peer_of(broker) as peer:
+        await peer.create(name)
+        await peer.send(name, *[Raw(b"1")] * 10)
+        monkeypatch.setattr(Subscription, "next_msg", next_msg_on_a_busy_loop)
+        async with aclosing(reader(broker.inbox_url(name)).read("g")) as batches:
+            assert len((await anext(batches)).messages) == 10
+
+
+@pytest.mark.only_on("nats")
 @pytest.mark.parametrize("waiting", [0, 1])
 async def test_the_nats_reader_raises_if_another_inbox_changed_its_consumers_subject_filter(
     broker, name, waiting

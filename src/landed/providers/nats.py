@@ -76,6 +76,10 @@ class NatsReader:
                 # If two inboxes create the same consumer at once, the later filter replaces the earlier.
                 state = self._checked(await js.consumer_info(stream, durable))
                 lag, missing = state.num_pending or 0, (state.num_ack_pending or 0) - len(held)
+                if missing > 0 and subscription.pending_msgs:
+                    # On a busy event loop, a fetch times out with messages left in the client's buffer.
+                    size = min(missing, subscription.pending_msgs)
+                    continue
                 if missing > 0:
                     for one in held.values():
                         await one.in_progress()
