@@ -16,7 +16,6 @@ from landed.effects.effect import Effect
 from landed.inbox.source import Source
 from landed.ops.incident_text import PAST_TENSE
 from landed.ops.task_actions import Verb
-from landed.worker.functions import LimitOptions, TaskOptions
 from tests.mutations.hunt_in_shops import SHOP
 from tests.mutations.table import MUTATIONS
 from tests.project.test_rules import ROOT
@@ -106,10 +105,11 @@ def generated() -> dict[str, set[str]]:
 
 def options_of(kind: str) -> set[str]:
     names = set(inspect.signature(REGISTRATIONS[kind]).parameters) - {"self", "function"}
-    groups = {"limits": LimitOptions, "options": TaskOptions}
     for name, parameter in inspect.signature(REGISTRATIONS[kind]).parameters.items():
-        if parameter.kind is parameter.VAR_KEYWORD:
-            names = names - {name} | set(groups[name].__annotations__)
+        if parameter.kind is parameter.VAR_KEYWORD:  # Unpack[SomeOptions]
+            group = parameter.annotation.removeprefix("Unpack[").removesuffix("]")
+            defined = getattr(inspect.getmodule(REGISTRATIONS[kind]), group)
+            names = names - {name} | set(defined.__annotations__)
     return names
 
 

@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
-from typing import Any
+from typing import Any, is_typeddict
 
 import sqlalchemy
 from tools.docs.related import related_types
@@ -67,6 +67,8 @@ def members(cls: type, exported: dict[int, str]) -> Iterator[str]:
         if dataclasses.is_dataclass(cls)
         else set()
     )
+    if is_typeddict(cls):
+        names = set(cls.__annotations__)
     for base in cls.__mro__:
         if base is not cls and id(base) in exported:
             break

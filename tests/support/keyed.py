@@ -15,7 +15,7 @@ def request_key(key: str, content: object = None, caller: str = "7") -> Key:
 
 def run_keyed(landed: Landed, function: Any, key: str, **arguments: Any) -> Any:
     """Run ``function(db=..., **arguments)`` in a new session. If it is async, return an awaitable."""
-    sessions, keyed = landed._key_store.sessions, request_key(key, arguments)
+    sessions, keyed = landed._resources.keys.sessions, request_key(key, arguments)
 
     def call(db: Any) -> Any:
         return function(db=db, **arguments)

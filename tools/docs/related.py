@@ -9,7 +9,8 @@ from typing import Final
 RELATED: Final = {
     "landed": {
         "landed.worker.functions": ("LimitOptions", "TaskOptions"),
-        "landed.worker.jobs": ("Enqueued", "JobStatus"),
+        "landed.worker.jobs": ("Enqueued", "JobOptions", "JobStatus"),
+        "landed.effects.declaration": ("EffectOptions",),
         "landed.worker.registry": ("TransportRef",),
         "landed.idempotency.records": ("KeyState", "KeyStatus", "StoredResponse"),
         "landed.effects.recording": ("BlockedWriteError",),
@@ -21,8 +22,8 @@ RELATED: Final = {
     },
     "landed.effects": {"landed.effects.models": ("EffectState",)},
     "landed.inbox": {
-        "landed.inbox.source": ("Source", "WebhookResponse"),
-        "landed.inbox.broker": ("Inbox",),
+        "landed.inbox.source": ("Source", "WebhookOptions", "WebhookResponse"),
+        "landed.inbox.broker": ("Inbox", "InboxOptions"),
         "landed.inbox.reader": ("Reader",),
     },
     "landed.log": {
@@ -45,7 +46,10 @@ RELATED: Final = {
         ),
         "landed._internal.errors": ("IncompatibleStorageError", "StorageInUseError"),
     },
-    "landed.outbox": {"landed.outbox.topic": ("Topic",), "landed.outbox.sinks": ("Sink",)},
+    "landed.outbox": {
+        "landed.outbox.topic": ("OutboxOptions", "Topic"),
+        "landed.outbox.sinks": ("Sink",),
+    },
     "landed.testing": {
         "landed.testing.app_harness": ("Harness", "Published"),
         "landed.testing.sync_harness": ("SyncHarness",),

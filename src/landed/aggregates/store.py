@@ -31,9 +31,10 @@ from landed.aggregates.projections import Projections, TableProjection, reject_r
 from landed.aggregates.shared_log import SharedLog, Work
 from landed.aggregates.urls import NO_LOG, default_django_log_url, default_log_url
 from landed.aggregates.values import Event
-from landed.app import Extension, Landed, engine_of
+from landed.app import Landed
 from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
 from landed.log.ids import AggregateKey
+from landed.resources import Extension, engine_of
 from landed.worker.functions import TaskOptions
 from landed.worker.transactions import check_outside_projection
 
@@ -95,9 +96,9 @@ class Store:
         self._log = SharedLog(
             log or _find_default_url(landed),
             partial(Executor, names=self._names, aggregates=self._aggregates),
-            auto_migrate=landed._auto_migrate,
+            auto_migrate=landed._resources.settings.auto_migrate,
         )
-        landed.extensions[EXTENSION] = Extension(
+        landed._resources.extensions[EXTENSION] = Extension(
             self, self._log.host_on_current_loop, self._log.close
         )
 
@@ -262,9 +263,9 @@ class Store:
             key.caller,
             self._identify(key, tenant),
             # The key is part of the hash, so that equal requests cannot be recognized in the log.
-            self._landed._key_store.protect(digest_parts(ascii(key.value).encode(), fingerprint))[
-                :16
-            ],
+            self._landed._resources.keys.protect(
+                digest_parts(ascii(key.value).encode(), fingerprint)
+            )[:16],
         )
 
         async def execute(executor: Executor) -> Any:
@@ -473,7 +474,7 @@ class Store:
         """
         from landed.aggregates.browser import Gateway  # noqa: PLC0415  # needs FastAPI
 
-        if (caller := self._landed._caller) is None:
+        if (caller := self._landed._resources.settings.caller) is None:
             raise ConfigurationError(
                 "browser_sync must know the caller, so that one user's events are never saved as "
                 'another\'s. Write Landed(..., caller=current_user), or caller="anonymous".'
@@ -489,7 +490,7 @@ class Store:
         is_shared = all(isinstance(one, Target) and one._aggregate._is_shared for one in targets)
         if is_shared and (key is None or key.caller is None):
             return None
-        return self._landed._key_store.find_tenant("An aggregate")
+        return self._landed._resources.keys.find_tenant("An aggregate")
 
     def _locate(self, target: object, tenant: str | None) -> Group:
         if not isinstance(target, Target):
@@ -511,17 +512,17 @@ class Store:
 
 def find_store(landed: Landed) -> Store | None:
     """Return an application's store, if it has one."""
-    extension = landed.extensions.get(EXTENSION)
+    extension = landed._resources.extensions.get(EXTENSION)
     return None if extension is None else cast("Store", extension.owner)
 
 
 def _find_default_url(landed: Landed) -> str | Callable[[], str]:
     """Return the URL of the log in the application's database, or a function that finds it later."""
-    engine, sessions = landed._worker_engine, landed._key_store.sessions
-    if (flask_database := landed._flask_database) is not None:
+    engine, sessions = landed._resources.settings.worker_engine, landed._resources.keys.sessions
+    if (flask_database := landed._resources.flask_database) is not None:
         return lambda: default_log_url(engine or flask_database.engine) or ""
     if sessions is None and is_django_project():
-        return partial(default_django_log_url, landed._using, landed.close_sync)
+        return partial(default_django_log_url, landed._resources.settings.using, landed.close_sync)
     if (url := default_log_url(engine or engine_of(sessions))) is None:
         raise ConfigurationError(NO_LOG)
     return url

@@ -225,7 +225,7 @@ def explain(target: AppArgument) -> CommandResult:
     app = load_app(target)
     registry = app.runtime.registry
     retention_s = policy_of(registry).age_us / 1_000_000
-    response_s = app._key_store.response_ttl.total_seconds()
+    response_s = app._resources.keys.response_ttl.total_seconds()
     reasons = [reason for _, reason in minimums_of(registry)]
     return CommandResult(
         {"retention_s": retention_s, "response_ttl_s": response_s, "lower_limits": reasons},

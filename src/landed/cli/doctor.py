@@ -76,7 +76,7 @@ def _doctor(
             for effect in effects_of(registry).definitions.values()
         }
         remarks = list(registry.warnings)
-        if db.app._has_once and db.read_sync(lambda tx: _is_behind_pooler(tx.conn)):
+        if db.app._resources.has_once and db.read_sync(lambda tx: _is_behind_pooler(tx.conn)):
             remarks += _advise_on_pooler(db.app)
         stranded = db.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))
         check = partial(releases.check_release, runtime=db.app.runtime, registry=registry)
@@ -135,12 +135,12 @@ def _advise_on_pooler(app: Landed) -> list[str]:
         "@landed.once commits each key on a second connection. Behind PgBouncer, requests whose "
         "transaction is already open can fill the pool, and then wait for it until they get a 503."
     )
-    if app._key_store.uses_orm:
+    if app._resources.keys.uses_orm:
         advice = (
             "That needs ATOMIC_REQUESTS, a transaction in a middleware, or session mode. If you use one "
             "of them, set pool_size above the number of concurrent requests of all processes."
         )
-    elif app._worker_engine is None:
+    elif app._resources.settings.worker_engine is None:
         advice = (
             "Add a second name for this database under [databases] in pgbouncer.ini, which gets its own "
             "pool, and pass Landed(..., worker_engine=create_engine(URL of that name))."

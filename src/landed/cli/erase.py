@@ -108,7 +108,7 @@ def _erase(
         raise ConfigurationError(
             "No subject was specified. Pass one such as order/77, or pass only --caller."
         )
-    may_have_keys = app is not None and app._has_database
+    may_have_keys = app is not None and app._resources.has_database
     if db is None and not (is_aggregate if caller is None else may_have_keys):
         raise ConfigurationError(
             "No database was specified. Pass --database URL or --app MODULE:APP."
@@ -289,7 +289,7 @@ def _in_log(
         raise ConfigurationError(
             f"{what!r} is not NAME/ID of an aggregate. The names are: {', '.join(known) or 'none'}."
         )
-    if app._tenants is not None and (tenant is None) != known[name]._is_shared:
+    if app._resources.settings.tenants is not None and (tenant is None) != known[name]._is_shared:
         raise ConfigurationError(
             f"Each tenant has its own {what}. Pass --tenant."
             if tenant is None

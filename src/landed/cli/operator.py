@@ -179,7 +179,7 @@ def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | N
     from landed.cli.options import load_app
 
     app = load_app(target)
-    has_only_aggregates = bool(app.extensions) and not app._has_runtime
+    has_only_aggregates = bool(app._resources.extensions) and not app._resources.has_runtime
     try:
         return app, stack.enter_context(opened(None, app))
     except ConfigurationError as e:
@@ -236,7 +236,7 @@ def connected(
     if app is None or isinstance(app, str):
         database, app = target_of(database, app)
     loaded = load_app(app) if isinstance(app, str) else app
-    if loaded is not None and loaded.extensions and not loaded._has_database:
+    if loaded is not None and loaded._resources.extensions and not loaded._resources.has_database:
         raise ConfigurationError(
             f"{loaded.name} has an event log, but no database. Use the `landed log` commands. To "
             "migrate a log on PostgreSQL, run `landed migrate --database URL`."

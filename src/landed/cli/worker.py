@@ -125,11 +125,13 @@ def worker(
             "worker keeps running."
         )
     app = load_app(target)
-    if app.extensions and not app._has_database:
+    if app._resources.extensions and not app._resources.has_database:
         raise ConfigurationError(
             f"{app.name} has no database, so a worker has nothing to do. Commands need no worker."
         )
-    if not app._has_runtime:  # not an error, because a worker also expires stored responses
+    if (
+        not app._resources.has_runtime
+    ):  # not an error, because a worker also expires stored responses
         typer.echo(
             f"landed worker: {app.name} has no handlers, jobs, effects or outboxes. If you defined "
             "some, name a module that imports them, such as the one with your web application.",
@@ -159,11 +161,11 @@ def _find_web_app(target: str, app: Landed) -> Any:
     _, named = import_target(target)
     if hasattr(getattr(named, "router", None), "lifespan_context"):
         return named
-    if not app._apps:
+    if not app._resources.web_apps:
         return None
     from landed.frameworks.fastapi.routes import outermost
 
-    if len(found := outermost(app._apps)) > 1:
+    if len(found := outermost(app._resources.web_apps)) > 1:
         raise ConfigurationError(
             f"{app.name} is installed on {len(found)} applications, so it is unclear whose startup to run. "
             "Name one of them, such as shop:app, or pass --no-lifespan."
@@ -176,7 +178,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
     shutdown = _Shutdown(options.grace_s)
     async with AsyncExitStack() as stack:
         if options.web_app is not None:  # first, because it may create the engine or the tables
-            app._is_running = True  # so that it starts no second worker
+            app._resources.is_running = True  # so that it starts no second worker
             await stack.enter_async_context(
                 options.web_app.router.lifespan_context(options.web_app)
             )
@@ -199,7 +201,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
         if options.is_once:
             await worker.run_until_idle()
             await worker._close()
-            await app.purge_responses(app._key_store.response_ttl)
+            await app.purge_responses(app._resources.keys.response_ttl)
             counts = {"succeeded": 0, "failed": 0, **outcomes}
             summary = ", ".join(f"{number} {outcome}" for outcome, number in counts.items())
             typer.echo(json.dumps(counts) if options.as_json else f"landed worker: {summary}")
@@ -210,7 +212,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
             if options.as_json
             else f"landed worker: working for {app.name}"
         )
-        async with serve_metrics(app, worker, options.admin), app._expiring_responses():
+        async with serve_metrics(app, worker, options.admin), app._resources.expiring_responses():
             await worker.run()
 
 
@@ -489,7 +491,7 @@ def _check_asgi_app(target: str) -> None:
             f"{module.__name__}:app."
         )
     for value in list(vars(module).values()):
-        if isinstance(value, Landed) and "runtime" in vars(value):
+        if isinstance(value, Landed) and value._resources.has_runtime:
             try:
                 value.runtime.database.ping()
             finally:

@@ -32,7 +32,7 @@ from landed._internal.asgi import with_full_path
 from landed._internal.config import dev_token
 from landed._internal.errors import StorageError
 from landed._internal.keys import PayloadUnreadableError, get_encryption_keys
-from landed._internal.operators import Operator
+from landed._internal.operators import Operator, check_auth
 from landed._internal.process import on_thread
 from landed._internal.replies import Reply
 from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
@@ -188,14 +188,7 @@ class Dashboard:
     """The ASGI application that serves the webhook endpoints and the dashboard.
 
     A path that names a webhook source, such as ``/stripe``, receives that source's webhooks. Other
-    paths belong to the dashboard.
-
-    Args:
-        intake: The object that verifies and stores the application's incoming webhooks.
-        auth: Returns the ``Operator`` who made a request. Any other result denies access.
-        only: Serve only ``"webhooks"`` or only the ``"dashboard"``. ``None`` serves both.
-        queues: Paths of offline queue files (``DeviceQueue``) on this machine. The dashboard
-            also lists the queued events that the event log rejected.
+    paths belong to the dashboard. ``Landed.asgi`` describes the options.
     """
 
     def __init__(
@@ -206,6 +199,7 @@ class Dashboard:
         only: Literal["webhooks", "dashboard"] | None,
         queues: Sequence[str | Path] = (),
     ) -> None:
+        check_auth(auth)
         self._devices = None
         if queues:
             from landed.dashboard.devices import DeviceQueues  # noqa: PLC0415  # loads the log

@@ -89,7 +89,9 @@ def check_applications(**_: object) -> list[Any]:
 def check_middleware(**_: object) -> list[Any]:
     """Report a missing or misplaced middleware, if the project uses ``@landed.once``."""
     listed = list(settings.MIDDLEWARE or ())
-    if not any(landed._has_once for landed in applications()) or set(listed[:1]) & {*_MIDDLEWARE}:
+    if not any(landed._resources.has_once for landed in applications()) or set(listed[:1]) & {
+        *_MIDDLEWARE
+    }:
         return []
     hint = (
         f'Make "{_MIDDLEWARE[0]}" the first entry of MIDDLEWARE, or "{_MIDDLEWARE[1]}" under ASGI.'
@@ -125,11 +127,13 @@ def _check_secrets(landed: Any) -> Iterator[Any]:
 
 
 def _check(landed: Any) -> Iterator[Any]:
-    if landed._has_runtime:
+    if landed._resources.has_runtime:
         yield from _check_registrations(landed)
-    if landed._database is not None or (landed.extensions and not landed._has_runtime):
+    if landed._resources.database is not None or (
+        landed._resources.extensions and not landed._resources.has_runtime
+    ):
         return
-    alias = landed._using or DEFAULT_DB_ALIAS
+    alias = landed._resources.settings.using or DEFAULT_DB_ALIAS
     try:
         wrapper = check_database(alias)
     except ConfigurationError as e:

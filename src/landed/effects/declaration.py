@@ -5,9 +5,9 @@ from __future__ import annotations
 import dis
 import inspect
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import httpx
 import msgspec
@@ -23,7 +23,7 @@ from landed.effects.exceptions import (
     wrapped_by,
 )
 from landed.effects.models import NotSent, RejectedByApi
-from landed.worker.functions import FunctionSpec, uses_parameter
+from landed.worker.functions import FunctionSpec, LimitOptions, uses_parameter
 
 ErrorTest = type[BaseException] | tuple[type[BaseException], ...] | Callable[[Any], object]
 """Exception classes, or a function that takes an exception and returns whether it matches."""
@@ -31,6 +31,60 @@ ErrorTest = type[BaseException] | tuple[type[BaseException], ...] | Callable[[An
 _LOG: Final = logging.getLogger("landed")
 _CAUSES_MAX: Final = 32
 _NO_OPERATIONS: Final = ("EXTENDED_ARG", "NOP", "PUSH_NULL")
+
+
+class EffectOptions(LimitOptions, total=False):
+    """The options of ``@landed.effect``.
+
+    The defaults of the limits are 19 ``retries``, a ``backoff`` of about 1 second, a ``timeout`` of 30 seconds
+    and the ``concurrency`` of the ``Api``. If you set ``retries``, it also limits how often a write with an
+    unknown outcome is resent. Otherwise resending continues within the provider's ``idempotency_ttl``.
+
+    Attributes:
+        key: Required. With a template over the arguments, such as ``"{order}/{part}"``, the
+            effect is executed only once for each key, permanently. With ``None``, every
+            ``later`` creates an effect.
+        name: Defaults to the function's name.
+        aliases: Former names, oldest first. Work and keys stay stored under the oldest one.
+        via: The SDK client that ``api.record`` returned, or a tuple of them. Its requests
+            in this effect, and in its lookup, are recorded like those of the first argument.
+        on_unknown: What to do if Landed cannot find out whether the write happened, as
+            after a timeout. ``"incident"`` (at most once) leaves the decision to an
+            operator. ``"retry"`` (at least once) runs the function again, for up to
+            20 attempts. Required if the function uses neither its first argument nor
+            ``via``. Otherwise the default is ``"incident"``.
+        retry_on: Exception classes, or a function of the exception, that prove that
+            nothing was executed. The effect is retried. A class matches neither its subclasses
+            nor an exception with a 408 or 5xx status. Turn off the retries of an SDK
+            that is not recorded, because its last error says nothing about earlier requests.
+        fail_on: The same, for a permanent rejection. The effect fails, unless a class matches
+            an exception with a status that the API retries, such as 401 or 429. Neither option
+            overrides a lost response, or a recorded write that succeeded or may have.
+        stable_key: Declare that the effect's key would be the same if the operation were repeated
+            after a database restore, and is never reused for another operation. That is true of
+            a provider's or client's id, but not of an id that your database or code generates.
+            Such an effect keeps its idempotency key across a restore.
+        order_by: A template such as ``"{user}"``. Effects of one ``Api`` with the same
+            value are sent one after another, in commit order.
+        version: A template such as ``"{revision}"`` that yields an integer. Effects are
+            then ordered by this number instead of by commit. The provider must be
+            able to reject old versions (a fence) or to block an idempotency key (a
+            tombstone). See docs/guides/ordering.md.
+        latest_wins: Let a newer effect overtake older ones, which are cancelled or
+            rejected. The provider must be able to reject old versions (a fence).
+    """
+
+    key: str | None
+    name: str | None
+    aliases: Iterable[str]
+    via: object
+    on_unknown: Literal["incident", "retry"] | None
+    retry_on: ErrorTest | None
+    fail_on: ErrorTest | None
+    stable_key: bool
+    order_by: str | None
+    version: str | None
+    latest_wins: bool
 
 
 class Declaration:

@@ -77,6 +77,7 @@ from landed.worker.functions import (
     check_delay,
     check_strings,
     inspect_function,
+    stored_name,
 )
 from landed.worker.jobs import CallOptions, Enqueued, Task
 from landed.worker.registry import Handler, Registry
@@ -132,7 +133,8 @@ class Effect(Task[Result], Generic[P]):
         api: Api | None,
         *,
         name: str | None = None,
-        key: str | EllipsisType | None,
+        aliases: Iterable[str] = (),
+        key: str | EllipsisType | None = ...,
         via: object = None,
         on_unknown: str | None = None,
         retry_on: ErrorTest | None = None,
@@ -143,7 +145,7 @@ class Effect(Task[Result], Generic[P]):
         latest_wins: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> None:
-        spec = inspect_function(function, name=name, limits=limits)
+        spec = inspect_function(function, name=stored_name(function, name, aliases), limits=limits)
         if spec.session is not None:
             raise ConfigurationError(
                 f"effect {spec.name} takes a session, but no transaction may be open while another system "

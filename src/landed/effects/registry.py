@@ -3,14 +3,25 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Protocol
 
 from landed._internal.errors import ConfigurationError
 from landed.effects.contracts import Contract
+from landed.worker.functions import Limits
 from landed.worker.registry import Registry
 
-if TYPE_CHECKING:
-    from landed.effects.effect import Effect
+
+class Definition(Protocol):
+    """The settings of an effect, as the modules below ``Effect`` need them."""
+
+    name: str
+    api_name: str
+    contract: Contract
+    limits: Limits
+
+    def adjust(self, contract: Contract) -> Contract:
+        """Return a stored contract, updated with the effect's current settings."""
+        ...
 
 
 @dataclass(slots=True)
@@ -19,12 +30,12 @@ class EffectRegistry:
 
     apis: dict[str, Contract] = field(default_factory=dict)
     """The contract of each API that effects write to."""
-    definitions: dict[tuple[str, str], Effect[Any]] = field(default_factory=dict)
+    definitions: dict[tuple[str, str], Definition] = field(default_factory=dict)
     """By (API, name)."""
     contracts: dict[bytes, Contract] = field(default_factory=dict)
     """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
 
-    def definitions_of(self, api: str) -> list[Effect[Any]]:
+    def definitions_of(self, api: str) -> list[Definition]:
         """Return the ``@landed.effect`` definitions that write to the named API."""
         return [kind for kind in self.definitions.values() if kind.api_name == api]
 
@@ -39,7 +50,7 @@ def effects_of(registry: Registry) -> EffectRegistry:
     return registry.section(EffectRegistry)
 
 
-def add_definition(registry: Registry, effect: Effect[Any], warnings: tuple[str, ...]) -> None:
+def add_definition(registry: Registry, effect: Definition, warnings: tuple[str, ...]) -> None:
     """Add an effect definition to the registry, along with any startup warnings about its API."""
     section, name = effects_of(registry), (effect.api_name, effect.name)
     if name in section.definitions:

@@ -45,9 +45,9 @@ def key_router(
         caller: Overrides the application's ``caller``. Use the same one as the idempotent
             routes.
     """
-    router, who = APIRouter(), depend_on(landed._choose_caller(caller))
+    router, who = APIRouter(), depend_on(landed._resources.choose_caller(caller))
     _ = landed.runtime  # its pool commits the tombstones
-    store = landed._key_store
+    store = landed._resources.keys
 
     async def respond(
         act: Callable[[Connection, Operation], KeyStatus],

@@ -45,8 +45,8 @@ def install(
         raise ConfigurationError(
             f"install() takes a FastAPI application, not {type(app).__name__}."
         )
-    landed._has_worker = worker
-    landed._apps.add(app)
+    landed._resources.has_worker = worker
+    landed._resources.web_apps.add(app)
     router, own_lifespan, own_openapi = app.router, app.router.lifespan_context, app.openapi
     is_checked = False
 
@@ -62,12 +62,12 @@ def install(
     async def joined(running: Any) -> AsyncIterator[Any]:
         # The application's own lifespan comes first, because it may create the engine or the tables.
         async with own_lifespan(running) as state:
-            landed._has_worker = worker  # not that of a mounted application
+            landed._resources.has_worker = worker  # not that of a mounted application
             async with landed.lifespan(running):
                 yield state
 
     def build_asgi() -> ASGIApp | None:
-        return landed.asgi(auth=auth) if landed._has_runtime else None
+        return landed.asgi(auth=auth) if landed._resources.has_runtime else None
 
     app.add_middleware(Middleware, check=check)
     if Problem not in app.exception_handlers:
@@ -82,8 +82,10 @@ def _check_started(landed: Landed, root: object) -> None:
 
     ``root`` is the outermost router.
     """
-    is_idle = landed._has_work and not (landed._is_running or landed.runtime.is_in_test)
-    if is_idle and not any(each.router is root for each in landed._apps):
+    is_idle = landed._resources.has_work and not (
+        landed._resources.is_running or landed.runtime.is_in_test
+    )
+    if is_idle and not any(each.router is root for each in landed._resources.web_apps):
         raise ConfigurationError(
             "This application is mounted, so its lifespan does not run and no worker would run its work. "
             "Call install(landed, ...) on the outermost application too, or give that one "

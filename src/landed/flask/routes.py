@@ -59,11 +59,11 @@ class _Extension:
 
     def __init__(self, landed: Landed, auth: Callable[[], object] | None) -> None:
         self.landed, self._auth = landed, auth
-        self._store, self._database = landed._key_store, landed._flask_database
+        self._store, self._database = landed._resources.keys, landed._resources.flask_database
 
     def _intake(self) -> Intake | None:
         """Return the receiver of webhooks, or ``None`` if the application has no webhooks, jobs or effects."""
-        return self.landed.intake if self.landed._has_runtime else None
+        return self.landed.intake if self.landed._resources.has_runtime else None
 
     def install(self, app: flask.Flask, url_prefix: str) -> None:
         """Add Landed's request hooks, routes, template function and CLI command to a Flask app."""

@@ -14,7 +14,8 @@ from typing import Any
 from landed._internal.annotations import signature_of
 from landed._internal.config import is_django_project
 from landed._internal.errors import ConfigurationError
-from landed.idempotency.keys import KeyedRequest
+from landed.idempotency.key_store import KeyStore
+from landed.idempotency.keys import KeyedRequest, full_name
 from landed.idempotency.once import (
     ATTEMPT,
     DECORATED,
@@ -27,7 +28,29 @@ from landed.idempotency.once import (
 )
 
 
-def protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
+def create_once(
+    get_store: Callable[[], KeyStore], caller: Caller, key: str
+) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+    """Return the decorator of ``@landed.once(caller=caller, key=key)``."""
+    if key not in ("required", "optional"):
+        raise ConfigurationError(
+            f'key= must be "required" or "optional", not {key!r}. For a key of your own, write '
+            "landed.run_sync(function, Key.shared(...), db)."
+        )
+
+    def decorate(found: Callable[..., Any], /) -> Callable[..., Any]:
+        if isinstance(found, type) or not callable(found):
+            raise ConfigurationError(
+                f"@landed.once decorates a function or a method, not {found!r}. Pass options by "
+                'name, as in @landed.once(key="optional").'
+            )
+        name = full_name(found if hasattr(found, "__qualname__") else type(found))
+        return _protect(found, Route(get_store(), name, caller, key == "optional"))
+
+    return decorate
+
+
+def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
     """Return the wrapper of a route's function, which lets it start only once for each key."""
     if hasattr(function, "_ninja_operation"):  # only a diagnostic, which passes if that is gone
         raise misplaced_decorator(function)

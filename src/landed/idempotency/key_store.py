@@ -110,6 +110,8 @@ class KeyStore:
         self.create_runtime = create_runtime
         self.scoped: Callable[[], Session] | None = None
         """Returns the session that the application uses for the current request, if it has a registry."""
+        self.is_session_optional = False
+        """Whether ``run_sync`` uses the session of ``scoped`` if it is given none."""
         if isinstance(database, scoped_session):
             self.scoped = database
             database = database.session_factory
@@ -197,6 +199,13 @@ class KeyStore:
             return Operation(scope, key_in_path(key))
         except ValueError as e:
             raise key_problem(Code.KEY_INVALID, str(e)) from None
+
+    def commit_for_key(
+        self, act: Callable[[Connection, Operation], T], key: str, caller: object
+    ) -> T:
+        """Look up or block a caller's key with ``act``, in a transaction of Landed's own."""
+        operation = self.operation_of(key, caller)
+        return self.commit_sync(lambda conn: act(conn, operation))
 
     def count_replay(self, name: str) -> None:
         """Count a call that received a stored outcome. Without a runtime, there are no metrics."""

@@ -31,7 +31,7 @@ from landed.db.engines import reject_autocommit
 from landed.db.sessions import write_bind
 from landed.idempotency import records
 from landed.idempotency.key_store import KeyStore, Work, commit_on, reporting_outages
-from landed.idempotency.keys import bind_call, check_key, full_name, mark_decided, request_of
+from landed.idempotency.keys import Key, bind_call, check_key, full_name, mark_decided, request_of
 from landed.idempotency.problems import Code, key_problem
 from landed.idempotency.records import STORED_BYTES_MAX, Outcome, State, StoredResponse
 from landed.idempotency.tables import ensure_tables, remember_tables
@@ -255,6 +255,59 @@ def _decode_rejection(response: StoredResponse) -> Rejected:
 
 
 # --- In a SQLAlchemy session
+
+
+async def run(
+    store: KeyStore,
+    function: Callable[..., Any],
+    key: Key,
+    args: tuple[Any, ...],
+    kwargs: dict[str, Any],
+) -> Any:
+    """Do the work of ``Landed.run``."""
+    db, args = split_session(args)
+    if isinstance(db, AsyncSession):
+        call = Call(store, function, key, args, kwargs, db)
+        return await db.run_sync(lambda session: run_in_session(call, session, is_async=True))
+    if db is not None or not store.uses_orm:
+        raise ConfigurationError(
+            "landed.run takes an AsyncSession after the key: `await landed.run(function, key, db, "
+            "...)`. With a Session, write landed.run_sync(function, key, db, ...)."
+        )
+    from asgiref.sync import sync_to_async  # noqa: PLC0415  # installed with Django
+
+    return await sync_to_async(run_sync)(store, function, key, args, kwargs)
+
+
+def run_sync(
+    store: KeyStore,
+    function: Callable[..., Any],
+    key: Key,
+    args: tuple[Any, ...],
+    kwargs: dict[str, Any],
+) -> Any:
+    """Do the work of ``Landed.run_sync``."""
+    db, args = split_session(args)
+    if db is None and store.uses_orm:
+        return store.run_implicitly(Call(store, function, key, args, kwargs))  # type: ignore[attr-defined]
+    if db is None and store.is_session_optional and store.scoped is not None:
+        db = store.scoped()
+    if not isinstance(db, Session):
+        raise ConfigurationError(
+            "landed.run_sync takes a Session after the key: landed.run_sync(function, key, db, ...). "
+            "With an AsyncSession, write `await landed.run(function, key, db, ...)`."
+        )
+    return run_in_session(Call(store, function, key, args, kwargs, db), db)
+
+
+def fence(store: KeyStore, args: tuple[Any, ...]) -> Any:
+    """Do the work of ``Landed.fence``."""
+    db, args = split_session(args)
+    if (db is None) != store.uses_orm:
+        raise ConfigurationError(
+            "Write landed.fence(db, resource, version). With Django's ORM, omit db."
+        )
+    return store.fence(db, *args[db is not None :])
 
 
 def split_session(args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:

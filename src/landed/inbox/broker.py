@@ -19,7 +19,7 @@ from contextvars import ContextVar
 from dataclasses import replace
 from functools import partial
 from types import EllipsisType
-from typing import Any, Final, is_typeddict
+from typing import Any, Final, TypedDict, is_typeddict
 from uuid import UUID
 
 import httpx
@@ -70,8 +70,43 @@ _ATTRIBUTE_BYTES_MAX: Final = 2048
 """PostgreSQL rejects an index entry of more than about 2,700 bytes."""
 
 
+class InboxOptions(TypedDict, total=False):
+    """The options of ``Landed.inbox``.
+
+    Attributes:
+        decode: For Avro, Protobuf or another format: a function of the :class:`Message`
+            that returns its data. The other options and the handlers see the result. It is called
+            several times for a message, and not for one whose content type is JSON. If it raises,
+            the message is quarantined, or read again if a connection failed.
+        id: The id of a message that is not a CloudEvent: a template over its JSON, such as ``"{event_id}"``,
+            or a function of the :class:`Message`. Such a message is quarantined without it.
+        type: The type of such a message: a constant, a template or a function. Defaults to the AMQP type or
+            routing key, or to the NATS subject.
+        key: The ordering key, given like ``order_by`` of ``webhooks``, or ``None`` for any order. Defaults to the
+            Kafka key, and then to the CloudEvents ``partitionkey``. A message that is not a CloudEvent and has
+            no Kafka key needs it.
+        tenant: The message's tenant, given like ``key``. Required if the application has tenants.
+        ignore: Types that need no handler, or patterns such as ``"invoice.*"``.
+        owner: The team or person named in the incidents about this inbox's messages.
+        max_body_bytes: A larger message is quarantined. Defaults to 1 MiB.
+        volatile: Dotted paths in the JSON that may differ between repeats of one message.
+        options: Keyword arguments for the broker's client, such as ``ssl_context``.
+    """
+
+    decode: Callable[[Message], Any] | None
+    id: FromMessage | None
+    type: FromMessage | None
+    key: OrderBy | None
+    tenant: OrderBy | None
+    ignore: Iterable[str]
+    owner: str | None
+    max_body_bytes: int | None
+    volatile: Iterable[str]
+    options: Mapping[str, Any] | None
+
+
 class Inbox(Source):
-    """The messages of one topic, queue or subject. Create it with ``Landed.inbox``, which describes the options."""
+    """The messages of one topic, queue or subject. Create it with ``Landed.inbox``."""
 
     _order_option = "key"
 
@@ -81,17 +116,23 @@ class Inbox(Source):
         name: str,
         url_or_reader: str | Reader | None,
         *,
-        connect: Callable[[str], Reader],
-        id: FromMessage | None,
-        type: FromMessage | None,
-        key: OrderBy | EllipsisType | None,
-        tenant: OrderBy | None,
-        ignore: Iterable[str],
-        owner: str | None,
-        max_body_bytes: int | None,
-        decode: Callable[[Message], Any] | None,
-        volatile: Iterable[str],
+        connect: Callable[[str, Mapping[str, Any] | None, str], Reader],
+        id: FromMessage | None = None,
+        type: FromMessage | None = None,
+        key: OrderBy | EllipsisType | None = ...,
+        tenant: OrderBy | None = None,
+        ignore: Iterable[str] = (),
+        owner: str | None = None,
+        max_body_bytes: int | None = None,
+        decode: Callable[[Message], Any] | None = None,
+        volatile: Iterable[str] = (),
+        options: Mapping[str, Any] | None = None,
     ) -> None:
+        if options is not None and not isinstance(url_or_reader, str | None):
+            raise ConfigurationError(
+                f"Inbox {name}: options= does not apply to a reader object, only to a broker "
+                "URL. Remove options=."
+            )
         stand_in = _StandIn(name=name)
         stand_in.id_template = id if isinstance(id, str) else None
         super().__init__(
@@ -123,7 +164,7 @@ class Inbox(Source):
         self._id, self._type = id, type
         self._has_key = key is not ...
         self._has_warned = False
-        self._connect = connect
+        self._connect = partial(connect, f"Inbox {name}", options)
         self._url: str | None = None
         self._reader: Reader | None = None
         self._is_fake = False

@@ -15,7 +15,7 @@ from datetime import timedelta
 from functools import partial
 from threading import Lock
 from types import NoneType
-from typing import Any, Final, Protocol, TypeVar, Unpack
+from typing import Any, Final, Protocol, TypedDict, TypeVar, Unpack
 from uuid import UUID
 
 import msgspec
@@ -193,8 +193,48 @@ class _Handler:
             )
 
 
+class WebhookOptions(TypedDict, total=False):
+    """The options of ``Landed.webhooks``.
+
+    Attributes:
+        ignore: Event types that need no handler, or patterns such as ``"invoice.*"``.
+            A registered handler still runs if its type matches a pattern.
+        order_by: The ordering key. Events with the same key are handled one at a time,
+            in order of receipt, across all handlers. Pass a template over
+            ``event.object``, such as ``"{customer}"``, or a function that takes the
+            event and returns a ``str``, an ``int`` or a ``UUID``. A key of ``None``
+            or JSON null means no ordering. The function runs before the event is
+            stored, so ``event.receipt_id`` and ``event.received_us`` are not set.
+            For ``CloudEvents``, it defaults to the ``partitionkey``.
+        tenant: The event's tenant, given like ``order_by``. Required if the application has
+            tenants. It sees only what the provider signs. An event without a valid tenant is quarantined.
+        owner: The team or person named in this source's incidents and alerts.
+        max_body_bytes: The maximum size of a request body. A larger body gets status
+            413. Defaults to 1 MiB, or 25 MiB for GitHub.
+        rate_limit: The maximum number of verified requests per second in each process.
+            Further requests get status 429.
+        max_event_age: The maximum age of an event, according to its signed timestamp.
+            An older event gets status 400 and is not stored. The value must exceed
+            the provider's retry period. By default, events of any age are accepted.
+        volatile: Dotted paths in ``event.body`` that may differ between deliveries of one
+            event, such as ``["meta.attempt"]``. Any other difference opens an incident.
+        catch_up: How often a worker fetches missed events from the provider's event list, from
+            one minute to one day. Only for Stripe. It needs ``NAME_API_KEY``.
+    """
+
+    ignore: Iterable[str]
+    order_by: OrderBy | None
+    tenant: OrderBy | None
+    owner: str | None
+    max_body_bytes: int | None
+    rate_limit: float | None
+    max_event_age: timedelta | None
+    volatile: Iterable[str]
+    catch_up: timedelta | None
+
+
 class Source:
-    """The webhooks of one provider. Create it with ``Landed.webhooks``, which describes the options."""
+    """The webhooks of one provider. Create it with ``Landed.webhooks``."""
 
     _order_option = "order_by"
     """The option's name in error messages."""
@@ -214,6 +254,10 @@ class Source:
         volatile: Iterable[str] = (),
         catch_up: timedelta | None = None,
     ) -> None:
+        if isinstance(provider, type):
+            raise ConfigurationError(
+                f"Pass an instance, not the class: landed.webhooks({provider.__name__}())."
+            )
         self.provider = provider
         self.name = name = provider.name
         self._intake = intake

@@ -6,8 +6,10 @@ an effect or a job leaves a marker (``db/markers.py``), so its duplicates are de
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+import asyncio
+import logging
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 from uuid import UUID
@@ -24,6 +26,7 @@ from sqlalchemy import (
     update,
 )
 
+from landed._internal.config import log_exception
 from landed._internal.errors import ConfigurationError
 from landed.db import markers
 from landed.db.connection import AppConnection, is_among, is_postgres, uuid_text
@@ -44,6 +47,7 @@ from landed.db.tables import tasks as task_rows
 from landed.effects import compacted
 from landed.effects.models import TERMINAL, EffectReason
 from landed.effects.registry import effects_of
+from landed.idempotency.key_store import KeyStore
 from landed.inbox import compacted as compacted_events
 from landed.inbox.registry import sources_of
 from landed.ops.erasure import effect_payloads
@@ -54,6 +58,8 @@ from landed.worker.registry import Registry
 DAY_S: Final = 86_400
 DEFAULT_S: Final = 14 * DAY_S
 BATCH: Final = 500
+_HOUR_S: Final = 3_600.0
+_LOG: Final = logging.getLogger("landed")
 
 # --- Policies
 
@@ -376,3 +382,30 @@ def has_caused(conn: Connection, condition: ColumnElement[bool]) -> ColumnElemen
         .offset(literal_column("0"))  # keeps PostgreSQL from scanning the causes for a join
         .exists()
     )
+
+
+# --- The stored responses of idempotency keys. They expire in every process, also without a worker
+
+
+@asynccontextmanager
+async def expiring_responses(store: KeyStore, *, is_due_now: bool) -> AsyncIterator[None]:
+    """Erase expired responses every hour while the block runs, and with ``is_due_now`` at its start."""
+
+    async def erase_every_hour() -> None:
+        if not is_due_now:
+            await asyncio.sleep(_HOUR_S)
+        while True:
+            try:
+                await store.purge_responses(store.response_ttl)
+            except Exception as e:  # noqa: BLE001
+                log_exception(
+                    _LOG, e, "Expired responses could not be erased. Retrying in an hour."
+                )
+            await asyncio.sleep(_HOUR_S)
+
+    erasing = asyncio.create_task(erase_every_hour())
+    try:
+        yield
+    finally:
+        erasing.cancel()
+        await asyncio.wait([erasing])

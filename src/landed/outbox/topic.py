@@ -6,7 +6,8 @@ import inspect
 import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Literal, cast, overload
+from functools import partial
+from typing import Any, Literal, Unpack, cast, overload
 from uuid import UUID
 
 import msgspec
@@ -37,6 +38,27 @@ from landed.worker.tenants import resolve_tenant
 from landed.worker.transactions import Tx
 
 
+class OutboxOptions(LimitOptions, total=False):
+    """The options of ``Landed.outbox``.
+
+    The defaults of the limits are 39 ``retries``, a ``backoff`` of about 1 second and a ``timeout`` of 20
+    seconds. Without ``concurrency``, each worker sends 16 messages at once, or 1 to a synchronous sink.
+
+    Attributes:
+        secret: The ``whsec_…`` signing secret for HTTP, or several during a rotation. By default,
+            ``STOCK_SECRET`` and ``STOCK_SECRET_OLD``.
+        on_failure: What a message that cannot be delivered does to later messages with its key.
+            ``"block"``, the default, holds them until an operator resolves the incident. ``"skip"`` discards the
+            message, opens an incident, and continues.
+        options: Keyword arguments for the broker's client, such as ``ssl_context``. For HTTP,
+            ``verify``, ``proxy``, ``trust_env``, ``transport`` and ``http``, as for :class:`landed.Api`.
+    """
+
+    secret: str | Sequence[str] | None
+    on_failure: Literal["block", "skip"]
+    options: Mapping[str, Any] | None
+
+
 class Topic:
     """One destination of the transactional outbox. Create it with :meth:`Landed.outbox`."""
 
@@ -46,11 +68,11 @@ class Topic:
         name: str,
         url_or_sink: str | Sink | None,
         *,
-        secret: str | Sequence[str] | None,
-        on_failure: Literal["block", "skip"],
-        limits: LimitOptions,
-        options: Mapping[str, Any] | None,
-        connect: Callable[[str, float], AsyncSink],
+        connect: Callable[[str, Mapping[str, Any] | None, str, float], AsyncSink],
+        secret: str | Sequence[str] | None = None,
+        on_failure: Literal["block", "skip"] = "block",
+        options: Mapping[str, Any] | None = None,
+        **limits: Unpack[LimitOptions],
     ) -> None:
         url_or_sink, secret = unwrap_setting(url_or_sink), unwrap_setting(secret)
         if not re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):
@@ -70,7 +92,7 @@ class Topic:
         self.name = name
         self._options = options
         self._module = calling_module()
-        self._connect = connect
+        self._connect = partial(connect, f"Outbox {name}", options)
         self._runtime = runtime
         self._on_failure = on_failure
         self._secrets = [secret] if isinstance(secret, str) else secret

@@ -127,7 +127,7 @@ class Harness:
             for address in (host, *(str(info[4][0]) for info in socket.getaddrinfo(host, None)))
         }
         self._sent: list[tuple[str, str | None, Mapping[str, Any]]] = []
-        self._sinks = {name: _RecordingSink() for name in self._landed._topics}
+        self._sinks = {name: _RecordingSink() for name in self._landed._resources.topics}
         self._responses: dict[str, FakeResponse] = {}
         self._errors: list[BaseException] = []
         self._working = asyncio.Lock()
@@ -240,9 +240,9 @@ class Harness:
         self._schemas = await self._database.transact(_read_schemas)
         for follower in runtime.followers:
             await follower.start(self._database)
-        for name, topic in self._landed._topics.items():
+        for name, topic in self._landed._resources.topics.items():
             stack.enter_context(patch.object(topic, "sink", self._sinks[name]))
-        for effect in self._landed._effects.values():
+        for effect in self._landed._resources.effects.values():
             if effect.api is not None:
                 transport = httpx.MockTransport(self._respond)
                 stack.enter_context(patch.object(effect.api, "transport", transport))

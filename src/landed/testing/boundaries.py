@@ -349,7 +349,7 @@ async def _close(landed: Landed) -> None:
     try:
         await landed.close()
     finally:
-        for topic in landed._topics.values():
+        for topic in landed._resources.topics.values():
             if topic.sink is not None:
                 await topic.sink.close()
         await _call(lambda engine: engine.dispose(), landed.runtime.sessions.kw["bind"])

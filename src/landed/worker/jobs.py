@@ -21,6 +21,7 @@ from typing import (
     Protocol,
     Self,
     TypeVar,
+    Unpack,
     overload,
 )
 
@@ -43,6 +44,7 @@ from landed.worker.functions import (
     TaskOptions,
     check_delay,
     normalize_key,
+    stored_name,
 )
 from landed.worker.queue import WORKER_DIED, Claim, lock_held
 from landed.worker.registry import CronSchedule, Handler, Registry
@@ -236,6 +238,35 @@ class JobStatus:
     failures: int
 
 
+class JobOptions(TaskOptions, total=False):
+    """The options of ``@landed.job``.
+
+    By default, a job is retried for three days, with a ``backoff`` of about 1 second and a ``timeout`` of 30 seconds.
+
+    Attributes:
+        name: Defaults to the function's name.
+        aliases: Former names, oldest first. Work and keys stay stored under the oldest one.
+        key: A template over the arguments, such as ``"{order}/{part}"``. The job then runs
+            only once for each key, permanently. By default, every ``later`` creates a job.
+        debounce: Merge calls with equal arguments while a job with those arguments has not
+            started. A later call creates a new job, which runs after the earlier one.
+        cron: A five-field cron expression. The job then runs once per scheduled time
+            across all workers. It may take that time as a ``datetime`` parameter.
+        timezone: The time zone of ``cron``, such as ``"Europe/Berlin"``. Defaults to
+            ``TIME_ZONE`` with Django, and otherwise to UTC.
+        catch_up: Make up for every scheduled run that was missed while no worker was
+            running, and not only for the latest. Defaults to whether the job takes that time.
+    """
+
+    name: str | None
+    aliases: Iterable[str]
+    key: str | None
+    debounce: bool
+    cron: str | None
+    timezone: str | tzinfo | None
+    catch_up: bool | None
+
+
 class Job(Task[JobStatus], Generic[P]):
     """A background function, registered with ``@landed.job``, that a worker runs after a commit.
 
@@ -251,14 +282,15 @@ class Job(Task[JobStatus], Generic[P]):
         function: Callable[Concatenate[D, P], Any],
         *,
         name: str | None = None,
+        aliases: Iterable[str] = (),
         key: str | None = None,
         debounce: bool = False,
         cron: str | None = None,
         timezone: str | tzinfo | None = None,
         catch_up: bool | None = None,
-        options: TaskOptions,
+        **options: Unpack[TaskOptions],
     ) -> None:
-        spec = runtime.inspect_task(function, name, options)
+        spec = runtime.inspect_task(function, stored_name(function, name, aliases), options)
         parameters = spec.parameters
         if cron is not None:
             timezone = runtime.default_timezone() if timezone is None else timezone

@@ -124,7 +124,7 @@ def start(url, **options):
     async def enter():
         shop = Shop(url, **options)
         try:
-            shop.landed._has_worker = False
+            shop.landed._resources.has_worker = False
             async with shop.landed.lifespan():
                 pass
         finally:

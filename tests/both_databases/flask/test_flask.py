@@ -62,7 +62,9 @@ class Shop:
         with app.app_context():
             self.db.create_all()
             self._cleanup.callback(self.db.engine.dispose)
-        self._cleanup.callback(lambda: self.landed._has_runtime and self.landed.runtime.close())
+        self._cleanup.callback(
+            lambda: self.landed._resources.has_runtime and self.landed.runtime.close()
+        )
         self.app = app
         return app
 

@@ -460,4 +460,4 @@ def test_an_effect_can_be_registered_without_an_api() -> None:
     def mail(api: object, order: int) -> None: ...
 
     assert (mail.name, mail.api) == ("mail", None)
-    assert landed._effects == {"mail": mail}
+    assert landed._resources.effects == {"mail": mail}

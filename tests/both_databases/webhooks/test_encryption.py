@@ -177,8 +177,8 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
     async with sample_app:
         run_keyed(sample_app.landed, order, "o", email=PERSON)
         with sample_app.sessions.begin() as db:
-            sample_app.landed._effects["thank"].later(db, "ch_0", to=PERSON)
-            sample_app.landed._jobs["remember"].later(db, "ch_0", who=PERSON)
+            sample_app.landed._resources.effects["thank"].later(db, "ch_0", to=PERSON)
+            sample_app.landed._resources.jobs["remember"].later(db, "ch_0", who=PERSON)
         assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
         hold(TWO)
@@ -190,7 +190,9 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
             event = refund("ch_1") if cents is None else refund("ch_1", cents=cents)
             assert await sample_app.deliver("charge.refunded", event, "evt_1") == 200
         with sample_app.sessions.begin() as db:
-            assert not sample_app.landed._jobs["remember"].later(db, "ch_0", PERSON).created
+            assert (
+                not sample_app.landed._resources.jobs["remember"].later(db, "ch_0", PERSON).created
+            )
         await sample_app.work()
         assert (sample_app.notes(), sample_app.requested) == (["ordered"], [])
         found = {entry["kind"]: entry for entry in entries(app_db)}
@@ -402,9 +404,11 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         with pytest.raises(KeyProblem, match="response_expired"):
             run_keyed(sample_app.landed, order, "o", email=PERSON)
         with sample_app.sessions.begin() as db:
-            again = sample_app.landed._effects["thank"].later(db, "ch_1", to=PERSON)
+            again = sample_app.landed._resources.effects["thank"].later(db, "ch_1", to=PERSON)
             assert not again.created
-            assert not sample_app.landed._jobs["remember"].later(db, "ch_1", PERSON).created
+            assert (
+                not sample_app.landed._resources.jobs["remember"].later(db, "ch_1", PERSON).created
+            )
         await sample_app.work()
         assert sample_app.notes() == done
     with app_db.engine.connect() as conn:

@@ -79,7 +79,7 @@ def applications(*, with_runtime: bool = True) -> list[Any]:
     ``with_runtime=False`` to get all of them.
     """
     import_urls()
-    return [one for one in _APPLICATIONS.values() if one._has_runtime or not with_runtime]
+    return [one for one in _APPLICATIONS.values() if one._resources.has_runtime or not with_runtime]
 
 
 def import_urls() -> None:
@@ -101,7 +101,9 @@ def create_runtime(landed: Any, sessions: Sessions | None, options: dict[str, An
             'Webhooks, jobs, effects and outboxes need "landed.django" in INSTALLED_APPS. Add it, '
             "and run `manage.py migrate`."
         )
-    return DjangoRuntime(landed.name, landed._using or DEFAULT_DB_ALIAS, **options)
+    return DjangoRuntime(
+        landed.name, landed._resources.settings.using or DEFAULT_DB_ALIAS, **options
+    )
 
 
 class _ProjectRuntime(Runtime):

@@ -1,0 +1,377 @@
+"""What a ``Landed`` object owns: its settings, its key store and its runtime, and their lifetimes."""
+
+# A framework, a broker or ops/ is imported only by applications that use it.
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
+from datetime import timedelta
+from functools import cached_property, partial
+from importlib.util import find_spec
+from typing import Any, Final, NamedTuple, TypeVar
+from weakref import WeakSet
+
+from sqlalchemy import Engine
+from sqlalchemy.ext.asyncio import AsyncEngine
+
+from landed._internal.annotations import is_instance_of
+from landed._internal.config import ENVIRON, is_django_project
+from landed._internal.errors import ConfigurationError
+from landed.alembic import install_without_plugins
+from landed.db.engines import check_worker_engine, watch_engine
+from landed.effects import records
+from landed.effects.effect import Effect
+from landed.idempotency.key_store import KeyStore
+from landed.idempotency.once import Caller
+from landed.idempotency.records import Timing
+from landed.inbox.broker import Inbox, InboxOptions
+from landed.inbox.reader import Reader
+from landed.inbox.source import Intake
+from landed.outbox.sinks import Sink
+from landed.outbox.topic import OutboxOptions, Topic
+from landed.worker import restores
+from landed.worker.jobs import Job
+from landed.worker.registry import Registry
+from landed.worker.runtime import Runtime, Secrets
+from landed.worker.tenants import Tenants
+
+T = TypeVar("T", bound=Effect[Any] | Job[Any])
+
+_DAY_S: Final = 86_400
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The arguments of ``Landed``, which describes them."""
+
+    name: str
+    caller: Caller | None
+    duplicate_wait: float
+    unknown_after: float
+    auto_migrate: bool
+    response_ttl: timedelta | None
+    retention: timedelta | None
+    worker_engine: Engine | AsyncEngine | None
+    using: str | None
+    tenants: Tenants | None
+
+    def __post_init__(self) -> None:
+        _check_periods(self.retention, self.response_ttl)
+        for name in ("duplicate_wait", "unknown_after"):
+            seconds = getattr(self, name)
+            if type(seconds) not in (int, float) or not 0 <= seconds <= _DAY_S:
+                raise ConfigurationError(
+                    f"{name} must be from 0 to 86400 seconds, not {seconds!r}."
+                )
+
+    def check_database(self, database: object) -> None:
+        """Raise ``ConfigurationError`` if the argument ``database`` does not fit these settings."""
+        name, using, worker_engine = self.name, self.using, self.worker_engine
+        if isinstance(database, str):
+            raise ConfigurationError(
+                f'Landed takes your sessionmaker or engine, not a URL. Write Landed("{name}", '
+                "create_engine(url)). The URL of an event log goes to Store(landed, url)."
+            )
+        if using is not None and database is not None:
+            raise ConfigurationError(
+                f'using= names a Django database. Write Landed("{name}", using="{using}"), without a '
+                "sessionmaker."
+            )
+        if database is None and worker_engine is not None:
+            raise ConfigurationError(
+                "worker_engine applies to webhooks, jobs and effects, which need your "
+                f'database: Landed("{name}", sessionmaker(engine), ...).'
+            )
+
+
+def _check_periods(retention: object, response_ttl: object) -> None:
+    if retention is not None and not (isinstance(retention, timedelta) and retention.days >= 1):
+        raise ConfigurationError(
+            f"retention must be a timedelta of at least 1 day, such as timedelta(days=30), not {retention!r}."
+        )
+    if not isinstance(response_ttl, timedelta | None):
+        raise ConfigurationError(
+            f"response_ttl must be a timedelta, such as timedelta(days=30), not {response_ttl!r}."
+        )
+
+
+def engine_of(database: object) -> Engine | AsyncEngine | None:
+    """Return the engine of a sessionmaker, or the engine itself."""
+    bind = getattr(database, "kw", {}).get("bind", database)
+    return bind if isinstance(bind, Engine | AsyncEngine) else None
+
+
+class Extension(NamedTuple):
+    """An object of another package whose resources open and close with the application."""
+
+    owner: object
+    lifespan: Callable[[], AbstractAsyncContextManager[None]]
+    """Entered around the application's own lifespan."""
+    close: Callable[[], Awaitable[None]]
+
+
+class Resources:
+    """The registered functions and the connections of one application, each created on first use.
+
+    Args:
+        owner: The ``Landed`` object, which Django's checks, URLs and commands find in a list.
+        database: The argument of ``Landed``.
+        settings: Its other arguments.
+    """
+
+    def __init__(self, owner: object, database: Any, settings: Settings) -> None:
+        install_without_plugins()
+        self.flask_database = None
+        if is_instance_of(database, "flask_sqlalchemy", "SQLAlchemy"):
+            from landed.frameworks.flask.database import FlaskDatabase
+
+            self.flask_database = FlaskDatabase(database, self._reopen)
+            database = self.flask_database.sessions
+        settings.check_database(database)
+        if (engine := engine_of(database)) is not None:
+            watch_engine(engine)
+            if settings.worker_engine is not None:
+                check_worker_engine(settings.worker_engine, engine)
+        self.database, self.settings = database, settings
+        self.effects: dict[str, Effect[Any]] = {}
+        self.jobs: dict[str, Job[Any]] = {}
+        self.topics: dict[str, Topic] = {}
+        self.extensions: dict[str, Extension] = {}
+        """The objects of other packages that open and close with the application, by name."""
+        self.web_apps: WeakSet[Any] = WeakSet()
+        """The FastAPI applications on which it is installed."""
+        self.has_once = False
+        self.has_worker = True
+        """Whether the lifespan runs a worker."""
+        self.is_running = False
+        self._owner = owner
+        if is_django_project():
+            from landed.frameworks.django.runtime import register
+
+            register(owner)
+
+    # --- Creation
+
+    @cached_property
+    def keys(self) -> KeyStore:
+        """The store of idempotency keys."""
+        settings, store = self.settings, self._create_key_store()
+        store.tenants = settings.tenants
+        store.timing = Timing(settings.duplicate_wait, settings.unknown_after)
+        ttl = settings.retention if settings.response_ttl is None else settings.response_ttl
+        store.response_ttl = store.response_ttl if ttl is None else ttl
+        if self.flask_database is not None:
+            store.scoped, store.is_session_optional = self.flask_database.current_session, True
+        return store
+
+    def _create_key_store(self) -> KeyStore:
+        name, auto_migrate = self.settings.name, self.settings.auto_migrate
+        if self.database is None and is_django_project():
+            from landed.frameworks.django.key_store import DjangoKeyStore
+
+            return DjangoKeyStore(name, self.settings.using or "default", lambda: self.runtime)
+        return KeyStore(name, self.database, lambda: self.runtime, auto_migrate=auto_migrate)
+
+    @cached_property
+    def runtime(self) -> Runtime:
+        """The registry, the connection pool and the startup sequence that all features share."""
+        from landed.ops.releases import record_release
+
+        self.keys.runtime = runtime = self._create_runtime()
+        runtime.declarations.append(self._declare_settings)
+        runtime.on_open.append(records.register_all)
+        runtime.on_prepare.append(
+            lambda db, _: restores.check_at_startup(db, is_detecting=not runtime.is_dev)
+        )
+        runtime.on_prepare.append(partial(record_release, runtime))
+        return runtime
+
+    def _create_runtime(self) -> Runtime:
+        name, sessions = self.settings.name, self.keys.sessions
+        options: dict[str, Any] = {
+            "auto_migrate": self.settings.auto_migrate,
+            "worker_engine": self.settings.worker_engine,
+            "tenants": self.settings.tenants,
+        }
+        if self.flask_database is not None:
+            from landed.frameworks.flask.database import FlaskRuntime
+
+            return FlaskRuntime(name, self.flask_database, **options)
+        if is_django_project():
+            from landed.frameworks.django.runtime import create_runtime
+
+            return create_runtime(self._owner, sessions, options)
+        if sessions is None:
+            raise ConfigurationError(
+                "@landed.once, webhooks, jobs, effects and outboxes need your sessionmaker. Write "
+                f'Landed("{name}", sessionmaker(engine)). In a Django project, set '
+                "DJANGO_SETTINGS_MODULE instead."
+            )
+        return Runtime(name, sessions, **options)
+
+    def _declare_settings(self, registry: Registry) -> None:
+        retention = self.settings.retention
+        registry.retention_s = retention.total_seconds() if retention else None
+
+    @cached_property
+    def intake(self) -> Intake:
+        """The receiver of webhooks and broker messages."""
+        return Intake(self.runtime)
+
+    @property
+    def has_database(self) -> bool:
+        """Whether the application has a database, and not only an event log."""
+        return self.keys.sessions is not None or is_django_project()
+
+    @property
+    def has_runtime(self) -> bool:
+        """Whether anything has needed ``runtime`` so far."""
+        return "runtime" in vars(self)
+
+    @property
+    def has_work(self) -> bool:
+        """Whether anything is registered that a worker runs. Idempotent routes need none."""
+        return self.has_runtime and bool(self.runtime.declarations[1:] or self.runtime.followers)
+
+    # --- Registration
+
+    def choose_caller(self, given: Caller | None) -> Caller:
+        """Return a route's own ``caller``, or else the application's."""
+        caller: object = self.settings.caller if given is None else given
+        if callable(caller) or isinstance(caller, str):
+            return caller
+        raise ConfigurationError(
+            "Landed must know the caller, so that one user never receives another's response. Write "
+            'Landed(..., caller=current_user), or caller="anonymous" if callers are not told apart.'
+        )
+
+    def use_once(self) -> KeyStore:
+        """Record that a route has ``@landed.once``, and return the store for its keys."""
+        _ = self.runtime  # its pool commits the keys, and its dashboard shows the unknown ones
+        self.has_once = True
+        return self.keys
+
+    def add(self, function: T) -> T:
+        """Register a job or an effect, and return it."""
+        name = function.name
+        self.runtime.check_not_started(name)
+        if name in self.effects or name in self.jobs:
+            raise ConfigurationError(
+                f"Two functions are called {name}. Jobs and effects need unique names. Pass a "
+                "different name= to one of the decorators."
+            )
+        self.runtime.declarations.append(function.declare)
+        if isinstance(function, Job):
+            self.jobs[name] = function
+        elif isinstance(function, Effect):
+            self.effects[name] = function
+            if (api := function.api) is not None:
+                self.runtime.secrets[api] = Secrets(api.load, api.use_fake, is_outbound=True)
+        return function
+
+    def add_inbox(self, name: str, source: str | Reader | None, options: InboxOptions) -> Inbox:
+        """Create and register an inbox."""
+        from landed.providers.brokers import create_reader
+
+        inbox = Inbox(self.intake, name, source, connect=create_reader, **options)
+        self.intake.add(inbox)
+        self.runtime.secrets[inbox] = Secrets(inbox.load, inbox.use_fake, is_outbound=True)
+        return inbox
+
+    def add_outbox(self, name: str, target: str | Sink | None, options: OutboxOptions) -> Topic:
+        """Create and register an outbox."""
+        from landed.providers.brokers import create_sink
+
+        topic = Topic(self.runtime, name, target, connect=create_sink, **options)
+        self.runtime.check_not_started(name)
+        if self.topics.setdefault(name, topic) is not topic:
+            raise ConfigurationError(f"Outbox {name} is declared twice. Rename one of them.")
+        self.runtime.declarations.append(topic.declare)
+        self.runtime.secrets[topic] = Secrets(topic.load, topic.use_fake, is_outbound=True)
+        return topic
+
+    def add_incident_hook(self, function: Callable[..., Any]) -> None:
+        """Register a function that a worker calls for a new incident."""
+        from landed.ops.resolution import IncidentHook
+
+        self.runtime.check_not_started(getattr(function, "__name__", repr(function)))
+        hook = IncidentHook(self.runtime, function)
+        self.runtime.declarations.append(lambda registry: registry.alert_sinks.append(hook))
+
+    # --- Startup and shutdown
+
+    async def start(self) -> None:
+        """Load secrets, validate the registered functions, and create missing tables."""
+        from landed.ops.retention import policy_of
+
+        if self.runtime.is_rebound:  # a lifespan that creates the engine has run again
+            await asyncio.to_thread(self._reopen)
+        self.runtime.load_secrets(ENVIRON)
+        policy_of(self.runtime.registry)
+        await self.runtime.off_loop(self.runtime.prepare)
+        for follower in self.runtime.followers:
+            await follower.start()
+
+    @asynccontextmanager
+    async def lifespan(self, app: object) -> AsyncIterator[None]:
+        """Start the extensions, the runtime and a worker, and stop them when the block ends."""
+        from landed.ops.worker import create_worker
+
+        if is_instance_of(app, "starlette", "Starlette") and find_spec("fastapi"):
+            from landed.frameworks.fastapi.routes import check_app
+
+            check_app(app)
+        if self.is_running:  # an application may use both this and install()
+            yield
+            return
+        async with AsyncExitStack() as stack:
+            self.is_running = True
+            stack.callback(setattr, self, "is_running", False)
+            for extension in self.extensions.values():
+                await stack.enter_async_context(extension.lifespan())
+            if not self.settings.auto_migrate and (
+                self.has_once or self.settings.caller is not None
+            ):
+                await self.keys.check_tables()
+            if self.has_runtime and not self.runtime.is_in_harness:
+                stack.push_async_callback(self._close_runtime)
+            if self.has_work and not self.runtime.is_in_harness:
+                await self.start()
+                if self.has_worker:
+                    worker = create_worker(self.runtime)
+                    running = asyncio.create_task(worker.run(), name="landed worker")
+                    stack.push_async_callback(lambda: running)
+                    stack.callback(worker.stop)
+            await stack.enter_async_context(self.expiring_responses())
+            self.keys.loop = asyncio.get_running_loop()
+            stack.callback(setattr, self.keys, "loop", None)
+            yield
+
+    def expiring_responses(self) -> AbstractAsyncContextManager[None]:
+        """Return a context manager within which expired responses are erased every hour."""
+        from landed.ops.retention import expiring_responses
+
+        # Requests erase responses too, so startup can skip it unless the application sets the period.
+        return expiring_responses(self.keys, is_due_now=self.settings.response_ttl is not None)
+
+    async def close(self) -> None:
+        """Close the connections of the runtime and of the extensions."""
+        await self._close_runtime()
+        for extension in self.extensions.values():
+            await extension.close()
+
+    async def _close_runtime(self) -> None:
+        if self.has_runtime:
+            await self.intake.close()
+            for api in {effect.api for effect in self.effects.values() if effect.api}:
+                await api.pools.aclose()
+            await asyncio.to_thread(self.runtime.close)
+
+    def _reopen(self) -> None:
+        if self.has_runtime:
+            self.intake.discard()
+            self.runtime.reopen()
