@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed.cli.options import ListenAddress, parse_address
+from landed._internal.addresses import ListenAddress, parse_address
 
 if TYPE_CHECKING:
     from uuid import UUID
@@ -157,9 +157,9 @@ async def _serve(log: str, settings: Settings, address: ListenAddress, *, is_ver
     from demo.accounts import AccountService
     from landed._internal.clock import SystemClock
     from landed._internal.errors import ListenFailedError
+    from landed._internal.event_lines import LogFormat, log_to
     from landed._internal.http_server import serve
     from landed._internal.sockets import bind
-    from landed.cli.options import LogFormat, log_to
 
     try:
         listening = bind(address.host, address.port)

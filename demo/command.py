@@ -56,7 +56,7 @@ def _check_extras() -> None:
 async def _demo(port: int, *, is_verbose: bool) -> None:
     from demo.run import HOST, run_demo
     from landed._internal.clock import SystemClock
-    from landed.cli.options import LogFormat, log_to
+    from landed._internal.event_lines import LogFormat, log_to
 
     loop = asyncio.get_running_loop()
     ending: asyncio.Future[None] = loop.create_future()

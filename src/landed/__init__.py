@@ -11,6 +11,7 @@ Names are imported on first use, so that ``import landed`` is fast.
 from typing import TYPE_CHECKING
 
 from landed._internal.exports import import_on_use
+from landed._internal.version import __version__ as __version__  # noqa: PLC0414  # a re-export
 
 if TYPE_CHECKING:
     from landed._internal.errors import (
@@ -38,7 +39,6 @@ if TYPE_CHECKING:
     from landed.worker.registry import ReceivedEvent
     from landed.worker.tenants import Tenants
 
-__version__ = "0.1.0rc2"
 
 __all__ = [
     "Api",

@@ -105,13 +105,18 @@ def engine_of(database: object) -> Engine | AsyncEngine | None:
     return bind if isinstance(bind, Engine | AsyncEngine) else None
 
 
-class Extension(NamedTuple):
-    """An object of another package whose resources open and close with the application."""
+class StoreHooks(NamedTuple):
+    """All that the core knows of a ``landed.aggregates.Store``."""
 
     owner: object
     lifespan: Callable[[], AbstractAsyncContextManager[None]]
     """Entered around the application's own lifespan."""
     close: Callable[[], Awaitable[None]]
+    resolve_url: Callable[[], str]
+    has_own_url: bool
+    """Whether the log's URL was given, and not derived from the application's database."""
+    erase: Callable[..., int]
+    """Previews or erases one aggregate, for ``landed erase --aggregate``."""
 
 
 class Resources:
@@ -140,8 +145,7 @@ class Resources:
         self.effects: dict[str, Effect[Any]] = {}
         self.jobs: dict[str, Job[Any]] = {}
         self.topics: dict[str, Topic] = {}
-        self.extensions: dict[str, Extension] = {}
-        """The objects of other packages that open and close with the application, by name."""
+        self.store: StoreHooks | None = None
         self.web_apps: WeakSet[Any] = WeakSet()
         """The FastAPI applications on which it is installed."""
         self.has_once = False
@@ -318,7 +322,7 @@ class Resources:
 
     @asynccontextmanager
     async def lifespan(self, app: object) -> AsyncIterator[None]:
-        """Start the extensions, the runtime and a worker, and stop them when the block ends."""
+        """Start the event log, the runtime and a worker, and stop them when the block ends."""
         from landed.ops.worker import create_worker
 
         if is_instance_of(app, "starlette", "Starlette") and find_spec("fastapi"):
@@ -331,8 +335,8 @@ class Resources:
         async with AsyncExitStack() as stack:
             self.is_running = True
             stack.callback(setattr, self, "is_running", False)
-            for extension in self.extensions.values():
-                await stack.enter_async_context(extension.lifespan())
+            if self.store is not None:
+                await stack.enter_async_context(self.store.lifespan())
             if not self.settings.auto_migrate and (
                 self.has_once or self.settings.caller is not None
             ):
@@ -359,10 +363,10 @@ class Resources:
         return expiring_responses(self.keys, is_due_now=self.settings.response_ttl is not None)
 
     async def close(self) -> None:
-        """Close the connections of the runtime and of the extensions."""
+        """Close the connections of the runtime and of the event log."""
         await self._close_runtime()
-        for extension in self.extensions.values():
-            await extension.close()
+        if self.store is not None:
+            await self.store.close()
 
     async def _close_runtime(self) -> None:
         if self.has_runtime:

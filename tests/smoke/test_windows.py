@@ -87,5 +87,5 @@ def test_only_the_event_logs_storage_and_server_use_posix_functions(tmp_path):
     )
     *errors, summary = ran.stdout.splitlines()
     assert "(checked " in summary, ran.stdout + ran.stderr
-    posix_only = ("src/landed/log/storage/", "src/landed/cli/log/serve.py")
+    posix_only = ("src/landed/log/storage/", "src/landed/log/cli/serve.py")
     assert [error for error in errors if not error.startswith(posix_only)] == []

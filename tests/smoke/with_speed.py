@@ -8,7 +8,7 @@ import uvicorn
 from starlette.responses import PlainTextResponse
 
 from landed import Api
-from landed.cli.log.serve import LoopChoice, run_on
+from landed.log.cli.serve import LoopChoice, run_on
 
 
 async def main():

@@ -35,7 +35,7 @@ LIBRARIES: Final = [
     "anyio._backends._asyncio",
     "landed.app",
     "demo.accounts_command",
-    "landed.cli.log.serve",
+    "landed.log.cli.serve",
     "landed.dashboard",
     "landed.fastapi",
     "landed.log.client.pool",

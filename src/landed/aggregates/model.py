@@ -27,7 +27,7 @@ from landed.aggregates.values import (
     members_of,
 )
 from landed.log.errors import UndecodableEventError
-from landed.log.ids import AggregateKey, ClientId
+from landed.log.ids import AggregateKey, ClientId, organisation_of
 
 S = TypeVar("S")
 E = TypeVar("E", bound=Event)
@@ -51,7 +51,6 @@ ERASING: Final = 4
 UNCHANGED: Final = 5
 """Stands for "no event" on a server that cannot check a version without an append."""
 
-_APPLICATIONS: Final = UUID("6c616e64-6564-4000-8000-000000000000")
 INTERNAL: Final = UUID("6c616e64-6564-4000-8000-00000000006b")
 """The aggregate type of receipts and snapshots in the log."""
 
@@ -64,7 +63,7 @@ class Names:
     """The keys of one application in the log. Their derivation must never change."""
 
     def __init__(self, application: str) -> None:
-        self.org = uuid5(_APPLICATIONS, application)
+        self.org = organisation_of(application)
         self.client_id = ClientId(self.org)
         self.key_of = lru_cache(maxsize=10_000)(self._derive_key)
         """Return the key of one aggregate from its name, id and tenant. Each replayed event needs it."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
 from functools import cached_property, partial
@@ -34,7 +35,7 @@ from landed.aggregates.values import Event
 from landed.app import Landed
 from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
 from landed.log.ids import AggregateKey
-from landed.resources import Extension, engine_of
+from landed.resources import StoreHooks, engine_of
 from landed.worker.functions import TaskOptions
 from landed.worker.transactions import check_outside_projection
 
@@ -53,8 +54,6 @@ O3 = TypeVar("O3")
 R1 = TypeVar("R1")
 R2 = TypeVar("R2")
 R3 = TypeVar("R3")
-
-EXTENSION: Final = "aggregates"
 
 
 class EncodedEvent(NamedTuple):
@@ -90,7 +89,6 @@ class Store:
         if find_store(landed) is not None:
             raise ConfigurationError(f"{landed.name} already has a Store. Import that one.")
         self._landed = landed
-        self._has_own_url = bool(log)
         self._names = Names(landed.name)
         self._aggregates: dict[bytes, Aggregate[Any, Any]] = {}
         self._log = SharedLog(
@@ -98,8 +96,13 @@ class Store:
             partial(Executor, names=self._names, aggregates=self._aggregates),
             auto_migrate=landed._resources.settings.auto_migrate,
         )
-        landed._resources.extensions[EXTENSION] = Extension(
-            self, self._log.host_on_current_loop, self._log.close
+        landed._resources.store = StoreHooks(
+            self,
+            lifespan=self._log.host_on_current_loop,
+            close=self._log.close,
+            resolve_url=self._log.resolve_url,
+            has_own_url=bool(log),
+            erase=partial(_erase_by_name, self),
         )
 
     def aggregate(
@@ -512,8 +515,8 @@ class Store:
 
 def find_store(landed: Landed) -> Store | None:
     """Return an application's store, if it has one."""
-    extension = landed._resources.extensions.get(EXTENSION)
-    return None if extension is None else cast("Store", extension.owner)
+    hooks = landed._resources.store
+    return None if hooks is None else cast("Store", hooks.owner)
 
 
 def _find_default_url(landed: Landed) -> str | Callable[[], str]:
@@ -526,3 +529,65 @@ def _find_default_url(landed: Landed) -> str | Callable[[], str]:
     if (url := default_log_url(engine or engine_of(sessions))) is None:
         raise ConfigurationError(NO_LOG)
     return url
+
+
+# --- ``landed erase --aggregate``
+
+_STILL_IN_LOG: Final = (
+    "The aggregate can no longer be read, but its data has not left the log's storage. A log server "
+    "removes it after reclaim_after_s (60 seconds by default). With any other log, repeat this command"
+)
+
+
+def _erase_by_name(
+    store: Store,
+    what: str,
+    tenant: str | None,
+    lines: list[str],
+    remarks: list[str],
+    *,
+    is_confirmed: bool,
+) -> int:
+    """Return 1 if the log has the aggregate ``what``, such as ``card/7``, and otherwise 0.
+
+    Append its description to ``lines``, and erase it if ``is_confirmed``. No event is decoded.
+    """
+    app = store._landed
+    name, _, id = what.partition("/")
+    known = {one.name: one for one in store._aggregates.values()}
+    if name not in known or not id:
+        raise ConfigurationError(
+            f"{what!r} is not NAME/ID of an aggregate. The names are: {', '.join(known) or 'none'}."
+        )
+    if app._resources.settings.tenants is not None and (tenant is None) != known[name]._is_shared:
+        raise ConfigurationError(
+            f"Each tenant has its own {what}. Pass --tenant."
+            if tenant is None
+            else f"All tenants share {what}. Omit --tenant."
+        )
+    ref, is_deleted = known[name][id], False
+    try:
+        with nullcontext() if tenant is None else app.for_tenant(tenant):
+            key = store._address(ref).key
+            try:
+                batches = store._log.run_sync(lambda executor: executor.read_history(key))
+            except Rejected:  # an earlier run may have ended before the data left the storage
+                batches, is_deleted = [], True
+            # An id without events is probably mistyped, and an erasure would close it permanently.
+            if is_confirmed and (batches or is_deleted) and not run_coroutine(_delete(store, ref)):
+                remarks.append(_STILL_IN_LOG)
+    finally:
+        app.close_sync()
+    if batches:
+        events = sum(one.type_major == EVENT for batch in batches for one in batch.events)
+        lines.append(f"  aggregate {what} with {events:,} event{'s' * (events != 1)}")
+    return int(bool(batches))
+
+
+async def _delete(store: Store, ref: Ref[Any, Any]) -> bool:
+    """Erase an aggregate without waiting for a worker, and return whether it has left the storage."""
+    is_gone = await store.erase(ref)
+    if store._has_handler(ref._aggregate):
+        await store._handlers.follow(within_s=10)
+        return await store.erase(ref)
+    return is_gone

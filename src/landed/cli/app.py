@@ -21,9 +21,9 @@ from typing import Annotated, Any, Final
 import typer
 from typer.core import TyperGroup
 
-from landed import __version__
 from landed._internal.config import printable, redacted_in
 from landed._internal.errors import ConfigurationError, LandedError, install_hint
+from landed._internal.version import __version__
 
 EXIT_FAILED: Final = 1
 EXIT_MISUSED: Final = 2
@@ -49,7 +49,7 @@ COMMANDS: Final = {
         "backfill": ("replay", "Import saved webhook deliveries from a file."),
         "replay": ("replay", "Pass retained events to their handlers again."),
         "catch-up": ("catch_up", "Fetch missed webhooks from Stripe's event list."),
-        "projection": ("projection", "List, rebuild and remove projections."),
+        "projection": ("landed.aggregates.cli", "List, rebuild and remove projections."),
         "restore": ("restore", "Prepare a database that was restored from a backup."),
         "erase": ("erase", "Erase stored payloads by subject, key or id."),
         "admin": ("admin", "Encrypt, audit, remove a handler."),
@@ -59,12 +59,13 @@ COMMANDS: Final = {
         "version": ("app", "Print the version."),
     },
     "Event log": {
-        "log": ("log.entries", "Serve, read and copy an event log."),
+        "log": ("landed.log.cli.entries", "Serve, read and copy an event log."),
     },
 }
 """Each command's module and help line, by section of the help.
 
-Commands are imported on demand, because importing all of them takes longer than running most.
+Commands are imported on demand, because importing all of them takes longer than running most. Those of the
+log and of aggregates are in their own packages, which the core knows only by these names.
 """
 
 PROGRAM: Final = ContextVar("landed_program", default="landed")
@@ -87,7 +88,10 @@ class Commands(TyperGroup):
         if cmd_name not in _BY_NAME:
             return None
         module, line = _BY_NAME[cmd_name]
-        found = getattr(import_module(f"landed.cli.{module}"), cmd_name.replace("-", "_"))
+        found = getattr(
+            import_module(module if "." in module else f"landed.cli.{module}"),
+            cmd_name.replace("-", "_"),
+        )
         holder = typer.Typer(add_completion=False, rich_markup_mode=None)
         holder.callback()(lambda: None)  # otherwise typer collapses a group of one command
         if isinstance(found, typer.Typer):

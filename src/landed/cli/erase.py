@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack, nullcontext
+from contextlib import ExitStack
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated, Any, Final
 from uuid import uuid5
 
 import typer
 
-from landed._internal.process import run_coroutine
 from landed.cli.operator import CommandResult, check_database_exists, connected, with_options
 
 if TYPE_CHECKING:
-    from landed.aggregates.model import Ref
-    from landed.aggregates.store import Store
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppConnection
@@ -27,10 +24,6 @@ _NOT_REACHED: Final = "Not covered: other payloads that mention it, your own tab
 STILL_IN_FILE: Final = (
     "The old data is still in SQLite's -wal file, because another process is reading. Run this "
     "command again."
-)
-_STILL_IN_LOG: Final = (
-    "The aggregate can no longer be read, but its data has not left the log's storage. A log server "
-    "removes it after reclaim_after_s (60 seconds by default). With any other log, repeat this command"
 )
 _WORDS: Final = {
     "receipts": "event",
@@ -119,7 +112,11 @@ def _erase(
     remarks: list[str] = []
     lines: list[str] = []
     if is_aggregate:  # first, because its last events are copied to the database for their handlers
-        found["aggregates"] = _in_log(app, what, tenant, lines, remarks, is_confirmed=is_confirmed)
+        if app is None or (store := app._resources.store) is None:
+            raise ConfigurationError(
+                "--aggregate needs an application that has a Store. Pass --app MODULE:APP."
+            )
+        found["aggregates"] = store.erase(what, tenant, lines, remarks, is_confirmed=is_confirmed)
     if db is None and caller is None:
         remarks.append(
             "Only the log was searched, because there is no database with Landed's tables"
@@ -260,64 +257,3 @@ def _in_responses(
     elif is_confirmed:
         db.transact_sync(erase)
     return len(digests)
-
-
-def _in_log(
-    app: Landed | None,
-    what: str,
-    tenant: str | None,
-    lines: list[str],
-    remarks: list[str],
-    *,
-    is_confirmed: bool,
-) -> int:
-    """Return 1 if the log has the aggregate ``what``, such as ``card/7``, and otherwise 0.
-
-    Append its description to ``lines``, and erase it if ``is_confirmed``. No event is decoded.
-    """
-    from landed._internal.errors import ConfigurationError, Rejected
-    from landed.aggregates.model import EVENT
-    from landed.aggregates.store import find_store
-
-    if app is None or (store := find_store(app)) is None:
-        raise ConfigurationError(
-            "--aggregate needs an application that has a Store. Pass --app MODULE:APP."
-        )
-    name, _, id = what.partition("/")
-    known = {one.name: one for one in store._aggregates.values()}
-    if name not in known or not id:
-        raise ConfigurationError(
-            f"{what!r} is not NAME/ID of an aggregate. The names are: {', '.join(known) or 'none'}."
-        )
-    if app._resources.settings.tenants is not None and (tenant is None) != known[name]._is_shared:
-        raise ConfigurationError(
-            f"Each tenant has its own {what}. Pass --tenant."
-            if tenant is None
-            else f"All tenants share {what}. Omit --tenant."
-        )
-    ref, is_deleted = known[name][id], False
-    try:
-        with nullcontext() if tenant is None else app.for_tenant(tenant):
-            key = store._address(ref).key
-            try:
-                batches = store._log.run_sync(lambda executor: executor.read_history(key))
-            except Rejected:  # an earlier run may have ended before the data left the storage
-                batches, is_deleted = [], True
-            # An id without events is probably mistyped, and an erasure would close it permanently.
-            if is_confirmed and (batches or is_deleted) and not run_coroutine(_delete(store, ref)):
-                remarks.append(_STILL_IN_LOG)
-    finally:
-        app.close_sync()
-    if batches:
-        events = sum(one.type_major == EVENT for batch in batches for one in batch.events)
-        lines.append(f"  aggregate {what} with {events:,} event{'s' * (events != 1)}")
-    return int(bool(batches))
-
-
-async def _delete(store: Store, ref: Ref[Any, Any]) -> bool:
-    """Erase an aggregate without waiting for a worker, and return whether it has left the storage."""
-    is_gone = await store.erase(ref)
-    if store._has_handler(ref._aggregate):
-        await store._handlers.follow(within_s=10)
-        return await store.erase(ref)
-    return is_gone

@@ -17,10 +17,9 @@ if TYPE_CHECKING:
     from sqlalchemy import Connection
 
     from landed.cli.database import OpenedDatabase
-    from landed.dashboard.devices import DeviceQueues
     from landed.db.connection import AppConnection
     from landed.ops.audit import Action
-    from landed.ops.incidents import IncidentList
+    from landed.ops.incidents import ExternalIncidents, IncidentList
 
 Json = dict[str, Any]
 
@@ -290,8 +289,8 @@ def _words(do: str) -> str:
     return RESOLUTIONS[do]
 
 
-def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueues:
-    from landed.dashboard.devices import DeviceQueues
+def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> ExternalIncidents:
+    from landed.ops.incidents import open_device_queues
 
     if missing := [path for path in queues or [] if not path.is_file()]:
         raise ConfigurationError(
@@ -302,16 +301,18 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> DeviceQueu
             "No database or queue was specified. Pass --app MODULE:APP, --database URL, or a "
             "device's --queue FILE."
         )
-    return DeviceQueues(queues or [])
+    return open_device_queues(queues or [])
 
 
-def _incident_list(db: OpenedDatabase, conn: Connection, devices: DeviceQueues) -> IncidentList:
+def _incident_list(
+    db: OpenedDatabase, conn: Connection, devices: ExternalIncidents
+) -> IncidentList:
     from landed.ops.incidents import IncidentList
 
     return IncidentList(db.context.on(conn), devices)
 
 
-def _find(db: OpenedDatabase | None, devices: DeviceQueues, subject: str | None) -> list[Json]:
+def _find(db: OpenedDatabase | None, devices: ExternalIncidents, subject: str | None) -> list[Json]:
     """Return the open incidents that match an incident id or a name such as ``order/77``.
 
     If ``db`` is ``None``, only the offline queue files passed with ``--queue`` are searched.

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import json
 from enum import StrEnum
+from importlib import import_module
 from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from landed import __version__
 from landed._internal.errors import ConfigurationError
+from landed._internal.version import __version__
 from landed.cli.operator import AppOption, DatabaseOption, connected, target_of
 
 if TYPE_CHECKING:
     from sqlalchemy import Connection, Engine
 
-    from landed.aggregates.store import Store
     from landed.app import Landed
 
 
@@ -87,8 +87,8 @@ def migrate(
     else:
         with connected(database, app) as (engine, loaded):
             log = _log_url(target_of(database, app)[0], loaded)
-            store = _find_store(loaded)
-            has_log = log is not None and not (store and store._has_own_url)
+            store = loaded and loaded._resources.store
+            has_log = log is not None and not (store and store.has_own_url)
             typer.echo(_script(engine.dialect.name, group, start or 0, role, has_log=has_log))
         if log is not None and not has_log and group is None:
             typer.echo("The event log has its own URL. For its SQL, add --tables log.", err=True)
@@ -161,7 +161,7 @@ def _apply(engine: Engine, log: str | None, role: str | None) -> int:
     Database(engine).ping()
     before = migrations.run_at_startup(engine, apply)
     if log is not None:
-        _migrate_log(log, grants(Group.LOG))
+        import_module("landed.log.cli.migrate").migrate(log, grants(Group.LOG))
     return before
 
 
@@ -196,30 +196,8 @@ def _report(before: int, *, is_check: bool, as_json: bool) -> None:
         raise typer.Exit(1)
 
 
-def _find_store(app: Landed | None) -> Store | None:
-    from landed.aggregates.store import find_store
-
-    return None if app is None else find_store(app)
-
-
 def _log_url(database: str | None, app: Landed | None) -> str | None:
     """Return the URL of the event log if it is on PostgreSQL, or else ``None``."""
-    store = _find_store(app)
-    url = database if app is None else None if store is None else store._log.resolve_url()
+    store = None if app is None else app._resources.store
+    url = database if app is None else None if store is None else store.resolve_url()
     return url if url is not None and url.startswith("postgres") else None
-
-
-def _migrate_log(database: str, grants: list[str]) -> None:
-    from landed.log.postgres.connections import open_connection
-    from landed.log.postgres.dsn import SCHEME, parse_dsn, without_password
-    from landed.log.postgres.migrations import grant
-    from landed.log.postgres.migrations import migrate as apply
-    from landed.log.projections.postgres import store
-    from landed.log.storage.postgres import schema
-    from landed.log.storage.postgres.sessions import OPTIONS
-
-    url, password = without_password(SCHEME + database.partition("://")[2])
-    with open_connection(parse_dsn(url, own=OPTIONS, password=password)) as connection:
-        apply(connection, schema.PART, schema.STEPS)
-        apply(connection, store.PART, store.STEPS)
-        grant(connection, grants)

@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
-    from landed.log.ids import AggregateKey
     from landed.ops.audit import Action, ActionResult
 
 DatabaseOption = Annotated[
@@ -179,7 +178,7 @@ def _open_app(stack: ExitStack, target: str) -> tuple[Landed, OpenedDatabase | N
     from landed.cli.options import load_app
 
     app = load_app(target)
-    has_only_aggregates = bool(app._resources.extensions) and not app._resources.has_runtime
+    has_only_aggregates = bool(app._resources.store) and not app._resources.has_runtime
     try:
         return app, stack.enter_context(opened(None, app))
     except ConfigurationError as e:
@@ -236,7 +235,7 @@ def connected(
     if app is None or isinstance(app, str):
         database, app = target_of(database, app)
     loaded = load_app(app) if isinstance(app, str) else app
-    if loaded is not None and loaded._resources.extensions and not loaded._resources.has_database:
+    if loaded is not None and loaded._resources.store and not loaded._resources.has_database:
         raise ConfigurationError(
             f"{loaded.name} has an event log, but no database. Use the `landed log` commands. To "
             "migrate a log on PostgreSQL, run `landed migrate --database URL`."
@@ -355,22 +354,6 @@ def id_of(text: str, what: str = "ID") -> UUID:
         return UUID(text)
     except ValueError:
         raise ConfigurationError(f"{what} takes a UUID, but {text!r} is not one.") from None
-
-
-def key_of(text: str) -> AggregateKey:
-    """Parse the ``--key`` option, which identifies an aggregate as ``org/type/id`` (three UUIDs).
-
-    Raises:
-        ConfigurationError: The value is not a valid key.
-    """
-    from landed.log.ids import AggregateKey
-
-    try:
-        return AggregateKey.parse(text)
-    except ValueError as error:
-        raise ConfigurationError(
-            f"{text!r} is not a valid aggregate key. --key takes org/type/id, three UUIDs: {error}"
-        ) from None
 
 
 def plain(value: object) -> object:

@@ -117,7 +117,7 @@ def worker(
     Example: landed worker shop:landed --queues effect,reconcile
     """
     from landed._internal.clock import SystemClock
-    from landed.cli.options import log_to
+    from landed._internal.event_lines import log_to
 
     if once and admin is not None:
         raise ConfigurationError(
@@ -125,7 +125,7 @@ def worker(
             "worker keeps running."
         )
     app = load_app(target)
-    if app._resources.extensions and not app._resources.has_database:
+    if app._resources.store and not app._resources.has_database:
         raise ConfigurationError(
             f"{app.name} has no database, so a worker has nothing to do. Commands need no worker."
         )
@@ -364,7 +364,7 @@ def receive(
     Example: landed receive shop:landed --listen 127.0.0.1:8080
     """
     from landed._internal.clock import SystemClock
-    from landed.cli.options import log_to
+    from landed._internal.event_lines import log_to
 
     address = parse_address(listen, "--listen")
     _check_listen_address(address, is_trusted=insecure)

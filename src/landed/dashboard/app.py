@@ -44,7 +44,7 @@ from landed.db.connection import AppConnection
 from landed.inbox.source import Intake
 from landed.ops import endpoints, unknown_requests
 from landed.ops.audit import Action, audit_timelines
-from landed.ops.incidents import IncidentList
+from landed.ops.incidents import IncidentList, open_device_queues
 from landed.ops.replays.dry_run import DryRun
 from landed.ops.replays.retained import replay_event
 from landed.ops.resolution import (
@@ -200,11 +200,7 @@ class Dashboard:
         queues: Sequence[str | Path] = (),
     ) -> None:
         check_auth(auth)
-        self._devices = None
-        if queues:
-            from landed.dashboard.devices import DeviceQueues  # noqa: PLC0415  # loads the log
-
-            self._devices = DeviceQueues(queues)
+        self._devices = open_device_queues(queues) if queues else None
         self._name = intake.runtime.name
         self._intake = intake
         self._runtime = intake.runtime

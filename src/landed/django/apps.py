@@ -130,7 +130,7 @@ def _check(landed: Any) -> Iterator[Any]:
     if landed._resources.has_runtime:
         yield from _check_registrations(landed)
     if landed._resources.database is not None or (
-        landed._resources.extensions and not landed._resources.has_runtime
+        landed._resources.store and not landed._resources.has_runtime
     ):
         return
     alias = landed._resources.settings.using or DEFAULT_DB_ALIAS

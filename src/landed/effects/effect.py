@@ -64,7 +64,7 @@ from landed.effects.models import (
     TombstoneOutcome,
 )
 from landed.effects.records import EffectView, view_by_key
-from landed.effects.registry import add_definition, effects_of
+from landed.effects.registry import Definition, add_definition, effects_of
 from landed.effects.transitions import OrderPolicy
 from landed.effects.transport import SendDeadline
 from landed.effects.waiting import block_on, check_no_transaction, wait_for_effect
@@ -579,8 +579,9 @@ class Effect(Task[Result], Generic[P]):
                 Subscription(effect_topic(self.name), name, name, aliases)
             )
 
-    def _check_order(self, others: list[Effect[Any]]) -> None:
+    def _check_order(self, others: list[Definition]) -> None:
         for other in others:
+            assert isinstance(other, Effect)
             is_shared = self._order_name is not None and self._order_name == other._order_name
             if is_shared and self._latest_wins != other._latest_wins:
                 raise ConfigurationError(
@@ -856,6 +857,13 @@ class Effect(Task[Result], Generic[P]):
         detail = f"@{self.name}.{role} returned {type(returned).__name__}. Return {expected}"
         _LOG.error("%s", detail)
         return Inconclusive(detail)
+
+
+def find_effect(registry: Registry, stored: EffectView) -> Effect[Any] | None:
+    """Return the running application's definition of a stored effect, if it has one."""
+    found = effects_of(registry).definitions.get((stored.api, stored.function))
+    assert found is None or isinstance(found, Effect)
+    return found
 
 
 def _named(template: str, fields: list[str]) -> str:

@@ -8,7 +8,7 @@ guards against a second attempt.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeGuard, TypeVar
+from typing import Any, Final, TypeGuard, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -21,6 +21,7 @@ from landed.effects import attempts, completion, ordering, restores
 from landed.effects.attempts import GRACE_US, BegunAttempt
 from landed.effects.contracts import Contract
 from landed.effects.delays import delays_of
+from landed.effects.effect import Effect, find_effect
 from landed.effects.hosts import CONCURRENCY, HostLimiter
 from landed.effects.models import TERMINAL, EffectState
 from landed.effects.records import (
@@ -43,9 +44,6 @@ from landed.worker.dispatcher import QueueRunner
 from landed.worker.incidents import wait_for_key
 from landed.worker.limits import Permit, RateLimit
 from landed.worker.pauses import scope_of
-
-if TYPE_CHECKING:
-    from landed.effects.effect import Effect
 
 W = TypeVar("W")
 
@@ -323,9 +321,7 @@ class Executor(ApiLoop[AttemptToSend]):
         """Load the data needed to send an effect, and check whether it can be sent."""
         if effect is None:
             return AttemptToSend(claim, None, None, None, None, started_ms)
-        definition = effects_of(self._worker_context.registry).definitions.get(
-            (effect.api, effect.function)
-        )
+        definition = find_effect(self._worker_context.registry, effect)
         return AttemptToSend(
             claim,
             effect,

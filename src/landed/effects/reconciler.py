@@ -10,7 +10,7 @@ import asyncio
 import hashlib
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final, TypeVar
 from uuid import UUID
 
 from sqlalchemy import ColumnElement, exists
@@ -24,6 +24,7 @@ from landed.effects import attempts, completion, evidence, ordering, restores
 from landed.effects.attempts import sanitize
 from landed.effects.contracts import Contract
 from landed.effects.delays import delays_of
+from landed.effects.effect import Effect, find_effect
 from landed.effects.executor import UNDECLARED_US, ApiLoop, mismatch_of
 from landed.effects.hosts import BUSY_WAIT_S
 from landed.effects.models import (
@@ -39,7 +40,6 @@ from landed.effects.models import (
     TombstoneOutcome,
 )
 from landed.effects.records import EffectView, bound_contract, effect_queue, reconcile_queue, view
-from landed.effects.registry import effects_of
 from landed.effects.steps import Step, can_look_up
 from landed.effects.transitions import certainty_of, final_absence
 from landed.worker import queue
@@ -47,10 +47,6 @@ from landed.worker.context import WorkerContext
 from landed.worker.dispatcher import ConditionalLoop
 from landed.worker.limits import NoPermitError
 from landed.worker.loops import shielded
-
-if TYPE_CHECKING:
-    from landed.effects.effect import Effect
-
 
 # --- Reconciliation
 
@@ -157,9 +153,7 @@ class Reconciler(ApiLoop[queue.Claim]):
         contract = bound_contract(db.conn, worker_context.registry, effect)
         if restores.recheck(db, effect, contract) is not effect:
             return None  # it was marked as unknown, and its next check is scheduled
-        definition = effects_of(worker_context.registry).definitions.get(
-            (effect.api, effect.function)
-        )
+        definition = find_effect(worker_context.registry, effect)
         if contract is None or definition is None:
             queue.requeue(db, claim, delay_us=UNDECLARED_US)
             return None

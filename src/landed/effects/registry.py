@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
 from landed._internal.errors import ConfigurationError
+from landed.effects.api import Api
 from landed.effects.contracts import Contract
-from landed.worker.functions import Limits
+from landed.worker.functions import FunctionSpec, Limits
 from landed.worker.registry import Registry
 
 
@@ -18,6 +20,9 @@ class Definition(Protocol):
     api_name: str
     contract: Contract
     limits: Limits
+    function: FunctionSpec
+    api: Api | None
+    done_handlers: dict[str, Callable[..., object]]
 
     def adjust(self, contract: Contract) -> Contract:
         """Return a stored contract, updated with the effect's current settings."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from typing import Final, NewType
-from uuid import UUID, SafeUUID
+from uuid import UUID, SafeUUID, uuid5
 
 ClientId = NewType("ClientId", UUID)
 """A writer's permanent ID. It identifies the service, not a replica or a request."""
@@ -16,12 +16,18 @@ UserId = NewType("UserId", UUID)
 """The user on whose behalf an event was written. Used only for filtering."""
 
 _DASHED: Final = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
+_APPLICATIONS: Final = UUID("6c616e64-6564-4000-8000-000000000000")
 _PART_BYTES: Final = 16
 PACKED_BYTES: Final = 3 * _PART_BYTES
 
 _new = object.__new__  # bypasses the constructor for speed
 _set = object.__setattr__
 _UNKNOWN: Final = SafeUUID.unknown
+
+
+def organisation_of(application: str) -> UUID:
+    """Return the organisation and client id of an application's aggregates. It must never change."""
+    return uuid5(_APPLICATIONS, application)
 
 
 def dashed_uuid(text: str) -> UUID | None:

@@ -14,8 +14,8 @@ from uuid import UUID
 
 from sqlalchemy import BigInteger, ColumnElement, Select, cast, delete, func, literal_column, select
 
-from landed import __version__
 from landed._internal.instrumentation import EventCallback
+from landed._internal.version import __version__
 from landed.db import tables
 from landed.db.connection import AppConnection, insert_into, is_postgres
 from landed.db.statements import Prepared, StatementParts, distinct_pairs

@@ -21,9 +21,9 @@ from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed
+from landed._internal import event_lines as log_lines
 from landed._internal.clock import SystemClock
 from landed.cli import app as door_of_cli
-from landed.cli import options as log_lines
 from landed.db.tables import attempts, effects, incidents, quarantine
 from landed.db.tables import receipts as receipt_rows
 from landed.db.tables import tasks as task_rows

@@ -14,11 +14,12 @@ from pathlib import Path
 import pytest
 
 import landed
-import landed.cli.log.serve as cli_serve
+import landed.log.cli.serve as cli_serve
+from landed._internal.addresses import ListenAddress, parse_address
 from landed._internal.clock import WallMs
 from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.event_lines import FREQUENT, LogFormat, log_to
 from landed.cli import app as door
-from landed.cli.options import FREQUENT, ListenAddress, LogFormat, log_to, parse_address
 from landed.log.limits import Limits
 from landed.log.server.access import Access
 from landed.log.storage.memory import open_memory
@@ -174,7 +175,7 @@ def test_logging_does_not_block_when_stderr_is_not_being_read():
     """Guards against a server that waits for the reader of its log."""
     program = """
 import sys
-from landed.cli.options import LogFormat, log_to
+from landed._internal.event_lines import LogFormat, log_to
 from landed._internal.clock import SystemClock
 on_event = log_to(LogFormat.TEXT, SystemClock())
 for number in range(20_000):
@@ -225,7 +226,7 @@ async def test_the_log_server_stops_with_an_error_after_a_commit_with_an_unknown
 
 _THREADS_THAT_ALLOCATE = """
 import ctypes, threading
-from landed.cli.log.serve import _tune_allocator
+from landed.log.cli.serve import _tune_allocator
 
 libc = ctypes.CDLL(None)
 _tune_allocator()

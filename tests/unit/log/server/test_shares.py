@@ -9,7 +9,7 @@ from hashlib import sha256
 from pathlib import Path
 from uuid import UUID
 
-from landed.cli.options import PROVOKED
+from landed._internal.event_lines import PROVOKED
 from landed.log.limits import Limits
 from landed.log.model import Appended, Delete, Deleted, DeletePart, FeedRead, Trim, Write
 from landed.log.protocol.messages import Identify, Probe

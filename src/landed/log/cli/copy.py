@@ -8,7 +8,7 @@ from urllib.parse import unquote
 import typer
 
 from landed._internal.errors import ConfigurationError
-from landed.cli.operator import CommandResult
+from landed.log.cli.output import JsonOption, show
 
 
 def copy(
@@ -17,7 +17,8 @@ def copy(
         str,
         typer.Argument(metavar="TO", help="A database without a log: postgresql://user@host/name"),
     ],
-) -> CommandResult:
+    as_json: JsonOption = False,
+) -> None:
     """Copy a stopped SQLite log into PostgreSQL.
 
     The copy keeps all versions, events, client ids, sequences, timestamps, trims, deletes and feed
@@ -59,4 +60,4 @@ def copy(
         f"log {identity.log_id} is at restore epoch {identity.restore_epoch}. Do not use FROM again.",
     ]
     document = {"log_id": str(identity.log_id), "restore_epoch": identity.restore_epoch, **counts}
-    return CommandResult(document, lines)
+    show(document, lines, as_json=as_json)

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 
+from landed._internal.addresses import ListenAddress, parse_address
+from landed._internal.event_lines import LogFormat
 from landed._internal.process import on_stop_signal, require_posix
-from landed.cli.options import ListenAddress, LogFormat, parse_address
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -233,7 +234,7 @@ async def _serve(options: ServeOptions) -> None:
     """Open the event log's storage, serve clients until shutdown, then close everything."""
     from landed._internal.clock import SystemClock
     from landed._internal.errors import StorageError
-    from landed.cli.options import log_to
+    from landed._internal.event_lines import log_to
     from landed.log.factory import open_engine
     from landed.log.server import serve as serve_engine
     from landed.log.server.metrics import EventCounts, pages

@@ -48,11 +48,11 @@ def keygen(
     Example: landed log keygen till-1 --app-name shop
     """
     from landed._internal.errors import ConfigurationError
-    from landed.aggregates.model import Names
+    from landed.log.ids import organisation_of
     from landed.log.protocol.key_pair import KeyPair
     from landed.log.server.access import ANYBODY, KEY_BYTES, hashed
 
-    organisation = None if program is None else Names(program).client_id
+    organisation = None if program is None else organisation_of(program)
     try:
         if client_id is None:
             writes_as = str(organisation or ANYBODY)

@@ -7,12 +7,13 @@ from typing import Annotated
 
 import typer
 
-from landed.cli.operator import CommandResult
+from landed.log.cli.output import JsonOption, show
 
 
 def restored(
     path: Annotated[Path, typer.Argument(help="Path of the log file.", metavar="PATH")],
-) -> CommandResult:
+    as_json: JsonOption = False,
+) -> None:
     """Mark a SQLite log file as restored from a backup.
 
     Run this before any process opens the restored file. It raises the restore epoch, so that
@@ -23,4 +24,4 @@ def restored(
     from landed.log.storage.sqlite.file import raise_restore_epoch
 
     epoch = raise_restore_epoch(path)
-    return CommandResult({"restore_epoch": epoch}, [f"restore epoch: {epoch - 1} -> {epoch}"])
+    show({"restore_epoch": epoch}, [f"restore epoch: {epoch - 1} -> {epoch}"], as_json=as_json)

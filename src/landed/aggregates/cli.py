@@ -9,7 +9,9 @@ import typer
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
+from landed.aggregates.store import find_store
 from landed.cli.operator import CommandResult, command
+from landed.worker import projections
 
 if TYPE_CHECKING:
     from landed.aggregates.projections import RebuildProgress, TableProjection
@@ -29,9 +31,7 @@ def list_projections(db: OpenedDatabase) -> CommandResult:
 
     Example: landed projection list --app shop:landed
     """
-    from landed.worker.projections import load_cursors
-
-    cursors = db.read_sync(load_cursors)
+    cursors = db.read_sync(projections.load_cursors)
     document = [{"name": c.name, "events": c.state.events, "lag_s": c.lag_s} for c in cursors]
     lines = [f"{c.name}: {c.state.events:,} events, {c.lag_s:,.0f} s behind" for c in cursors]
     return CommandResult(document, lines or ["No projection has started on this database."])
@@ -65,8 +65,6 @@ def rebuild(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comm
 
 
 def _find_projections(app: Landed) -> dict[str, TableProjection]:
-    from landed.aggregates.store import find_store
-
     store = find_store(app)
     return {} if store is None else store._projections.by_name
 
@@ -98,8 +96,6 @@ def remove(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comma
 
     Example: landed projection remove balances --app shop:landed --yes
     """
-    from landed.worker import projections
-
     if not db.read_sync(lambda tx: projections.load_cursors(tx, name)):
         raise ConfigurationError(f"There is no projection {name!r}. Run `landed projection list`.")
     if db.app is not None and name in _find_projections(db.app):

@@ -10,11 +10,13 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
-from landed.cli.log.copy import copy
-from landed.cli.log.key import keygen
-from landed.cli.log.restored import restored
-from landed.cli.log.serve import serve
-from landed.cli.operator import CommandResult, command, key_of
+from landed._internal.errors import ConfigurationError
+from landed.log.cli.copy import copy
+from landed.log.cli.key import keygen
+from landed.log.cli.output import JsonOption, show
+from landed.log.cli.restored import restored
+from landed.log.cli.serve import serve
+from landed.log.ids import AggregateKey
 
 if TYPE_CHECKING:
     from landed.log.client.base import Log
@@ -26,13 +28,14 @@ if TYPE_CHECKING:
 projection = typer.Typer()
 
 
-@command(projection)
+@projection.command()
 def rebuild(
     database: Annotated[
         str, typer.Option("--database", metavar="URL", help="postgresql://user@host/database")
     ],
     name: Annotated[str, typer.Option("--name", help="Name of the projection.")] = "accounts",
-) -> CommandResult:
+    as_json: JsonOption = False,
+) -> None:
     """Recompute all states from the log.
 
     This is safe while replicas are running, and stored responses are recovered too. Run it after
@@ -45,7 +48,7 @@ def rebuild(
 
     folds = rebuild_projection(database, name)
     line = f"{name}: reset {folds} projection(s). Each state is recomputed when it is next read."
-    return CommandResult({"projection": name, "folds": folds}, [line])
+    show({"projection": name, "folds": folds}, [line], as_json=as_json)
 
 
 # --- The ``landed log`` group, and its commands that read an embedded or remote log.
@@ -55,8 +58,8 @@ T = TypeVar("T")
 log = typer.Typer()
 log.command()(serve)
 log.command()(keygen)
-command(log)(copy)
-command(log)(restored)
+log.command()(copy)
+log.command()(restored)
 log.add_typer(
     projection, name="projection", help="Rebuild stored states from the log.", no_args_is_help=True
 )
@@ -70,31 +73,32 @@ _Key = Annotated[
 ]
 
 
-@command(log)
+@log.command()
 def read(
     url: _Url,
     key: _Key,
     first: Annotated[
         int, typer.Option("--from", metavar="VERSION", help="First version to print.")
     ] = 1,
-) -> CommandResult:
+    as_json: JsonOption = False,
+) -> None:
     """Print the events of an aggregate, oldest first.
 
     Example: landed log read sqlite:///log.db ORG/TYPE/ID --from 10
     """
     from landed.log.model import Read, ReadFilters
 
-    wanted = Read(key_of(key), ReadFilters(first))
+    wanted = Read(_parse_key(key), ReadFilters(first))
 
     async def batches(log: Log) -> list[Batch]:
         return [batch async for batch in log.read_all(wanted)]
 
     found = [_describe(batch) for batch in _run_on_log(url, batches)]
-    return CommandResult(found, [_line(document) for document in found])
+    show(found, [_line(document) for document in found], as_json=as_json)
 
 
-@command(log, name="list")
-def list_(url: _Url) -> CommandResult:
+@log.command("list")
+def list_(url: _Url, as_json: JsonOption = False) -> None:
     """Print every aggregate with its latest version.
 
     This reads the whole feed, which can take long on a large log.
@@ -106,7 +110,21 @@ def list_(url: _Url) -> CommandResult:
         return {str(key): version async for key, version in log.aggregates()}
 
     newest = _run_on_log(url, aggregates)
-    return CommandResult(newest, [f"{key}  version {version}" for key, version in newest.items()])
+    show(newest, [f"{key}  version {version}" for key, version in newest.items()], as_json=as_json)
+
+
+def _parse_key(text: str) -> AggregateKey:
+    """Parse an aggregate's key, ``org/type/id`` (three UUIDs).
+
+    Raises:
+        ConfigurationError: The value is not a valid key.
+    """
+    try:
+        return AggregateKey.parse(text)
+    except ValueError as error:
+        raise ConfigurationError(
+            f"{text!r} is not a valid aggregate key. Write it as org/type/id, three UUIDs: {error}"
+        ) from None
 
 
 def _run_on_log(url: str, operation: Callable[[Log], Awaitable[T]]) -> T:

@@ -1,0 +1,52 @@
+"""The addresses on which commands listen."""
+
+from __future__ import annotations
+
+import ipaddress
+from typing import NamedTuple
+
+from landed._internal.errors import ConfigurationError
+
+
+class ListenAddress(NamedTuple):
+    """A host and port, or the path of a Unix socket."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        if self.is_socket_file:
+            return f"unix:{self.host}"
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+    @property
+    def is_socket_file(self) -> bool:
+        """Whether this is a Unix socket, whose file permissions control access."""
+        return self.host.startswith("/")
+
+    @property
+    def is_local(self) -> bool:
+        """Whether only processes on this machine can connect."""
+        if self.host == "localhost" or self.is_socket_file:
+            return True
+        try:
+            return ipaddress.ip_address(self.host).is_loopback
+        except ValueError:
+            return False
+
+
+def parse_address(text: str, flag: str) -> ListenAddress:
+    """Parse ``HOST:PORT``. An IPv6 host must be in brackets.
+
+    Raises:
+        ConfigurationError: The address is invalid.
+    """
+    host, colon, port = text.rpartition(":")
+    bare = host.removeprefix("[").removesuffix("]")
+    is_bracketed = host.startswith("[") and host.endswith("]")
+    is_number = port.isascii() and port.isdecimal()
+    if not colon or not bare or (":" in bare) != is_bracketed or not is_number:
+        raise ConfigurationError(f"{flag} takes HOST:PORT, such as 127.0.0.1:10000, not {text!r}.")
+    if int(port) > 65_535:
+        raise ConfigurationError(f"{flag}: port {port} is above the maximum of 65535.")
+    return ListenAddress(bare, int(port))

@@ -1,1 +1,0 @@
-"""The ``landed log`` commands, for event logs and device queues."""

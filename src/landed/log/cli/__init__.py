@@ -1,0 +1,1 @@
+"""The ``landed log`` commands. Start with entries.py."""

@@ -1,0 +1,18 @@
+"""The log's part of ``landed migrate``."""
+
+from landed.log.postgres.connections import open_connection
+from landed.log.postgres.dsn import SCHEME, parse_dsn, without_password
+from landed.log.postgres.migrations import grant
+from landed.log.postgres.migrations import migrate as apply
+from landed.log.projections.postgres import store
+from landed.log.storage.postgres import schema
+from landed.log.storage.postgres.sessions import OPTIONS
+
+
+def migrate(database: str, grants: list[str]) -> None:
+    """Create or update the tables of the log and its projections on PostgreSQL, and run ``grants``."""
+    url, password = without_password(SCHEME + database.partition("://")[2])
+    with open_connection(parse_dsn(url, own=OPTIONS, password=password)) as connection:
+        apply(connection, schema.PART, schema.STEPS)
+        apply(connection, store.PART, store.STEPS)
+        grant(connection, grants)
