@@ -11,7 +11,7 @@ Names are imported on first use, so that ``import landed`` is fast.
 from typing import TYPE_CHECKING
 
 from landed._internal.exports import import_on_use
-from landed._internal.version import __version__ as __version__  # noqa: PLC0414  # a re-export
+from landed._internal.version import __version__ as __version__
 
 if TYPE_CHECKING:
     from landed._internal.errors import (

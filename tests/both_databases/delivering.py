@@ -21,7 +21,7 @@ from sqlalchemy.pool import NullPool
 
 from landed import Landed, ReceivedEvent
 from landed._internal.instrumentation import EventCallback, ignore_event
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.db.tables import metadata
 from landed.inbox.asgi import WebhookApp
 from landed.inbox.receiver import Receiver, ReceiverLimits

@@ -16,7 +16,7 @@ from uuid import UUID
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed._internal.sockets import client_context
 from landed.inbox.signatures import StandardScheme, sign
 from landed.log.limits import Limits

@@ -1,4 +1,4 @@
-"""An application without aggregates never loads the event log."""
+"""An application without aggregates never loads the event log, nor a provider that it does not use."""
 
 import subprocess
 import sys
@@ -29,6 +29,10 @@ def place() -> None:
 """
 SCRIPT = """
 import sys
+from landed import Landed
+
+assert not [name for name in sys.modules if name.startswith(("landed.ops", "landed.providers"))]
+
 from starlette.testclient import TestClient
 from landed.cli.app import run
 import shop
@@ -39,7 +43,8 @@ with TestClient(shop.app) as client:
     assert client.get("/landed/api/incidents").status_code == 200
 assert run(["worker", "shop:landed", "--once"]) == 0
 assert shop.thank.get_sync(1).state == "done"
-assert not [name for name in sys.modules if name.startswith("landed.log")]
+assert not [name for name in sys.modules if name.startswith(("landed.log", "landed.aggregates"))]
+assert not {"landed.providers.adyen", "landed.providers.brokers"} & sys.modules.keys()
 """
 
 

@@ -15,18 +15,13 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 
 import typer
 
+from landed._internal.addresses import ListenAddress, parse_address
 from landed._internal.config import ENVIRON, dev_token
 from landed._internal.errors import ConfigurationError
+from landed._internal.event_lines import LogFormat
 from landed._internal.process import on_stop_signal, run_coroutine
 from landed.cli.app import echo
-from landed.cli.options import (
-    AppArgument,
-    ListenAddress,
-    LogFormat,
-    import_target,
-    load_app,
-    parse_address,
-)
+from landed.cli.options import AppArgument, import_target, load_app
 
 if TYPE_CHECKING:
     from landed._internal.instrumentation import EventCallback

@@ -18,7 +18,7 @@ from urllib.parse import parse_qsl
 from landed._internal.clock import SystemClock
 from landed._internal.config import ENVIRON, prepare_error, unwrap_setting
 from landed._internal.errors import ConfigurationError
-from landed._internal.keys import SigningKey, check_secret
+from landed._internal.signing_keys import SigningKey, check_secret
 from landed.db.types import is_storable
 from landed.inbox import signatures
 from landed.inbox.classification import BODY_BYTES_MAX, Paths

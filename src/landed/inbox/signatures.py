@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 
 from landed._internal.errors import ConfigurationError, require_package
-from landed._internal.keys import SigningKey, check_secret
+from landed._internal.signing_keys import SigningKey, check_secret
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 
 TOKENS_MAX: Final = 16

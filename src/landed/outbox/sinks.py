@@ -24,7 +24,7 @@ from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import prepare_error, redacted
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
-from landed._internal.keys import SigningKey, check_secret
+from landed._internal.signing_keys import SigningKey, check_secret
 from landed.effects.transport import (
     BufferingTransport,
     ConnectionPools,

@@ -18,7 +18,7 @@ from landed._internal.config import ENVIRON, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, NotExactError, canonical_json
 from landed._internal.json_values import dump_model, is_model
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed._internal.tenants import scoped_order_key
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import (

@@ -11,7 +11,7 @@ from typing import Any, Final
 import msgspec
 
 from landed._internal.errors import ConfigurationError
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, text
 from landed.inbox.signatures import Authentication, HmacScheme, check_hmac_secret, unauthenticated

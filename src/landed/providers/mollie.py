@@ -7,7 +7,7 @@ import re
 from typing import Any, Final
 from urllib.parse import urlencode
 
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.inbox.events import RejectedDelivery, Verified
 from landed.inbox.provider import Headers, Provider, ProviderEvent, notice, parameter
 from landed.inbox.signatures import Authentication, HmacScheme, unauthenticated

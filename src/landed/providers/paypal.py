@@ -18,7 +18,7 @@ import httpx
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import require_package
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.db.engines import call_blocking
 from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us

@@ -11,7 +11,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError, require_package
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.effects.api import Api
 from landed.inbox import signatures
 from landed.inbox.events import QUERY, RejectedDelivery, Verified

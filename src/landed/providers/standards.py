@@ -7,7 +7,7 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.inbox import events as cloudevents
 from landed.inbox import signatures
 from landed.inbox.events import RejectedDelivery, Verified

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from landed._internal.errors import ConfigurationError
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.inbox.events import Verified
 from landed.inbox.signatures import StandardScheme, verify
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage

@@ -8,7 +8,7 @@ import pytest
 from landed.cli.app import run
 from landed.log import DeviceQueue
 from landed.log.ids import AggregateKey
-from landed.log.offline.models import QueueLimits, Run
+from landed.log.offline.models import Run
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.real_loop
 
 @pytest.fixture
 def store(tmp_path):
-    with DeviceQueue.open(tmp_path / "q.db", limits=QueueLimits(run_events_max=2)) as queue:
+    with DeviceQueue.open(tmp_path / "q.db", run_events_max=2) as queue:
         for value in (b"a", b"b", b"c"):
             queue.enqueue(KEY, 1, value)
     return tmp_path / "q.db"

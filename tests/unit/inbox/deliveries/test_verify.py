@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed._internal.errors import ConfigurationError
-from landed._internal.keys import SigningKey
+from landed._internal.signing_keys import SigningKey
 from landed.inbox.events import RejectedDelivery, Verified
 from landed.inbox.signatures import (
     TOKENS_MAX,
