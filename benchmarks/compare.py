@@ -1,6 +1,6 @@
 """Three example applications and their equivalents in other tools, each killed between its steps.
 
-    python -m benchmarks.compare                     prints the table of docs/concepts/compared.md; about 15 minutes
+    python -m benchmarks.compare                     prints the table of docs/compared.md; about 15 minutes
     python -m benchmarks.compare order card/dbos     some of it
 
 Every application runs on PostgreSQL behind a proxy that sees when one of its writes is committed, and kills it

@@ -1,4 +1,4 @@
-"""A Django shop that refunds orders which were paid after they expired. See docs/guides/django.md.
+"""A Django shop that refunds orders which were paid after they expired. See docs/frameworks/django.md.
 
 export LANDED_DEV=1  # runs without Stripe's secrets
 python manage.py migrate && python manage.py createsuperuser

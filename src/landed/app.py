@@ -102,7 +102,7 @@ class Landed:
         retention: How long events, jobs, effects and publications are stored after their work has
             finished; at least 1 day, and 14 days by default. A worker then deletes them, and keeps a
             small marker that detects duplicates. Startup fails if a provider retries deliveries or
-            remembers idempotency keys for longer. See docs/guides/retention.md.
+            remembers idempotency keys for longer. See docs/operations/data.md.
         worker_engine: An engine for the same database, whose settings and pool size Landed uses for
             its own connections (worker, webhook intake, migrations, dashboard). By default Landed
             opens a separate pool with the settings of the engine in ``database``.
@@ -160,7 +160,7 @@ class Landed:
         The key is committed first, and nothing in the route behaves differently. A retry that reaches the
         decorator gets the first response, even an error. After an unhandled exception or a crash, every retry
         gets 500 ``outcome_unknown``, until an operator releases or resolves the key. So this recovers a lost
-        response, and never a failure. For that, use :meth:`run`. See docs/guides/once.md.
+        response, and never a failure. For that, use :meth:`run`. See docs/guides/requests.md.
 
         Args:
             function: A route of FastAPI, Flask, Django, DRF or django-ninja, sync or async.
@@ -365,7 +365,7 @@ class Landed:
            on every retry, and are lost if it raises. So put all the work in the function.
 
         With Django, there is no ``db``. The function is a ``def``, and runs in an ``atomic()`` block that
-        commits with your outermost one. See docs/guides/run.md.
+        commits with your outermost one. See docs/guides/requests.md.
 
         Args:
             function: An ``async def`` whose return value survives JSON as its annotated type, in 1 MiB.
@@ -532,7 +532,7 @@ class Landed:
         """Return a collector of Landed's metrics, for your own ``prometheus_client`` registry.
 
         Each scrape reads the database, and blocks for at most five seconds. All processes report the
-        same values. See docs/guides/monitoring.md.
+        same values. See docs/operations/monitoring.md.
 
         In an application that has only ``run``, this call also enables counting and the
         endpoints under ``/landed``, and makes Landed's other tables necessary. Call it at import time.

@@ -473,7 +473,7 @@ async def test_a_retention_that_is_too_short_for_a_provider_fails_at_startup(key
 
 def test_the_retention_guides_example_sets_one_period_for_work_and_stored_responses():
     sessions = sessionmaker(create_engine("sqlite://"))
-    page = Page("docs/guides/retention.md", Landed=Landed, sessions=sessions, timedelta=timedelta)
+    page = Page("docs/operations/data.md", Landed=Landed, sessions=sessions, timedelta=timedelta)
     page.run_sync("retention=timedelta")
     assert retention.policy_of(page["landed"].runtime.registry).age_us == 30 * DAY
     assert page["landed"]._key_store.response_ttl == timedelta(days=30)

@@ -1,7 +1,6 @@
 """The guides about routes, webhooks, jobs, effects and the outbox."""
 
 import json
-import ssl
 from datetime import UTC, date, datetime, timedelta
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
@@ -39,8 +38,8 @@ def record(requests: list[httpx.Request], *outcomes: httpx.Response | Exception)
 
 
 async def test_the_example_of_once_runs(shop):
-    page = Page("docs/guides/once.md", **shop.names, send_confirmation=(send := AsyncMock()))
-    await page.run("async def place")
+    page = Page("docs/guides/requests.md", **shop.names, send_confirmation=(send := AsyncMock()))
+    await page.run("send_confirmation")
     shop.landed = page["landed"]
     async with shop.harness():
         for _ in range(2):
@@ -51,10 +50,11 @@ async def test_the_example_of_once_runs(shop):
 
 async def test_the_examples_of_run_and_of_a_fence_run(shop):
     page = Page(
-        "docs/guides/run.md", **shop.names, Placed=NewOrder, save_plan=(save := AsyncMock())
+        "docs/guides/requests.md", **shop.names, Placed=NewOrder, save_plan=(save := AsyncMock())
     )
-    await page.run("async def place")
-    await page.run("async def set_plan")
+    await page.run("async def create_order")
+    page = Page("docs/guides/ordering.md", **page.names)
+    await page.run("landed.fence(")
     async with shop.database(), shop.sessions() as db:
         for _ in range(2):
             response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
@@ -97,17 +97,6 @@ async def test_the_examples_of_ordered_webhooks_and_of_a_hand_written_webhook_ro
         signed = await post(page["app"], "/hooks/stripe", content=body, headers=headers)
         forged = await post(page["app"], "/hooks/stripe", content=f"{body} ", headers=headers)
     assert (signed.status_code, forged.status_code) == (200, 401)
-
-
-async def test_the_square_provider_example_receives_and_handles_a_webhook(shop, monkeypatch):
-    monkeypatch.setenv("SQUARE_URL", "https://shop.example/landed/square")
-    page = Page("docs/guides/providers.md", **shop.names)
-    page.placeholders[": ..."] = ": db.add(Order(id=event.object['id']))"
-    await page.run("Square()")
-    async with shop.harness() as running:
-        await running.receive(page["square"], "payment.updated", {"id": 7})
-        await running.settle()
-        assert await shop.column(Order.id) == [7]
 
 
 async def test_the_jobs_example_runs(shop):
@@ -158,7 +147,7 @@ async def test_the_examples_of_debouncing_a_job_and_of_enqueuing_jobs_in_bulk_ru
 async def test_the_examples_of_code_that_commits_run():
     engine, sent = create_engine("sqlite:///shop.sqlite"), []
     landed = Landed("shop", sessions := sessionmaker(engine))
-    page = Page("docs/guides/transactions.md", **IMPORTS, landed=landed, sessions=sessions)
+    page = Page("docs/guides/jobs.md", **IMPORTS, landed=landed, sessions=sessions)
 
     def write(db: Session, value: object) -> None:
         db.execute(text("INSERT INTO notes VALUES (:value)"), {"value": value})
@@ -184,7 +173,7 @@ async def test_the_schedules_example_runs(shop):
     @shop.landed.effect(key="{day}", on_unknown="incident")
     async def send_report(api, day: date): ...
 
-    page = Page("docs/guides/schedules.md", **shop.names, send_report=send_report)
+    page = Page("docs/guides/jobs.md", **shop.names, send_report=send_report)
     await page.run("async def close_day")
     async with shop.harness(now=datetime(2030, 1, 1, 1, tzinfo=UTC)) as running:
         await running.settle(after=timedelta(hours=1))
@@ -297,16 +286,6 @@ async def test_the_lookup_example_resolves_a_lost_response(shop):
     assert ([one.method for one in sent], states) == (["PUT", "GET", "PUT"], ["confirmed"] * 2)
 
 
-async def test_the_max_event_age_example_rejects_an_old_event(shop):
-    page = Page("docs/guides/retention.md", **shop.names)
-    await page.run("max_event_age=")
-    body = b'{"id": "evt_1", "type": "paid", "created": 1000, "data": {"object": {}}}'
-    async with shop.database():
-        response = await page["stripe"].receive(page["stripe"].provider.signature(body, "1"), body)
-        await shop.landed.close()
-    assert json.loads(response.body)["code"] == "beyond_retention"
-
-
 async def test_the_outbox_example_runs(shop):
     page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
     install(shop.landed, page["app"])
@@ -340,18 +319,15 @@ async def test_the_broker_examples_run(shop):
 async def test_the_broker_guides_option_examples_are_accepted_at_startup(shop, monkeypatch):
     for name in ("ORDERS_URL", "AUDIT_URL"):
         monkeypatch.setenv(name, "kafka+tls://127.0.0.1:9/orders")
-    page = Page("docs/guides/brokers.md", context=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
-    await page.run('"ssl_context"', landed=(first := Landed("shop", shop.sessions)))
-    await page.run('landed.inbox("audit"', landed=(second := Landed("shop", shop.sessions)))
+    await Page("docs/guides/brokers.md", landed=shop.landed).run('landed.inbox("audit"')
     async with shop.database():
-        for landed in (first, second):
-            await landed.start()
-            await landed.close()
+        await shop.landed.start()
+        await shop.landed.close()
 
 
 async def test_the_worker_pool_example_runs(shop):
-    page = Page("docs/guides/database.md", **shop.names, url=shop.engine.url)
-    await page.run("worker_engine=")
+    page = Page("docs/operations/database.md", **shop.names, url=shop.engine.url)
+    await page.run("pool_size=3")
     async with shop.database():
         await page["landed"].start()
         assert page["landed"].runtime.engine.pool.size() == 3
@@ -360,7 +336,10 @@ async def test_the_worker_pool_example_runs(shop):
 
 async def test_the_connection_pooler_example_runs(postgres_cluster, postgres_url):
     page = Page(
-        "docs/guides/database.md", **IMPORTS, create_engine=create_engine, sessionmaker=sessionmaker
+        "docs/operations/database.md",
+        **IMPORTS,
+        create_engine=create_engine,
+        sessionmaker=sessionmaker,
     )
     page.placeholders["://..."] = "://" + postgres_url.partition("://")[2]
     await page.run("prepare_threshold")

@@ -2,10 +2,11 @@
 
 import asyncio
 import re
+import runpy
 import sqlite3
 import sys
 from collections.abc import Mapping
-from contextlib import aclosing, closing
+from contextlib import closing
 from pathlib import Path
 from uuid import UUID, uuid4
 
@@ -16,20 +17,21 @@ from fastapi import FastAPI
 import landed.log
 from landed import Key, Landed, aggregates
 from landed.aggregates import Store
-from landed.fastapi import install
 from landed.log import (
     AggregateKey,
     Delete,
     DeletePart,
+    DeviceQueue,
     Event,
     NewEvent,
     Read,
     RetryPolicy,
     Write,
+    connect,
     fingerprint,
 )
 from tests.both_databases.aggregates.shop import Card, Redeemed, Shop, evolve_card, redeem
-from tests.docs.shop import IMPORTS, Redemption
+from tests.docs.shop import Redemption
 from tests.support import forked
 from tests.support.pages import ROOT, Page
 
@@ -53,18 +55,17 @@ async def stored_values(log) -> list[bytes]:
 
 
 async def test_the_aggregates_examples_run():
-    page = Page("docs/guides/aggregates.md", FastAPI=FastAPI, connect=landed.log.connect)
-    page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
+    page = Page("docs/log/aggregates.md", FastAPI=FastAPI, connect=landed.log.connect)
     await page.run("class Card")
     await page.run("import-7/3")
     assert (page["before"].state.cents, len(page["events"])) == (5000, 2)
     await page.run("def transfer")
     assert (page["payer"].state.cents, page["payee"].state.cents) == (4400, 100)
     await page["landed"].close()
-    await asyncio.to_thread(  # see Page
-        lambda: page.run_sync("DeviceQueue.open(", DeviceQueue=landed.log.DeviceQueue)
-    )
     await page.run("def post_redeem")
+    page = Page("docs/log/offline.md", **page.names)
+    page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
+    await asyncio.to_thread(lambda: page.run_sync("DeviceQueue.open(", DeviceQueue=DeviceQueue))
     transport = httpx.ASGITransport(page["app"])
     async with httpx.AsyncClient(transport=transport, base_url="http://x") as http:
         response = await http.post("/cards/gift-1/redeem?cents=1", headers={"Idempotency-Key": "1"})
@@ -73,12 +74,8 @@ async def test_the_aggregates_examples_run():
 
 
 async def test_the_unique_values_example_runs():
-    accounts, app = Landed("accounts", caller="anonymous"), FastAPI()
-    install(accounts, app)
-    names = {"landed": accounts, "app": app, "store": Store(accounts, "memory:")}
-    page = Page("docs/guides/unique-values.md", **IMPORTS | AGGREGATE_IMPORTS | names)
-    await page.run("class Account")
-    await page.run("class Claim")
+    example = runpy.run_path(str(ROOT / "examples/unique_email.py"))
+    accounts, app = example["landed"], example["app"]
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://x") as http:
 
         async def send(url: str, method: str = "POST", key: str = "") -> httpx.Response:
@@ -102,7 +99,7 @@ async def test_the_example_of_aggregate_event_handlers_runs(shop):
     store = Store(shop.landed)
     cards = store.aggregate("card", Card(), evolve_card)
     names = {"store": store, "cards": cards, "Redeemed": Redeemed, "send_receipt": send_receipt}
-    page = Page("docs/guides/aggregates.md", **shop.names | AGGREGATE_IMPORTS | names)
+    page = Page("docs/log/projections.md", **shop.names | AGGREGATE_IMPORTS | names)
     await page.run("async def record_redemption")
     async with shop.database():
         await shop.landed.start()
@@ -116,7 +113,7 @@ async def test_the_example_of_an_upcast_runs():
     old = Shop("sqlite:///log.sqlite")
     await old.store.execute(old.cards["gift-1"], redeem, 0, key=Key.shared("1"))
     await old.landed.close()
-    page = Page("docs/guides/evolving-events.md", **AGGREGATE_IMPORTS)
+    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS)
     await page.run("def cents_to_amount")
     spent, new = page["Spent"], Landed("shop")
 
@@ -130,42 +127,17 @@ async def test_the_example_of_an_upcast_runs():
 
 async def test_the_log_server_url_example_runs():
     """Nothing connects here. The server's own tests cover TLS and keys."""
-    page = Page("docs/guides/network.md", Store=Store, landed=Landed("shop"))
+    page = Page("docs/log/storage.md", Store=Store, landed=Landed("shop"))
     await page.run("landed+tls://")
     await page["landed"].close()
 
 
-async def test_the_example_of_watching_the_log_for_events_runs():
-    page = Page("docs/guides/engines.md", key=KEY)
-    page.placeholders["    ..."] = "    break"
-    async with await landed.log.connect("memory:") as log:
-        await append(log, 19)
-        await page.run("log.watch(", log=log)
-    assert page["batch"].version == 18
-
-
-async def test_the_examples_of_changing_a_log_by_hand_and_following_its_feed_run(capsys):
-    page = Page("docs/guides/engines.md", key=KEY)
-    page.placeholders["after = changes.next_after"] = "break"
-    async with await landed.log.connect("sqlite:///log.db") as log:
-        await append(log, 3)
-    await page.run("log.trim(")
-    async with await landed.log.connect("sqlite:///log.db") as log:
-        details = await log.details(KEY)
-        await page.run("log.feed(", log=log)
-    assert details.is_deleted
-    assert capsys.readouterr().out.endswith(f"{KEY} DELETED\n")
-
-
-async def test_the_statements_that_query_check_and_back_up_a_sqlite_log_run(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    text = (ROOT / "docs/guides/engines.md").read_text("utf-8")
-    query, check, back_up = re.findall(r"```sql\n(.*?)```", text, re.DOTALL)
+async def test_the_statement_that_backs_up_a_sqlite_log_runs():
+    text = (ROOT / "docs/log/storage.md").read_text("utf-8")
+    (back_up,) = re.findall(r"```sql\n(.*?)```", text, re.DOTALL)
     async with await landed.log.connect("sqlite:///log.db") as log:
         await append(log, 3)
         with closing(sqlite3.connect("log.db")) as db:
-            assert [row[:2] for row in db.execute(query)] == [(KEY.id.hex.upper(), 3)]
-            assert db.execute(check).fetchall() == [("ok",)]
             db.execute(back_up)
         original = await log.info()
     async with await landed.log.connect("sqlite:///backup.db") as backup:
@@ -178,7 +150,7 @@ async def stock_page(log) -> Page:
         return fingerprint("change", ("type", type_major), ("item", id), ("count", count))
 
     names = {name: getattr(landed.log, name) for name in landed.log.__all__}
-    page = Page("docs/guides/more-control.md", **names, SIGNS={1: 1}, log=log, key=KEY)
+    page = Page("docs/log/writes.md", **names, SIGNS={1: 1}, log=log, key=KEY)
     await page.run(
         "class Stock", count_of=lambda one: int(one.value), change_fingerprint=change_fingerprint
     )
@@ -200,13 +172,10 @@ async def test_the_example_of_running_a_command_directly_on_the_event_log_stores
         assert await stored_values(log) == [b"3"]
 
 
-async def test_the_example_of_a_log_and_a_projection_on_postgres_runs(postgres_url):
-    page = Page("docs/guides/postgres.md")
-    page.placeholders["postgresql://app@db1,db2/shop"] = postgres_url
-    await page.run("await connect(")
-    async with page["log"] as log:
+async def test_the_example_of_a_shared_state_on_postgres_runs(postgres_url):
+    async with await connect(postgres_url) as log:
         names = (await stock_page(log)).names
-        page = Page("docs/guides/shared-state.md", **names, policy=RetryPolicy())
+        page = Page("docs/log/writes.md", **names, policy=RetryPolicy())
         page.placeholders["postgresql://app@db/shop"] = postgres_url
         page.placeholders["policy=policy)"] = "policy=policy); found = await loop.read_state(key)"
         await page.run("PostgresProjection(")
@@ -214,7 +183,7 @@ async def test_the_example_of_a_log_and_a_projection_on_postgres_runs(postgres_u
 
 
 def test_the_example_of_a_projection_into_application_tables_runs():
-    page = Page("docs/guides/projections.md")
+    page = Page("docs/log/projections.md")
     Path("cards.py").write_text(page.source("store.projection("))
     rebuild = "-m landed projection rebuild balances --app cards:landed --yes"
     for arguments, shown in (
@@ -226,16 +195,14 @@ def test_the_example_of_a_projection_into_application_tables_runs():
         assert done.stdout == f"{shown}\n", done.stderr
 
 
-def test_the_offline_queue_example_runs():
-    page = Page("docs/guides/offline.md", landed=landed, key=KEY, text="a kingfisher")
-    page.placeholders["landed://log.example:10000"] = "sqlite:///log.sqlite"
-    page.run_sync("DeviceQueue.open(")
-    with page["queue"] as queue:
+def test_the_example_of_saving_an_event_with_a_row_stores_both():
+    page = Page("docs/log/offline.md", key=KEY, text="a kingfisher")
+    with DeviceQueue.open("field-notes.db") as queue:
         queue.save(lambda tx: tx.execute("CREATE TABLE notes (seq, text)"))
-        page.run_sync("def save_note")
-        assert len(queue.pending()) == 2
-        page.run_sync("queue.sync(")
-        assert not queue.pending()
+        page.run_sync("def save_note", queue=queue)
+        assert len(queue.pending()) == 1
+    with closing(sqlite3.connect("field-notes.db")) as db:
+        assert db.execute("SELECT * FROM notes").fetchall() == [(1, "a kingfisher")]
 
 
 def test_the_example_of_abandoning_a_rejected_event_unblocks_its_aggregate(capsys):
@@ -245,37 +212,10 @@ def test_the_example_of_abandoning_a_rejected_event_unblocks_its_aggregate(capsy
         await log.delete(Delete(CLIENT, (DeletePart(KEY, 1, False, False),)))
         return log
 
-    page = Page("docs/guides/offline.md")
+    page = Page("docs/log/offline.md")
     with landed.log.DeviceQueue.open("field-notes.db") as queue:
         queue.enqueue(KEY, 1, b"a heron")
         queue.sync(open_log_with_deleted_aggregate, timeout_s=60)
         page.run_sync("queue.abandon(", queue=queue)
         assert (queue.status().abandoned, queue.status().blocked) == (1, ())
     assert capsys.readouterr().out.startswith(str(KEY))
-
-
-async def test_the_example_of_syncing_an_offline_queue_continuously_delivers_a_queued_event():
-    page = Page("docs/guides/offline.md", asyncio=asyncio)
-    async with (
-        await landed.log.connect("memory:") as log,
-        await landed.log.AsyncQueue.open("q.db") as queue,
-    ):
-        await queue.enqueue(KEY, 1, b"a heron")
-        await page.run("sync_forever", queue=queue, log=log)
-        async with aclosing(log.watch(KEY, after=0)) as batches:
-            assert (await anext(batches)).events[0].value == b"a heron"
-        page["syncing"].cancel()
-        await asyncio.wait([page["syncing"]])
-
-
-async def test_the_offline_guides_examples_of_choosing_a_client_sequence_run():
-    class Row(dict):
-        id = 4
-
-    names = {name: getattr(landed.log, name) for name in landed.log.__all__}
-    page = Page("docs/guides/offline.md", **names, row=Row(client_seq=4), key=KEY)
-    page.placeholders["await Sequence.from_stream"] = "sequence = await Sequence.from_stream"
-    async with await landed.log.connect("memory:") as log:
-        await append(log, 3)
-        await page.run("from_upstream(", log=log, client_id=CLIENT, event_id=UUID(int=5))
-    assert page["sequence"].number == 4

@@ -57,7 +57,7 @@ class Providers:
 async def test_the_saga_example_compensates_only_when_a_step_definitely_failed(
     shop, responses, state, executed
 ):
-    page, providers = Page("docs/guides/saga.md", **shop.names), Providers(**responses)
+    page, providers = Page("docs/guides/payments.md", **shop.names), Providers(**responses)
     await page.run("async def charged")
     async with shop.harness() as running:
         for name in ("reserve", "charge", "release"):
@@ -78,7 +78,7 @@ async def test_the_saga_example_completes_after_a_crash_at_every_crash_point(tmp
         plain.dispose()
         engines.append(create_async_engine(f"sqlite+aiosqlite:///{tmp_path}/{run}.db"))
         sessions = async_sessionmaker(engines[-1])
-        page = Page("docs/guides/saga.md", **IMPORTS, landed=Landed("shop", sessions))
+        page = Page("docs/guides/payments.md", **IMPORTS, landed=Landed("shop", sessions))
         page.run_sync("async def charged")
         for name in ("warehouse", "bank"):
             page[name].transport = httpx.MockTransport(providers[run])
@@ -108,7 +108,7 @@ async def test_the_outgoing_webhooks_example_signs_requests_and_deactivates_an_e
         pass
 
     names = {"Base": Own, "Mapped": Mapped, "mapped_column": mapped_column}
-    page = Page("docs/guides/customer-webhooks.md", **shop.names, **names)
+    page = Page("docs/guides/outbox.md", **shop.names, **names)
     page.placeholders["hours=12"] = "minutes=10"
     await page.run("class Endpoint")
     await page.run("async def send_webhook")

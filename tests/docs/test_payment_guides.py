@@ -1,16 +1,14 @@
-"""The guides to payment providers and other senders, and the tombstone handler of the broker guide."""
+"""The guides to payment providers and other senders."""
 
 import json
 import os
 from datetime import timedelta
-from types import SimpleNamespace
 
 import httpx
 import pytest
 
 from landed import Api, Rejected
-from landed.providers import Svix
-from tests.docs.shop import Item, Order
+from tests.docs.shop import Order
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
@@ -113,22 +111,8 @@ async def test_the_mollie_webhook_example_runs(shop, monkeypatch):
 
 
 async def test_the_examples_for_other_webhook_providers_run(shop):
-    page = Page("docs/guides/providers.md", **shop.names, json=json, Svix=Svix)
+    page = Page("docs/guides/webhooks.md", **shop.names, json=json)
     await page.run("change_notices=True", has_token=lambda *_: True)
-    await page.run("volatile=")
     first, second = (page["parcels"].provider.read({}, b'{"parcel": "P1"}')[0] for _ in range(2))
     assert (first.subject, second.subject, first.id == second.id) == ("P1", "P1", False)
     await shop.engine.dispose()
-
-
-async def test_the_example_handler_for_a_brokers_deletion_message_deletes_only_the_matching_row(
-    shop,
-):
-    orders = shop.landed.inbox("orders")
-    page = Page("docs/guides/brokers.md", **shop.names, orders=orders)
-    await page.run("async def removed")
-    async with shop.database(Item(sku="tea"), Item(sku="jam")):
-        for _ in range(2):
-            async with shop.sessions.begin() as db:
-                await page["removed"](SimpleNamespace(headers={":key": "tea"}), db)
-        assert await shop.column(Item.sku) == ["jam"]

@@ -18,18 +18,15 @@ from tests.support.pages import Page
 
 RECIPES = {
     # The module: the effect, its arguments, and its state after a 429.
-    "Adyen": ("pay", (), "unknown"),
     "resend": ("send_receipt", ("ann@example.org",), "retry"),
     "boto3": ("ship", (), "retry"),
     "twilio": ("text", ("+15550101",), "retry"),
-    "postmarker": ("welcome", ("ann@example.org",), "retry"),
     "openai": ("upload", ("{}",), "retry"),
     "slack_sdk": ("announce", (), "unknown"),
-    "sendgrid": ("remind", ("ann@example.org",), "unknown"),
     "braintree": ("sell", ("10.00",), "retry"),
     "grpc": ("transfer", (), "retry"),
 }
-HOSTS = ("api.resend.com", "sqs.eu-west-1.amazonaws.com", "api.twilio.com", "api.postmarkapp.com")
+HOSTS = ("api.resend.com", "sqs.eu-west-1.amazonaws.com", "api.twilio.com")
 
 
 def create_response(module, status):
@@ -40,10 +37,10 @@ def create_response(module, status):
     if module == "boto3" and status == 400:
         return 400, {"__type": "InvalidMessageContents"}
     if status == 200:
-        return 200, {"ok": True, "id": "1", "sid": "1", "ErrorCode": 0}
+        return 200, {"ok": True, "id": "1", "sid": "1"}
     error = "channel_not_found" if status == 400 else "failed"
-    body = {"ok": False, "error": error, "message": error, "Message": error, "name": error}
-    return status, {**body, "ErrorCode": 100, "statusCode": status}
+    body = {"ok": False, "error": error, "message": error, "name": error}
+    return status, {**body, "statusCode": status}
 
 
 def open_channel(grpc, stack, receive):
@@ -69,9 +66,6 @@ async def run_recipe(module, landed, url, stack, receive):
     page = Page("docs/guides/vendor-sdks.md", landed=landed, **names)
     page.placeholders = {f"https://{host}": url for host in (*HOSTS, "api.openai.com")}
     match module:
-        case "Adyen":
-            await page.run("import Adyen")
-            page["adyen"].checkout.payments_api.baseUrl = url
         case "resend":
             await page.run("import resend")
             sdk.api_url = url
@@ -80,17 +74,11 @@ async def run_recipe(module, landed, url, stack, receive):
         case "twilio":
             await page.run("from twilio.rest")
             page["sms"].api.base_url = url
-        case "postmarker":
-            await page.run("from postmarker")
-            page["mail"].root_api_url = url
         case "openai":
             await page.run("from openai")
         case "slack_sdk":
             await page.run("from slack_sdk import")
             page["slack"].base_url = f"{url}/"
-        case "sendgrid":
-            await page.run("from sendgrid")
-            page["sendgrid"].client.host = url
         case "braintree":
             place = sdk.Environment("local", "127.0.0.1", str(httpx.URL(url).port), "", False, None)
             await page.run("import braintree", ENVIRONMENT=place, PUBLIC_KEY="public")
@@ -127,7 +115,7 @@ async def test_each_vendor_sdk_example_maps_provider_responses_to_the_right_effe
             await shop.landed.close()
     assert states == {200: "confirmed", 400: "rejected", 429: when_limited, LOST: "unknown"}
     assert len(keys[200]) == len(keys[400]) == 1
-    if module in ("Adyen", "resend"):
+    if module == "resend":
         assert len({key for sent in keys.values() for key in sent if key}) == 4
     if module in ("braintree", "grpc"):
         assert len(keys[LOST]) == 1

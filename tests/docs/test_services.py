@@ -1,4 +1,4 @@
-"""The guides about SQS and Sentry, with the real SDKs against local servers."""
+"""The example for SQS and the guide to Sentry, with the real SDKs against local servers."""
 
 import asyncio
 import gzip
@@ -15,7 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 
 from landed.outbox import OutgoingMessage
 from tests.docs.shop import Order
-from tests.support.pages import Page
+from tests.support.pages import ROOT, Page
 
 pytestmark = pytest.mark.real_loop
 
@@ -35,12 +35,12 @@ def aws(monkeypatch):
     server._server.server_close()
 
 
-def load_sqs(*, batch=10, **names):
-    page = Page("docs/guides/sqs.md", **names)
-    page.placeholders["WaitTimeSeconds=5"] = "WaitTimeSeconds=0"
-    page.placeholders["Messages=10"] = f"Messages={batch}"
-    page.run_sync("class SqsReader")
-    return page
+def load_sqs(*, batch=10):
+    """Run ``examples/sqs.py`` without its long poll, and return its names."""
+    source = (ROOT / "examples/sqs.py").read_text("utf-8")
+    source = source.replace("WaitTimeSeconds=5", "WaitTimeSeconds=0")
+    exec(source.replace("Messages=10", f"Messages={batch}"), names := {})
+    return names
 
 
 def create_queue(sqs, name):
@@ -50,12 +50,13 @@ def create_queue(sqs, name):
 
 @pytest.mark.usefixtures("aws")
 async def test_a_message_passes_through_sqs_and_is_handled_once(shop):
-    page = load_sqs(**shop.names)
-    sqs, handled, is_done = page["sqs"], [], asyncio.Event()
+    example = load_sqs()
+    sqs, handled, is_done = example["sqs"], [], asyncio.Event()
     url = create_queue(sqs, "orders")
-    await page.run('landed.inbox("orders"', ORDERS_QUEUE_URL=url, STOCK_QUEUE_URL=url)
+    orders = shop.landed.inbox("orders", example["SqsReader"](url))
+    stock = shop.landed.outbox("stock", example["SqsSink"](url))
 
-    @page["orders"].on("order.placed")
+    @orders.on("order.placed")
     async def placed(event, db: AsyncSession) -> None:
         handled.append(event.data["order"])
         db.add(Order(id=event.data["order"]))
@@ -73,10 +74,10 @@ async def test_a_message_passes_through_sqs_and_is_handled_once(shop):
     async with shop.database(), shop.landed.lifespan():
         for order in (2, 3):
             async with shop.sessions.begin() as db:
-                await page["stock"].publish(db, "order.placed", {"order": order}, key="tea")
+                await stock.publish(db, "order.placed", {"order": order}, key="tea")
         await asyncio.wait_for(is_done.wait(), 60)
     assert handled == [1, 2, 3]
-    assert page["SqsSink"](f"{url}-missing").send(first).kind == "unavailable"
+    assert example["SqsSink"](f"{url}-missing").send(first).kind == "unavailable"
     sqs.close()
 
 
@@ -145,7 +146,7 @@ def test_failures_and_incidents_of_a_worker_reach_sentry(tmp_path):
             self.send_response(200)
             self.end_headers()
 
-    page = Page("docs/guides/monitoring.md")
+    page = Page("docs/operations/monitoring.md")
     setup = page.source("sentry_sdk.init").replace("else 0.1", "else 1.0")
     (tmp_path / "shop.py").write_text(APPLICATION.replace("SETUP", setup))
     with ThreadingHTTPServer(("127.0.0.1", 0), Sentry) as server:

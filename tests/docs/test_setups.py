@@ -24,7 +24,7 @@ from tests.docs.shop import IMPORTS, Base, Order, post
 from tests.support.pages import Page
 
 pytestmark = pytest.mark.real_loop
-SETUPS = "docs/guides/application-setups.md"
+SETUPS = "docs/frameworks/fastapi.md"
 KEY = {"Idempotency-Key": "1"}
 NAMES = {
     value.__name__: value
@@ -108,7 +108,7 @@ async def test_the_dependency_injection_example_runs(shop):
 
 
 async def test_guest_users_have_separate_idempotency_keys_that_survive_a_login(shop):
-    page = Page(SETUPS, **shop.names | NAMES, app=create_app(shop))
+    page = Page("docs/guides/requests.md", **shop.names | NAMES, app=create_app(shop))
     await page.run("async def check_out")
     ann, bob = (f"basket={UUID(int=number)}" for number in (1, 2))
     async with shop.database():
@@ -124,7 +124,7 @@ def test_the_serverless_example_runs(postgres_cluster, postgres_url, monkeypatch
     url = make_url(postgres_url).set(drivername="postgresql+psycopg").render_as_string(False)
     monkeypatch.setenv("DATABASE_URL", url)
     assert run(["migrate", "--database", url]) == 0
-    page = Page("docs/guides/serverless.md", **IMPORTS, **NAMES, NullPool=NullPool)
+    page = Page("docs/operations/database.md", **IMPORTS, **NAMES, NullPool=NullPool)
     page.run_sync("worker=False", create_engine=create_engine, sessionmaker=sessionmaker)
     app, landed, engine = page["app"], page["landed"], page["engine"]
     Base.metadata.create_all(engine)

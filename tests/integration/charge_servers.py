@@ -1,4 +1,4 @@
-"""One shop in each framework, with the route of docs/guides/charge.md.
+"""One shop in each framework, with the route of docs/guides/payments.md.
 
 argv: framework, database URL, the bank's URL, and a listening socket's number or ``worker``.
 

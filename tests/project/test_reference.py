@@ -31,7 +31,7 @@ def first_cells(page: str) -> set[str]:
     return {name for cell in cells for name in re.findall(r"`(\w+)`", cell)}
 
 
-def test_every_public_module_has_an_api_reference_page() -> None:
+def test_every_public_module_is_in_the_api_reference() -> None:
     assert set(reference.public_modules()) == set(PUBLIC_MODULES)
 
 
@@ -51,7 +51,7 @@ def test_the_errors_page_lists_exactly_the_error_codes_that_the_code_returns() -
 
 def test_the_metrics_page_lists_every_metric() -> None:
     assert {line.partition("(")[0] for line in snapshot("Metrics")} <= first_cells(
-        generated("metrics.md")
+        generated("../operations/monitoring.md")
     )
 
 
@@ -78,7 +78,7 @@ def test_the_effect_state_diagram_shows_exactly_the_transitions_that_the_worker_
 def test_each_entry_on_the_requirements_page_names_an_existing_public_api_and_an_existing_test() -> (
     None
 ):
-    page = ROOT / "docs/reference/requirements.md"
+    page = ROOT / "docs/development/requirements.md"
     public = {re.match(r"[\w.]+", line)[0] for line in snapshot("Python names")}
     public |= {path for path, _ in reference.walk_commands()}
     entries = re.findall(r"^- .*(?:\n  .*)*", page.read_text("utf-8"), re.MULTILINE)

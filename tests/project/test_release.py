@@ -40,7 +40,7 @@ def test_each_install_hint_names_a_package_that_its_optional_extra_installs():
 
 
 def test_the_installation_page_lists_each_extra_with_its_requirements():
-    page = (ROOT / "docs/installation.md").read_text()
+    page = (ROOT / "docs/frameworks/index.md").read_text()
     rows = re.findall(r"^\| `(\w+)` \|[^|]+\|(.*)\|$", page, re.MULTILINE)
     declared = {name: [text.partition(";")[0] for text in EXTRAS[name]] for name in EXTRAS}
     assert {name: re.findall("`(.+?)`", adds) for name, adds in rows} == {**declared, "all": []}

@@ -28,7 +28,7 @@ STANDARD_TERMS = {
 }
 PAGES = [
     *ROOT.glob("*.md"),
-    *(ROOT / "docs/guides").glob("*.md"),
+    *(page for page in (ROOT / "docs").rglob("*.md") if "development" not in page.parts),
     *(ROOT / "docs/development/rules").glob("*.md"),
 ]
 SOURCES = [*(ROOT / "src").rglob("*.py"), *(ROOT / "examples").rglob("*.py")]

@@ -51,7 +51,7 @@ def test_every_internal_link_on_the_docs_site_leads_to_an_existing_file_and_anch
 
 
 def test_the_docs_site_documents_every_public_python_name_and_cli_command() -> None:
-    documented = set().union(*map(anchors, (SITE / "reference/api").glob("*.html")))
+    documented = anchors(SITE / "log/api.html").union(*map(anchors, SITE.glob("reference/*.html")))
     names = [
         line.partition("(")[0] for line in snapshot("Python names") if " = landed." not in line
     ]
@@ -128,7 +128,7 @@ def test_user_documentation_pages_fit_a_phone_screen_without_horizontal_scrollin
 @pytest.mark.parametrize("system", ["light", "dark"])
 def test_a_docs_diagram_follows_the_selected_light_or_dark_theme(tab, system: str) -> None:
     tab.emulate_media(color_scheme=system)
-    tab.goto((SITE / "reference/effect-states.html").as_uri())
+    tab.goto((SITE / "reference/outcomes.html").as_uri())
     image, seen = tab.locator("article img"), {}
     for theme in ("light", "dark"):
         tab.evaluate("theme => document.body.dataset.theme = theme", theme)

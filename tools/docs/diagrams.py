@@ -269,7 +269,7 @@ def draw_transactions() -> str:
 
 # --- The tables
 
-TABLES_PAGE = IMAGES.parent / "reference/tables.md"
+TABLES_PAGE = IMAGES.parent / "development/tables.md"
 TOPICS = {  # the left and top of each box, and its style
     "Requests": (20, 20, "blue"),
     "Inbox": (20, 126, "blue"),

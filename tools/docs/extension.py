@@ -23,10 +23,12 @@ INTERNAL_ARGUMENTS = ("runtime", "intake", "recorder", "inner", "store", "sql", 
 
 def expand_markers(_app: Sphinx, docname: str, source: list[str]) -> None:
     source[0] = reference.expand(source[0])
-    if docname == "reference/requirements":
+    if docname == "development/requirements":
         source[0] = re.sub(r"`landed\.[\w.]+`", r"{py:obj}\g<0>", source[0])
         source[0] = re.sub(
-            r"`(landed [a-z -]+)`", lambda m: reference.link_command(m[1]), source[0]
+            r"`(landed [a-z -]+)`",
+            lambda m: reference.link_command(m[1], "../reference/"),
+            source[0],
         )
 
 

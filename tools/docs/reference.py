@@ -8,6 +8,7 @@ from __future__ import annotations
 import inspect
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -22,7 +23,7 @@ from landed.log.protocol.messages import Failure, Operation
 from landed.ops import incident_text
 
 MARKER = re.compile(r"<!-- generated: (\S+) ?(\S*) -->")
-API_PAGES = Path(__file__).parents[2] / "docs/reference/api"
+DOCS = Path(__file__).parents[2] / "docs"
 HINT = re.compile(r"^> .*`make docs`.*\n", re.MULTILINE)  # for readers of the Markdown file
 
 
@@ -60,11 +61,12 @@ def summary(value: object) -> str:
 # --- Python API
 
 
+@cache
 def public_modules() -> list[str]:
-    """Return the modules that have a page, with the shortest name first."""
-    return sorted(
-        (page.stem for page in API_PAGES.glob("*.md")), key=lambda name: (len(name), name)
-    )
+    """Return the modules that a page documents, with the shortest name first."""
+    markers = (MARKER.findall(page.read_text("utf-8")) for page in DOCS.rglob("*.md"))
+    names = [name for found in markers for generator, name in found if generator == "api"]
+    return sorted(names, key=lambda name: (len(name), name))
 
 
 def exports(module: str) -> dict[str, Any]:
@@ -99,10 +101,10 @@ def api(module: str) -> str:
     parts = [f"```{{eval-rst}}\n.. automodule:: {module}\n```"]
     for title, directives in sections.items():
         if directives:
-            parts += [f"## {title}", "```{eval-rst}\n" + "\n\n".join(directives) + "\n```"]
+            parts += [f"### {title}", "```{eval-rst}\n" + "\n\n".join(directives) + "\n```"]
     if related := [class_directive(*item, names) for item in related_types(module).items()]:
         parts += [
-            "## Related types",
+            "### Related types",
             "Landed returns these, you implement them without inheriting, or you catch them by a base class.",
             "```{eval-rst}\n" + "\n\n".join(related) + "\n```",
         ]
@@ -118,15 +120,6 @@ def class_directive(name: str, value: type, names: dict[Any, str]) -> str:
         f"   :inherited-members: {', '.join(base.__name__ for base in foreign)}"
         + ("\n   :show-inheritance:" if is_error or set(foreign) & set(names) else "")
     )
-
-
-def modules() -> str:
-    rows = [
-        (f"[`{name}`](api/{name}.md)", summary(import_module(name)))
-        for name in sorted(public_modules())
-    ]
-    toctree = "\n".join(f"api/{name}" for name in sorted(public_modules()))
-    return table(("Module", "Contents"), rows) + f"\n\n```{{toctree}}\n:hidden:\n\n{toctree}\n```"
 
 
 def exceptions() -> str:
@@ -151,8 +144,8 @@ def walk_commands(command: Any = cli, path: str = "landed") -> Iterator[tuple[st
             yield from walk_commands(child, f"{path} {name}")
 
 
-def link_command(path: str) -> str:
-    return f"[`{path}`](cli.md#{path.replace(' ', '-')})"
+def link_command(path: str, folder: str = "") -> str:
+    return f"[`{path}`]({folder}cli.md#{path.replace(' ', '-')})"
 
 
 def commands() -> str:
@@ -287,7 +280,7 @@ def metrics(module: str) -> str:
 GENERATORS: dict[str, Callable[..., str]] = {
     function.__name__: function
     for function in (
-        *(api, modules, exceptions, commands, command_variables, constructor, incidents),
+        *(api, exceptions, commands, command_variables, constructor, incidents),
         *(quarantine_reasons, log_codes, metrics, effect_transitions_table),
     )
 }

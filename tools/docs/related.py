@@ -56,7 +56,7 @@ RELATED: Final = {
         "landed.testing.boundaries": ("Boundary", "BoundaryError"),
     },
 }
-"""The names in each module, by the public module on whose page they appear."""
+"""The names in each module, by the public module with which they appear."""
 
 
 def related_types(page: str) -> dict[str, type]:

@@ -1,4 +1,4 @@
-"""Charge a card, and tell the customer whether it worked. See docs/guides/charge.md."""
+"""Charge a card, and tell the customer whether it worked. See docs/guides/payments.md."""
 
 from django.contrib.auth.decorators import login_required
 from django.db import transaction

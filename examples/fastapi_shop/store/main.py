@@ -1,4 +1,4 @@
-"""A FastAPI shop to which Landed was added. See docs/start/fastapi.md.
+"""A FastAPI shop to which Landed was added. See docs/frameworks/fastapi.md.
 
 landed dev store.main:app
 """

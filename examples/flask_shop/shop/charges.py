@@ -1,4 +1,4 @@
-"""Charge a card, and tell the customer whether it worked. See docs/guides/charge.md."""
+"""Charge a card, and tell the customer whether it worked. See docs/guides/payments.md."""
 
 from flask import Blueprint, request
 from flask_login import current_user, login_required

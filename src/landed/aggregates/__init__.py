@@ -1,6 +1,6 @@
 """Event-sourced aggregates: frozen events and states, a pure ``evolve``, and idempotent commands.
 
-Start with :class:`Store`. See docs/guides/aggregates.md.
+Start with :class:`Store`. See docs/log/aggregates.md.
 """
 
 from landed.aggregates.events import AggregateEvent

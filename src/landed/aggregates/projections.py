@@ -55,7 +55,7 @@ class TableProjection:
     """A read model: tables of your own that a worker fills from the events of aggregates.
 
     Events are applied in log order, and the cursor commits with your rows, so each event is applied
-    exactly once. Create it with ``Store.projection``. See docs/guides/projections.md.
+    exactly once. Create it with ``Store.projection``. See docs/log/projections.md.
     """
 
     def __init__(self, owner: Projections, definition: Definition) -> None:

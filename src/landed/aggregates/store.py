@@ -65,7 +65,7 @@ class EncodedEvent(NamedTuple):
 
 
 class Store:
-    """The aggregates of an application, which are stored in an event log. See docs/guides/aggregates.md.
+    """The aggregates of an application, which are stored in an event log. See docs/log/aggregates.md.
 
     Create one at import time. It opens the log on first use, and ``landed`` closes it. It works from any
     thread and event loop, and each method that does I/O has a blocking form whose name ends in ``_sync``.
@@ -411,7 +411,7 @@ class Store:
         reset: Callable[..., Any],
         timeout: timedelta | float | None = None,
     ) -> TableProjection:
-        """Create a read model, which a worker fills from the log. See docs/guides/projections.md.
+        """Create a read model, which a worker fills from the log. See docs/log/projections.md.
 
         Args:
             name: Identifies its cursor, so it must not change. 1 to 100 characters.
@@ -462,7 +462,7 @@ class Store:
         Experimental: this may change in any release.
 
         Mount it in FastAPI, as in ``app.mount("/offline", store.browser_sync(...))``. It serves its script
-        at ``/offline/queue.js``. Pages read through your own routes. See docs/guides/browser.md.
+        at ``/offline/queue.js``. Pages read through your own routes. See docs/log/offline.md.
 
         Args:
             key: Maps ``(user, name)``, where the page chooses ``name``, to the aggregate that stores the

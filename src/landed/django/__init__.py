@@ -1,4 +1,4 @@
-"""The Django integration. See docs/guides/django.md."""
+"""The Django integration. See docs/frameworks/django.md."""
 
 from landed.frameworks.django.middleware import AsgiMiddleware, Middleware
 

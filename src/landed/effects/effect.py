@@ -375,7 +375,7 @@ class Effect(Task[Result], Generic[P]):
         """Wait until a committed effect and its ``done`` functions have finished, and return the result.
 
         The wait holds no database connection. After ``timeout`` seconds, ``succeeded`` is ``None``
-        and the work continues. See docs/guides/charge.md.
+        and the work continues. See docs/guides/payments.md.
 
         Raises:
             ConfigurationError: A transaction is open, and would be held during the wait.

@@ -1,6 +1,6 @@
 """The outcome table, which classifies one attempt of an effect function.
 
-The row numbers in the comments are those of the table in docs/guides/effects.md.
+The row numbers in the comments are those of the table in docs/reference/outcomes.md.
 """
 
 from __future__ import annotations

@@ -94,7 +94,7 @@ def check_no_transaction(name: str) -> None:
     if is_open():
         raise ConfigurationError(
             f"{name} waits for another system, but Landed's transaction is open here. Wait in the "
-            "route, after `landed.run(...)` has returned. See docs/guides/charge.md."
+            "route, after `landed.run(...)` has returned. See docs/guides/payments.md."
         )
 
 

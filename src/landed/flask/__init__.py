@@ -1,4 +1,4 @@
-"""The Flask integration. See docs/guides/flask.md."""
+"""The Flask integration. See docs/frameworks/flask.md."""
 
 from landed.flask.routes import init_app
 

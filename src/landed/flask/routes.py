@@ -39,7 +39,7 @@ def init_app(
 
     This enables ``@landed.once``, serves the webhook endpoints and the dashboard, and adds the command
     ``flask landed``. It starts no worker, so run ``flask landed worker``. Secrets and settings
-    are read from ``app.config``, then from the environment. See docs/guides/flask.md.
+    are read from ``app.config``, then from the environment. See docs/frameworks/flask.md.
 
     Args:
         landed: Your ``Landed`` object.

@@ -25,7 +25,7 @@ from tests.support.pages import Page
 
 CHANGED = (
     "The tables differ from the stored SQL. Add a migration step and the SQL of a new version "
-    "(docs/guides/schema.md)."
+    "(docs/operations/database.md)."
 )
 
 
@@ -351,7 +351,7 @@ else:
 def test_the_alembic_revision_in_the_schema_guide_creates_the_same_schema_as_the_migrate_command(
     databases, is_offline, tmp_path
 ):
-    page = Page("docs/guides/schema.md")
+    page = Page("docs/operations/database.md")
     revision = page.source("def upgrade")
     if databases.cluster is None:
         role, revision = [], re.sub(r'.*"log".*\n|, role="shop"', "", revision)

@@ -16,7 +16,7 @@ from tests.both_databases.monitoring.shop import Shop
 from tests.both_databases.monitoring.test_metrics import on_sqlite, sessions_for
 from tests.support.pages import ROOT
 
-GUIDE = (ROOT / "docs/guides/monitoring.md").read_text()
+GUIDE = (ROOT / "docs/operations/monitoring.md").read_text()
 CASES = Path(__file__).with_name("alert_rules_test.yml")
 
 

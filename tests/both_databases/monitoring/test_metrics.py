@@ -203,7 +203,7 @@ async def test_an_attempt_that_misses_its_deadline_is_counted_once_as_unknown(ap
 
 def test_the_documentation_and_the_alert_rules_name_only_metrics_that_landed_exports():
     served = {metric.name for metric in (*metrics.CATALOG, *server_metrics.CATALOG)}
-    guides = [ROOT / "docs/guides/monitoring.md", ROOT / "src/landed/ops/alert_rules.yml"]
+    guides = [ROOT / "docs/operations/monitoring.md", ROOT / "src/landed/ops/alert_rules.yml"]
     named = {name for path in guides for name in re.findall(r"\blanded_\w+", path.read_text())}
     for path in [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]:
         named |= set(re.findall(r"\blanded_\w+(?:_total\b|_seconds\b|(?=\{))", path.read_text()))
@@ -274,7 +274,7 @@ async def test_the_prometheus_collector_works_for_an_application_with_only_idemp
     app_db,
 ):
     landed = Landed("tests", sessions_for(app_db.url), caller="anonymous")
-    page = Page("docs/guides/monitoring.md", landed=landed)
+    page = Page("docs/operations/monitoring.md", landed=landed)
     before = set(REGISTRY._collector_to_names)
     page.run_sync("REGISTRY.register")
     collectors = set(REGISTRY._collector_to_names) - before

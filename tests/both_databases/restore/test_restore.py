@@ -419,7 +419,7 @@ async def test_the_guides_stable_key_example_sends_the_same_idempotency_key_afte
         lambda request: keys.append(request.headers["idempotency-key"]) or httpx.Response(200)
     )
     shop = Shop(database.url, provider)
-    page = Page("docs/guides/restore.md", landed=shop.landed, payments=bank)
+    page = Page("docs/operations/restore.md", landed=shop.landed, payments=bank)
     page.run_sync("stable_key=True")
     async with shop:
         backup = database.back_up()

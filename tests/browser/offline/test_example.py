@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.browser.offline.devices import PATIENCE_S, ROOT, Shop, until
+from tests.browser.offline.devices import PATIENCE_S, Shop, until
 
 SENT = "everything is sent"
 
@@ -58,10 +58,3 @@ def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_ser
     expect(items).to_have_text(["bread"], timeout=PATIENCE_S * 1000)
     other.close()
     context.close()
-
-
-def test_the_browser_guide_contains_the_offline_examples_source_verbatim() -> None:
-    """Guards against a guide and an example that drift apart."""
-    guide = (ROOT / "docs/guides/browser.md").read_text()
-    for name in ("shopping_list.py", "shopping_list.html"):
-        assert (ROOT / "examples" / name).read_text() in guide

@@ -8,7 +8,7 @@ from landed.log.protocol import fields
 
 
 def test_the_protocol_page_lists_every_message_type():
-    page = (Path(__file__).parents[4] / "docs/reference/wire.md").read_text()
+    page = (Path(__file__).parents[4] / "docs/development/wire.md").read_text()
     spoken = {
         shape.name for name, shape in vars(fields).items() if name.endswith(("_REQUEST", "_ANSWER"))
     }
