@@ -82,7 +82,7 @@ def test_at_most_120_names_are_exported_and_each_from_one_module() -> None:
 
 
 def test_every_exception_that_the_documentation_names_is_in_the_reference() -> None:
-    assert {"PayloadMismatchError", "TenantError"} <= find_named_exceptions()
+    assert {"PayloadMismatchError", "BoundaryError"} <= find_named_exceptions()
     assert find_named_exceptions() - NAMES - {one.__name__ for one in RELATED} == set()
 
 

@@ -16,6 +16,7 @@ from sphinx.application import Sphinx
 from sphinx.environment import BuildEnvironment
 from sphinx.util.inspect import stringify_signature
 from tools.docs import reference
+from tools.docs.related import related_types
 
 INTERNAL_ARGUMENTS = ("runtime", "intake", "recorder", "inner", "store", "sql", "*args")
 """A class that takes one of these first is created by Landed, so its constructor is not shown."""
@@ -83,6 +84,14 @@ def unlink_builtins(_app: Sphinx, doctree: nodes.document) -> None:
             node.replace_self(nodes.inline("", name))
 
 
+def qualify_related_types(_app: Sphinx, doctree: nodes.document) -> None:
+    """Link a short name to its own module's related type. The log's ``Batch`` is not ``landed.Batch``."""
+    for node in doctree.findall(addnodes.pending_xref):
+        for name in related_types(node.get("py:module")):
+            if name.endswith(f".{node['reftarget']}"):
+                node["reftarget"] = name
+
+
 def resolve_name(
     app: Sphinx, env: BuildEnvironment, node: addnodes.pending_xref, text: nodes.Element
 ) -> nodes.Element | None:
@@ -111,4 +120,5 @@ def setup(app: Sphinx) -> None:
     app.connect("autodoc-process-docstring", adapt_docstring)
     app.connect("autodoc-process-bases", show_documented_bases)
     app.connect("doctree-read", unlink_builtins)
+    app.connect("doctree-read", qualify_related_types)
     app.connect("missing-reference", resolve_name, priority=900)

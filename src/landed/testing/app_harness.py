@@ -106,7 +106,7 @@ async def harness(
 class Harness:
     """A test driver that sends webhooks to an application and runs its worker.
 
-    It records the application's effects. Create it with :func:`harness`.
+    It records the application's effects. Create it with ``harness``.
     """
 
     def __init__(

@@ -75,7 +75,7 @@ def _borrow_django_connection(landed: Landed, stack: ExitStack) -> Connection:
 
 
 class SyncHarness:
-    """A :class:`Harness` whose methods need no ``await``. Create it with :func:`harness_sync`."""
+    """A :class:`Harness` whose methods need no ``await``. Create it with ``harness_sync``."""
 
     def __init__(self, inner: Harness, runner: asyncio.Runner) -> None:
         self._inner = inner

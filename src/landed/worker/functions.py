@@ -269,7 +269,7 @@ class TaskOptions(LimitOptions, total=False):
             any transaction, and its own commits are real. With ``True``, it runs in Landed's transaction
             through Django's ORM or Flask-SQLAlchemy's ``db.session``, and must not commit.
         batch: The most tasks that share one call and one transaction, 1 to 1,000. The function then takes
-            a :class:`Batch`, and the limits apply to each call. A batch has only tasks that are already
+            a ``Batch``, and the limits apply to each call. A batch has only tasks that are already
             waiting and have not failed. If it fails, nothing is committed, no attempt is counted, and the
             function is called again with each task alone. On SQLite, every batch has one task.
     """
