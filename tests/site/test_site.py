@@ -60,6 +60,7 @@ def test_the_docs_site_documents_every_public_python_name_and_cli_command() -> N
         re.sub(r".*\.ReceivedEvent\.", "landed.aggregates.AggregateEvent.", name)
         for name in documented
     }
+    documented |= {name.replace(".StandardWebhooks.", ".Svix.") for name in documented}  # an alias
     assert [] == [name for name in names if name.split()[0] not in documented]
     commands = [re.match(r"landed(?: [a-z][a-z-]*)*", line)[0] for line in snapshot("Commands")[1:]]
     cli = anchors(SITE / "reference/cli.html")
