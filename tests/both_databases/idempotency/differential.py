@@ -132,6 +132,12 @@ def send_until_killed(program: Program, case: str, point: int) -> bool:
 
 
 def check_kills(program: Program) -> None:
+    check_kill_points(program)
+    if program.mode == "run":  # most generated functions fail, and so never reach their commit
+        check_kill_points(replace(program, steps=("insert", "task"), ending="return 201"))
+
+
+def check_kill_points(program: Program) -> None:
     if program.owner == "atomic_requests" and not programs.IS_POSTGRES:
         program = replace(program, owner="function")  # there, the key shares that transaction
     expected, expected_world = without_landed(program)
@@ -140,7 +146,7 @@ def check_kills(program: Program) -> None:
         if not unconnected.apply(send_until_killed, (program, case, point)):
             return
         retry, world = send(program, program.mode, case)
-        until_s = time.monotonic() + 15
+        until_s = time.monotonic() + 10
         while "idempotency_key_in_use" in retry.body:  # PostgreSQL has yet to notice the kill
             assert time.monotonic() < until_s, f"the key stays in use after point {point}"
             retry, world = send(program, program.mode, case)

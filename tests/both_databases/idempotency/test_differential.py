@@ -59,13 +59,7 @@ def test_once_never_starts_twice_and_run_always_recovers_after_a_kill_at_any_poi
         ("errors", "a commit is allowed"),
         ("errors", "a rejection is not stored"),
         ("errors", "an exception releases the key"),
-        pytest.param(
-            "kills",
-            "the value is stored after the commit",
-            marks=pytest.mark.xfail(
-                reason="these programs do not detect it, for an unknown reason"
-            ),
-        ),
+        ("kills", "the value is stored after the commit"),
     ],
 )
 def test_the_comparison_detects_an_injected_bug(compare, check, bug):
