@@ -74,6 +74,8 @@ class Server:
         """The monotonic time of the last outage."""
         self.blocked_at_s = -math.inf
         """The monotonic time of the last lock timeout."""
+        self.stuck_at_s = -math.inf
+        """The monotonic time at which ``end_stuck_sessions`` last ended a session."""
 
     @cached_property
     def timeout_s(self) -> float:
@@ -314,7 +316,9 @@ def end_stuck_sessions(conn: Connection) -> None:
     while a large result is being sent. Application code may read a result slowly, so only claims are ended then.
     """
     if conn.dialect.name == "postgresql":
-        conn.execute(_END_STUCK_SESSIONS, {"idle_ms": round(server_of(conn.engine).idle_s * 1000)})
+        server = server_of(conn.engine)
+        if conn.execute(_END_STUCK_SESSIONS, {"idle_ms": round(server.idle_s * 1000)}).all():
+            server.stuck_at_s = time.monotonic()
 
 
 def current_deadline() -> Deadline | None:

@@ -87,12 +87,16 @@ _READ: Final = f"SELECT {DURABLE}" + "".join(
 )
 """Makes the commit durable, and reads the current and the initial value of each setting."""
 # A transaction is recognized by its age, because a pooler hides the id of its process.
-_EXECUTING: Final = text("""
+_ITS_STATEMENT: Final = """
 SELECT 1 FROM pg_catalog.pg_stat_activity
-WHERE datname = pg_catalog.current_database() AND backend_xid IS NOT NULL
-  AND state = 'active' AND wait_event_type IS DISTINCT FROM 'Client'
+WHERE datname = pg_catalog.current_database() AND backend_xid IS NOT NULL AND state = 'active'
   AND abs(extract(epoch FROM pg_catalog.clock_timestamp() - xact_start) - CAST(:age_s AS float8)) < 2
-""")
+"""
+_EXECUTING: Final = text(f"{_ITS_STATEMENT} AND wait_event_type IS DISTINCT FROM 'Client'")
+_CUT_OFF: Final = text(
+    f"{_ITS_STATEMENT} AND wait_event = 'ClientRead' AND query NOT ILIKE 'COPY %'"
+    " AND state_change < pg_catalog.clock_timestamp() - interval '1 s'"
+)
 _WRITE: Final = text(
     "SELECT pg_catalog.set_config('role', :role, :is_local),"
     " pg_catalog.set_config('search_path', :search_path, :is_local)"
@@ -169,6 +173,8 @@ class Invocation:
     """The deadline of its connection, once the function has started."""
     is_committing: bool = False
     """Whether only the commit remains, so that a failure may have an unknown outcome."""
+    probe: asyncio.Future[bool] | None = None
+    """``is_cut_off`` from shortly before the timeout, which may end the session on the server."""
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
@@ -185,8 +191,16 @@ class Invocation:
 
     def is_executing(self, db: AppConnection) -> bool:
         """Return whether PostgreSQL is running one of its statements, and not waiting for a lost client."""
-        age_s = time.monotonic() - self.due_s + self.timeout_s
-        return db.conn.execute(_EXECUTING, {"age_s": age_s}).first() is not None
+        return db.conn.execute(_EXECUTING, {"age_s": self.age_s}).first() is not None
+
+    def is_cut_off(self, db: AppConnection) -> bool:
+        """Return whether its connection went silent while PostgreSQL was receiving a statement."""
+        return db.conn.execute(_CUT_OFF, {"age_s": self.age_s}).first() is not None
+
+    @property
+    def age_s(self) -> float:
+        """The seconds since its transaction began."""
+        return time.monotonic() - self.due_s + self.timeout_s
 
 
 @cache
@@ -397,6 +411,7 @@ async def _close(session: AsyncSession, outer: Callable[[], OuterTransaction | N
 
 _GRACE_S: Final = 1.0
 """Lets PostgreSQL's own timeouts fire first, since their errors are more specific."""
+_PROBE_LEAD_S: Final = 2.0
 
 
 class HandlerCaller:
@@ -419,6 +434,8 @@ class HandlerCaller:
             StorageError: The database failed. If it failed during the commit, the changes
                 may or may not be stored.
         """
+        probe_s = task.timeout_s - min(_PROBE_LEAD_S, task.timeout_s / 2)
+        timer = asyncio.get_running_loop().call_later(probe_s, self._probe, task)
         try:
             has_run = await self._run(task)
         except Exception as e:
@@ -427,8 +444,15 @@ class HandlerCaller:
             if is_overdue and is_outage(e) and getattr(e, "is_outcome_known", True):
                 raise TimeoutError from e
             raise
+        finally:
+            timer.cancel()
         self._on_event("crash_point", {"point": "crash-8"})
         return has_run
+
+    def _probe(self, task: Invocation) -> None:
+        if task.deadline is not None and self._database.is_postgres:
+            task.probe = asyncio.ensure_future(self._database.read(task.is_cut_off))
+            task.probe.add_done_callback(_discard_outcome)
 
     async def _run(self, task: Invocation) -> bool:
         database, function = self._database, task.handler.function

@@ -430,7 +430,11 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         if is_timeout:
             server = self.database.server
             await server.wait_for_responses()  # the timeout can end before an outage is detected
-            return server.has_failed_within(time.monotonic() - attempt.due_s + attempt.timeout_s)
+            if server.has_failed_within(attempt.age_s):
+                return True
+            # If only its own connection went silent, no other statement has noticed.
+            is_cut_off = attempt.probe is not None and await attempt.probe
+            return is_cut_off or time.monotonic() - server.stuck_at_s < attempt.age_s
         return is_outage(error)
 
     async def renew(self) -> None:

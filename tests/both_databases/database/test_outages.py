@@ -42,8 +42,6 @@ DRIVERS = ["psycopg", "psycopg_async", "asyncpg"]
 class Shop:
     """An application behind a proxy. Its table ``notes`` has no constraint that would hide a duplicate."""
 
-    handler_retries = 0
-
     def __init__(self, cluster: postgres.Cluster, name: str, proxy: FaultyProxy, driver: str):
         self.cluster, self.name, self.proxy = cluster, name, proxy
         self.is_async = driver != "psycopg"
@@ -90,7 +88,7 @@ class Shop:
         self.mail, self.job = mail, landed.job(name="job", retries=0, timeout=3600)(run_)
         self.brief = landed.job(name="brief", retries=0, timeout=2)(run_)
         self.debounced = landed.job(name="debounced", debounce=True)(run_)
-        self.hooks.on("paid", retries=self.handler_retries, timeout=5)(paid_)
+        self.hooks.on("paid", retries=0, timeout=5)(paid_)
 
         def place(note: str, key=landed.idempotency_key()):
             with Session(self.engine) as db:
@@ -376,10 +374,9 @@ async def test_a_debounced_job_runs_although_an_idle_enqueuing_transaction_had_l
 
 
 async def test_a_webhook_is_handled_even_if_the_database_connection_goes_silent_mid_statement(
-    start, monkeypatch
+    start, caplog
 ):
-    """PostgreSQL's own timeouts do not apply there. The handler's timeout may use up an attempt."""
-    monkeypatch.setattr(Shop, "handler_retries", 1)
+    """PostgreSQL's own timeouts do not apply there, and no other connection notices an outage."""
     async with start("asyncpg") as shop:
         is_cut = threading.Event()
 
@@ -392,6 +389,7 @@ async def test_a_webhook_is_handled_even_if_the_database_connection_goes_silent_
         assert (await shop.deliver("event")).status_code == 200
         await shop.wait_for_notes("event")
         assert is_cut.is_set()
+        assert "exceeded its timeout" not in caplog.text
 
 
 async def test_a_long_lock_on_the_task_table_does_not_exhaust_the_database_connections(
