@@ -434,6 +434,7 @@ def housekeeping_fails(swap: Swap) -> None:
 @_rule("A function cannot commit Landed's transaction", "its commit is real", _ENDS)
 def early_commit_allowed(swap: Swap) -> None:
     swap(CommitGuard, "_reject_commit", lambda *args: None)
+    swap(CommitGuard, "_commit", lambda self: type(self._session).commit(self._session))
     swap(CommitGuard, "_roll_back", lambda *args: None)
 
 

@@ -95,7 +95,7 @@ class CommitGuard:
             session.info[_GUARD] = True
             # A rejected commit must not reach the application's before_commit listeners, and those of
             # a class or a sessionmaker precede all of an instance's. A test's own replacement stays.
-            vars(session).setdefault("commit", self._reject_commit)
+            vars(session).setdefault("commit", self._commit)
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
@@ -104,7 +104,7 @@ class CommitGuard:
             event.remove(session, "before_commit", self._check_commit)
             event.remove(session, "after_begin", self._check_begin)
             session.info.pop(_GUARD, None)
-            if vars(session).get("commit") == self._reject_commit:
+            if vars(session).get("commit") == self._commit:
                 del session.commit
         if error is None:
             self._check_active()
@@ -152,6 +152,9 @@ class CommitGuard:
         if ENDS_TRANSACTION.match(statement):
             self._reject_commit(f"execute {statement.strip()[:40]!r}")
         return statement, parameters
+
+    def _commit(self) -> None:
+        self._reject_commit()
 
     def _check_commit(self, session: Session) -> None:
         if not session.in_nested_transaction():  # the event also precedes a savepoint's release
