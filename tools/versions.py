@@ -56,10 +56,12 @@ TESTS = [
 ]
 
 THIRD_PARTY_WARNINGS = [
-    # Starlette 0.37 uses an old import, and its middleware leaves streams open.
+    # Old Starlette uses an old import, and its middleware leaves streams open.
     "ignore:Please use `import python_multipart`",
     "ignore:Unclosed <MemoryObject:ResourceWarning",
     "ignore:The anyio.abc.BlockingPortal alias is deprecated",
+    # Old FastAPI with a new pydantic.
+    *(f"ignore:The '{kind}alias' attribute" for kind in ("", "validation_", "serialization_")),
     # Old releases of FastAPI and Starlette call it. Ruff keeps it out of Landed.
     "ignore:'asyncio.iscoroutinefunction' is deprecated",
 ]

@@ -90,6 +90,6 @@ def test_no_dependency_has_an_upper_bound_below_its_next_major_version() -> None
         str(requirement)
         for requirement in map(Requirement, [*project["dependencies"], *extras])
         for bound in requirement.specifier
-        if bound.operator != ">="
+        if bound.operator not in (">=", "!=")
         if bound.operator != "<" or any(Version(bound.version).release[1:])
     ]

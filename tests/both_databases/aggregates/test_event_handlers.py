@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import shutil
 import sys
@@ -129,7 +130,7 @@ async def test_a_handled_aggregate_event_creates_one_receipt_and_one_effect(app_
         assert (receipt.auth_method, receipt.transport) == ("log", "log")
         assert receipt.subject == "card/gift-1"
         assert [effect.state for effect in cards.rows(effects)] == ["confirmed"]
-        assert [request.content for request in cards.requested] == [b'{"card":"gift-1"}']
+        assert [json.loads(one.content) for one in cards.requested] == [{"card": "gift-1"}]
         assert await cards.landed.worker().run_until_idle() == 0
 
 

@@ -243,9 +243,10 @@ def test_a_concurrent_enqueue_of_one_key_gets_the_existing_effect_or_a_retryable
     app_db, level
 ):
     """The second waits for the first; under the stricter levels it must run again."""
-    engine = app_db.open().execution_options(isolation_level=level)
-    app_context = app_db.app_context
+    engine, app_context = app_db.open(), app_db.app_context
     with engine.connect() as first, engine.connect() as second:
+        first.execution_options(isolation_level=level)
+        second.execution_options(isolation_level=level)
         with first.begin() as one:
             second_begun = second.begin()
             second.execute(select(effect_rows.c.state))

@@ -262,7 +262,7 @@ async def test_a_cron_job_runs_its_next_tick_after_a_failed_run(app_db):
         ({"cron": "0 0 30 2 *"}, "is invalid"),
         ({"cron": "0 0 * * *", "timezone": "Berlin"}, "timezone='Berlin' is unknown"),
         ({"timezone": "UTC"}, "require cron="),
-        ({"cron": "0 0 * * *"}, "cannot have key= or other parameters"),
+        ({"cron": "0 0 * * *"}, "cannot have key=, batch= or other parameters"),
     ],
 )
 def test_an_invalid_schedule_is_rejected_at_registration(app_db, options, message):

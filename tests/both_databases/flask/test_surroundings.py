@@ -1,5 +1,7 @@
 """The code around an idempotent view or a webhook: decorators, error handlers and request hooks."""
 
+from importlib.metadata import version
+
 import pytest
 from flask import g, make_response, request
 
@@ -37,7 +39,10 @@ def read_with_own_limit():
         lambda: request.environ["wsgi.input"].read(request.content_length),
         lambda: request.data or "no data",
         lambda: request.stream.read(3) + b"|" + request.get_data(),
-        read_with_own_limit,
+        pytest.param(
+            read_with_own_limit,
+            marks=pytest.mark.skipif(version("flask") < "3.1", reason="new in Flask 3.1"),
+        ),
     ],
 )
 def test_a_view_reads_its_body_as_it_does_without_once(small_shop, read, headers):

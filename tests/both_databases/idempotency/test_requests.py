@@ -14,9 +14,10 @@ from functools import cache, partial, wraps
 
 import pytest
 from sqlalchemy import make_url
-from sqlalchemy.util.concurrency import await_only, in_greenlet
+from sqlalchemy.util import await_only
 
 from landed import ConfigurationError, Rejected
+from landed.db.engines import in_greenlet
 from landed.idempotency.records import KeyState
 from tests.both_databases.idempotency import sites
 from tests.both_databases.idempotency.sites import Reply

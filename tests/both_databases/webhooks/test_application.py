@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
 import os
 import sys
@@ -124,7 +125,7 @@ async def test_effect_is_enqueued_once_per_key_from_any_session(app_db: AppDb, d
                 await charge.later(db, 8, cents="many")  # type: ignore[arg-type]
             await db.commit()
         await sample_app.work()
-        assert [request.content for request in sample_app.requested] == [b'{"cents":5}']
+        assert [json.loads(one.content) for one in sample_app.requested] == [{"cents": 5}]
         async with sample_app.sessions() as db:
             again = await charge.later(db, 7, cents=5)
         assert (again.created, again.state) == (False, "confirmed")
