@@ -20,11 +20,11 @@ from landed.inbox.source import read_provider_events
 from landed.ops import audit as actions
 from landed.ops import retention
 from landed.providers import StandardWebhooks
-from landed.testing.boundaries import crash_at
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.crash_child import _import_path, _processes
 from tests.both_databases.declarations import bills, shop
 from tests.both_databases.delivering import SECRET, TYPE
+from tests.support.crash_points import crash_at
 from tests.support.transactions import transact
 
 LogChange = Callable[..., object]

@@ -16,6 +16,7 @@ SOURCES = sorted((ROOT / "src/landed").rglob("*.py"))
 FORBIDDEN_MODULES = {
     "utils", "helpers", "common", "misc", "manager", "processor", "core",
 }  # fmt: skip
+PACKAGE_LINES_MAX = {"core": 62_450, "log": 25_650, "aggregates": 5_000}
 MODULE_LINES_MAX = 900
 FUNCTION_LINES_MAX = 90
 Documented = ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef
@@ -132,3 +133,19 @@ def test_every_subprocess_run_or_communicate_call_in_the_tests_has_a_timeout() -
             if waits and "timeout" not in {keyword.arg for keyword in node.keywords}:
                 unbounded.append(f"{path}:{node.lineno}: {called} has no timeout")
     assert [] == unbounded
+
+
+def test_the_landed_class_has_at_most_500_lines() -> None:
+    module = ast.parse((ROOT / "src/landed/app.py").read_text())
+    (landed,) = (node for node in module.body if isinstance(node, ast.ClassDef))
+    assert (landed.end_lineno or 0) - landed.lineno < 500
+
+
+@pytest.mark.parametrize("package", PACKAGE_LINES_MAX)
+def test_each_package_stays_within_its_total_length(package: str) -> None:
+    def package_of(path: Path) -> str:
+        top = path.relative_to(ROOT / "src/landed").parts[0]
+        return top if top in ("log", "aggregates") else "core"
+
+    own = [path for path in SOURCES if package_of(path) == package]
+    assert sum(len(path.read_text().splitlines()) for path in own) <= PACKAGE_LINES_MAX[package]

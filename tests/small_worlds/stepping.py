@@ -28,8 +28,8 @@ from landed.log.projections.base import Advance, OwnWrites, ResultEntry
 from landed.log.projections.memory import MemoryProjection
 from landed.log.protocol.codes import error_of
 from landed.log.protocol.messages import Operation
-from landed.testing.app_harness import ManualClock
 from tests.small_worlds.state import EVENT_IDS, KEY, SERVICE, Calling, Known, Landing
+from tests.support.manual_clock import ManualClock
 
 T = TypeVar("T")
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from landed._internal.errors import ConfigurationError
 from landed.cli.erase import STILL_IN_FILE
 from landed.cli.operator import (
     AppOption,
@@ -42,7 +43,6 @@ def remove_handler(
 
     Example: landed admin remove-handler "effect refund" --app shop:landed
     """
-    from landed._internal.errors import ConfigurationError
     from landed.ops import releases
 
     found = db.transact_sync(lambda tx: releases.retire(tx.conn, name))
@@ -71,7 +71,6 @@ def encrypt(app: AppOption = None, database: DatabaseOption = None) -> CommandRe
 
 
 def _encrypt(database: Database) -> CommandResult:
-    from landed._internal.errors import ConfigurationError
     from landed._internal.keys import ENVIRONMENT, get_encryption_keys
     from landed.db.encryption import reencrypt_stored
     from landed.db.engines import overwrite_erased

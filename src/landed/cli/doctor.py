@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
+from landed._internal.errors import ConfigurationError
+from landed._internal.task_errors import ActionRejectedError
 from landed.cli.operator import CommandResult, when, with_options
 
 if TYPE_CHECKING:
@@ -46,7 +48,6 @@ def _doctor(
 
     Example: landed doctor --database sqlite:///app.db
     """
-    from landed._internal.errors import ConfigurationError
     from landed._internal.keys import get_encryption_keys
     from landed.cli.admin import format_key_counts, keys_needed
     from landed.db import migrations
@@ -195,7 +196,6 @@ def _explain(
 
     Example: landed explain order/77 --database sqlite:///app.db
     """
-    from landed._internal.task_errors import ActionRejectedError
     from landed.ops import audit
     from landed.ops.timeline import load_timelines, subjects_named
 

@@ -9,6 +9,7 @@ from uuid import uuid5
 
 import typer
 
+from landed._internal.errors import ConfigurationError
 from landed.cli.operator import CommandResult, check_database_exists, connected, with_options
 
 if TYPE_CHECKING:
@@ -93,7 +94,6 @@ def _erase(
 
     Example: landed erase --caller 481 --app shop:landed --yes
     """
-    from landed._internal.errors import ConfigurationError
     from landed.db.database import Database
     from landed.db.engines import overwrite_erased
 

@@ -9,7 +9,9 @@ from uuid import UUID
 
 import typer
 
+from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
+from landed._internal.task_errors import ActionRejectedError
 from landed.cli.app import PROGRAM, TARGET
 from landed.cli.operator import CommandResult, command, done, when
 
@@ -317,7 +319,6 @@ def _find(db: OpenedDatabase | None, devices: ExternalIncidents, subject: str | 
 
     If ``db`` is ``None``, only the offline queue files passed with ``--queue`` are searched.
     """
-    from landed._internal.clock import SystemClock
     from landed.ops.incidents import format_incident
     from landed.ops.unknown_requests import sweep_sync
 
@@ -357,7 +358,6 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
     """Ask a worker to query the provider now for whether an effect was executed."""
     from dataclasses import replace
 
-    from landed._internal.task_errors import ActionRejectedError
     from landed.effects import records
     from landed.effects.completion import Delays
     from landed.effects.records import views

@@ -18,7 +18,7 @@ from uuid import UUID, uuid4
 import typer
 
 from landed._internal.config import redacted
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError
 from landed.cli.app import EXIT_INTERRUPTED, TARGET, adapt_hints, echo
 
 if TYPE_CHECKING:
@@ -292,7 +292,6 @@ def check_database_exists(engine: Engine) -> None:
 
 
 def _name_of(engine: Engine) -> str:
-    from landed._internal.errors import IncompatibleStorageError
     from landed.db import migrations
     from landed.db.database import Database
     from landed.idempotency.tables import TABLES

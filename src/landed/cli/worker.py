@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 import typer
 
 from landed._internal.addresses import ListenAddress, parse_address
+from landed._internal.clock import SystemClock
 from landed._internal.config import ENVIRON, dev_token
 from landed._internal.errors import ConfigurationError
-from landed._internal.event_lines import LogFormat
+from landed._internal.event_lines import LogFormat, log_to
 from landed._internal.process import on_stop_signal, run_coroutine
 from landed.cli.app import echo
 from landed.cli.options import AppArgument, import_target, load_app
@@ -34,6 +35,17 @@ if TYPE_CHECKING:
 
 STUCK_S: Final = 5.0
 """Seconds after the grace period at which the process exits even if it is blocked."""
+_NoMigrate = Annotated[
+    bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
+]
+_LogFormat = Annotated[
+    LogFormat,
+    typer.Option(
+        "--log-format",
+        envvar="LANDED_LOG_FORMAT",
+        help="The format of the log on standard error.",
+    ),
+]
 
 
 class WorkOptions(NamedTuple):
@@ -78,9 +90,7 @@ def worker(
     grace: Annotated[
         float, typer.Option(min=0, help="Seconds to wait for running work after SIGTERM.")
     ] = 10.0,
-    no_migrate: Annotated[
-        bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
-    ] = False,
+    no_migrate: _NoMigrate = False,
     lifespan: Annotated[
         bool, typer.Option(help="Run the FastAPI application's startup and shutdown too.")
     ] = True,
@@ -93,14 +103,7 @@ def worker(
             "Port 0 picks a free port.",
         ),
     ] = None,
-    log_format: Annotated[
-        LogFormat,
-        typer.Option(
-            "--log-format",
-            envvar="LANDED_LOG_FORMAT",
-            help="The format of the log on standard error.",
-        ),
-    ] = LogFormat.TEXT,
+    log_format: _LogFormat = LogFormat.TEXT,
     verbose: Annotated[bool, typer.Option("--verbose", help="Log gauges as well.")] = False,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
@@ -111,9 +114,6 @@ def worker(
 
     Example: landed worker shop:landed --queues effect,reconcile
     """
-    from landed._internal.clock import SystemClock
-    from landed._internal.event_lines import log_to
-
     if once and admin is not None:
         raise ConfigurationError(
             "--admin cannot be used with --once, because it serves metrics only while a "
@@ -338,17 +338,8 @@ def receive(
     group: Annotated[
         bool, typer.Option("--group/--no-group", help="Let concurrent requests share one commit.")
     ] = True,
-    no_migrate: Annotated[
-        bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
-    ] = False,
-    log_format: Annotated[
-        LogFormat,
-        typer.Option(
-            "--log-format",
-            envvar="LANDED_LOG_FORMAT",
-            help="The format of the log on standard error.",
-        ),
-    ] = LogFormat.TEXT,
+    no_migrate: _NoMigrate = False,
+    log_format: _LogFormat = LogFormat.TEXT,
     verbose: Annotated[bool, typer.Option("--verbose", help="Log every delivery as well.")] = False,
 ) -> None:
     """Receive webhooks and store each event once, until SIGTERM or Ctrl-C.
@@ -358,9 +349,6 @@ def receive(
 
     Example: landed receive shop:landed --listen 127.0.0.1:8080
     """
-    from landed._internal.clock import SystemClock
-    from landed._internal.event_lines import log_to
-
     address = parse_address(listen, "--listen")
     _check_listen_address(address, is_trusted=insecure)
     app = load_app(target)
@@ -388,7 +376,6 @@ async def _receive(
 
 
 async def _serve(app: WebhookApp, address: ListenAddress) -> None:
-    from landed._internal.errors import ConfigurationError
     from landed._internal.http_server import serve
     from landed._internal.sockets import bind
 
@@ -409,8 +396,6 @@ async def _serve(app: WebhookApp, address: ListenAddress) -> None:
 
 def _check_listen_address(address: ListenAddress, *, is_trusted: bool) -> None:
     """Reject an address that other machines can reach, unless ``--insecure`` was passed."""
-    from landed._internal.errors import ConfigurationError
-
     if not is_trusted and not address.is_local:
         raise ConfigurationError(
             f"{address} is reachable from other machines, and this server has no TLS, so "
@@ -495,8 +480,6 @@ def _check_asgi_app(target: str) -> None:
 
 def _send(port: int, what: str, data: str) -> None:
     import httpx
-
-    from landed._internal.errors import ConfigurationError
 
     source, _, type = what.partition(":")
     try:

@@ -477,7 +477,6 @@ def _format_action(
 
 # --- Subjects of incidents
 
-QUEUE: Final = "queue"
 _MONEY: Final = re.compile(r"-?\d+(\.\d+)?|[A-Za-z]{3}")
 """A number or a currency code. No other payload values are shown without ``--reveal``."""
 _DIFFERENCES_MAX: Final = 3

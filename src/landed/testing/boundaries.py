@@ -10,11 +10,9 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import inspect
-import os
 import re
-import signal
 import threading
-from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial, wraps
@@ -29,8 +27,6 @@ from sqlalchemy import URL, Engine, event, select
 from sqlalchemy.engine.default import DefaultDialect
 
 import landed as package
-from landed._internal.errors import ConfigurationError
-from landed._internal.instrumentation import EventCallback
 from landed.app import Landed
 from landed.db.connection import AppConnection
 from landed.db.tables import tasks
@@ -40,54 +36,14 @@ from landed.testing.app_harness import is_time_passing, settle
 from landed.testing.checks import is_database_port, watch_network
 from landed.worker.failures import LoadedTask
 
-# --- Named crash points (see docs/development/crash-points.md)
-
 
 class Crash(BaseException):  # simulates the end of the process
-    """A simulated crash, raised by ``crash_at(..., kill=False)``.
-
-    It is not caught by ``except Exception``.
-    """
+    """A simulated crash. It is not caught by ``except Exception``."""
 
     def __init__(self, point: str) -> None:
         super().__init__(point)
         self.point = point
 
-
-def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback:
-    """Return an ``on_event`` callback that crashes the process at a named point in Landed's code.
-
-    Args:
-        point: The name of the crash point, such as ``"crash-15"``.
-        passes: How many times to skip the point. With 0, the first visit crashes.
-        kill: Whether to send SIGKILL to this process. Use that only in a child process. If
-            false, ``Crash`` is raised instead, and open transactions are rolled back.
-
-    Raises:
-        ConfigurationError: ``point`` does not have the form ``crash-n``.
-    """
-    if not re.fullmatch(r"crash-[1-9]\d?", point):
-        raise ConfigurationError(
-            f"Crash point {point!r} is invalid. Use the form crash-n, such as crash-15."
-        )
-    left = passes
-
-    def _on_event(name: str, fields: Mapping[str, object]) -> None:
-        nonlocal left
-        if name != "crash_point" or fields.get("point") != point:
-            return
-        left -= 1
-        if left >= 0:
-            return
-        if kill:
-            # On Windows, SIGTERM ends the process at once.
-            os.kill(os.getpid(), getattr(signal, "SIGKILL", signal.SIGTERM))
-        raise Crash(point)
-
-    return _on_event
-
-
-# --- crash_test
 
 App = TypeVar("App")
 Step = Callable[[App], Awaitable[object] | object]

@@ -16,10 +16,10 @@ import psutil
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
 from landed.testing import FaultyApi
-from landed.testing.boundaries import crash_at
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.crash_child import _import_path, _processes
 from tests.both_databases.stories.billing import billing
+from tests.support.crash_points import crash_at
 
 # Children are forked from one server; let it have everything imported that they need.
 _processes.set_forkserver_preload(

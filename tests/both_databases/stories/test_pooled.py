@@ -10,11 +10,12 @@ import pytest
 from sqlalchemy import create_engine
 
 from landed.testing import FaultyApi
-from landed.testing.boundaries import Crash, crash_at
+from landed.testing.boundaries import Crash
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.stories import test_essential as essential
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.test_essential import bank, bus, is_done_once
+from tests.support.crash_points import crash_at
 from tests.support.pooler import pooled
 
 __all__ = ["bank", "bus"]  # fixtures

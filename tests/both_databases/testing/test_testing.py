@@ -16,10 +16,11 @@ from landed.db.tables import tasks as task_rows
 from landed.effects import records as effects
 from landed.effects.contracts import check_contract
 from landed.testing import FaultyApi, invariants
-from landed.testing.app_harness import ManualClock
-from landed.testing.boundaries import Crash, crash_at
+from landed.testing.boundaries import Crash
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY
+from tests.support.crash_points import crash_at
+from tests.support.manual_clock import ManualClock
 
 pytestmark = pytest.mark.real_loop
 
@@ -136,7 +137,7 @@ def test_the_crash_at_helper_raises_only_at_the_requested_crash_point():
 
 
 def test_the_crash_at_helper_kills_the_process():
-    code = "from landed.testing.boundaries import crash_at; crash_at('crash-1')('crash_point', {'point': 'crash-1'})"
+    code = "from tests.support.crash_points import crash_at; crash_at('crash-1')('crash_point', {'point': 'crash-1'})"
     assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == -9
 
 

@@ -23,7 +23,7 @@ from landed.cli import app as door
 from landed.log.limits import Limits
 from landed.log.server.access import Access
 from landed.log.storage.memory import open_memory
-from landed.testing.app_harness import ManualClock
+from tests.support.manual_clock import ManualClock
 from tests.unit.log.server.peer import dial, write
 
 

@@ -11,6 +11,8 @@ from uuid import UUID
 
 import typer
 
+from landed._internal.errors import ConfigurationError
+
 
 def keygen(
     name: Annotated[str, typer.Argument(help="Name of the caller, as shown in server logs.")],
@@ -47,7 +49,6 @@ def keygen(
 
     Example: landed log keygen till-1 --app-name shop
     """
-    from landed._internal.errors import ConfigurationError
     from landed.log.ids import organisation_of
     from landed.log.protocol.key_pair import KeyPair
     from landed.log.server.access import ANYBODY, KEY_BYTES, hashed

@@ -16,7 +16,9 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, NamedTuple
 import typer
 
 from landed._internal.addresses import ListenAddress, parse_address
-from landed._internal.event_lines import LogFormat
+from landed._internal.clock import SystemClock
+from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.event_lines import LogFormat, log_to
 from landed._internal.process import on_stop_signal, require_posix
 
 if TYPE_CHECKING:
@@ -219,8 +221,6 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
             import uvloop
         except ImportError:
             if choice is LoopChoice.UVLOOP:
-                from landed._internal.errors import ConfigurationError
-
                 raise ConfigurationError(
                     "uvloop is not installed. Run pip install uvloop, or use --loop asyncio."
                 ) from None
@@ -232,9 +232,6 @@ def run_on(choice: LoopChoice, main: Callable[[], Coroutine[None, None, None]]) 
 
 async def _serve(options: ServeOptions) -> None:
     """Open the event log's storage, serve clients until shutdown, then close everything."""
-    from landed._internal.clock import SystemClock
-    from landed._internal.errors import StorageError
-    from landed._internal.event_lines import log_to
     from landed.log.factory import open_engine
     from landed.log.server import serve as serve_engine
     from landed.log.server.metrics import EventCounts, pages
@@ -314,8 +311,6 @@ def _check_security(options: ServeOptions, *, insecure: bool) -> None:
     Raises:
         ConfigurationError: The options are unsafe or incomplete. The message names the fix.
     """
-    from landed._internal.errors import ConfigurationError
-
     security, listen, admin = options.security, options.listen, options.admin
     if (security.certificate is None) != (security.key is None):
         raise ConfigurationError("--tls-cert and --tls-key must be used together.")
@@ -341,7 +336,6 @@ def _check_security(options: ServeOptions, *, insecure: bool) -> None:
 
 
 def _load_security(security: SecurityFiles) -> tuple[Access | None, SSLContext | None]:
-    from landed._internal.errors import ConfigurationError
     from landed._internal.sockets import server_context
     from landed.log.server.access import Access
 
@@ -365,7 +359,6 @@ async def _watch_files(
     on_event: EventCallback,
 ) -> None:
     """Reload the server's TLS certificate and list of allowed clients when their files change."""
-    from landed._internal.errors import ConfigurationError
     from landed._internal.sockets import load_certificate
 
     def reload_callers() -> None:

@@ -396,11 +396,6 @@ class QueueStore(QueueFile):
             entries.append(entry)
         return tuple(entries)
 
-    def mark_synced(self, confirmed: ConfirmedRun) -> None:
-        """Mark the events that the log has confirmed as synced."""
-        with self._transaction() as sql:
-            self._mark_synced(sql, confirmed)
-
     def _mark_synced(self, sql: sqlite3.Connection, confirmed: ConfirmedRun) -> None:
         run = confirmed.run
         count = sql.execute(

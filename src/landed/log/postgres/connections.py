@@ -26,8 +26,6 @@ from landed.log.postgres.dsn import Dsn
 
 # --- Settings for Landed's transactions, which override server, role and pooler defaults.
 
-SCHEMA: Final = "landed"
-"""The schema that contains Landed's tables."""
 
 SESSION: Final = {
     "jit": "off",

@@ -235,15 +235,6 @@ _PROTOCOL_ERROR: Final = _Reader(fields.PROTOCOL_ERROR)
 PROTOCOL_ERROR_BODY: Final = _encode(())
 
 
-def decode_request(operation: Operation, body: bytes) -> Decoded:
-    """Decode a request body, and return the request and its correlation ID.
-
-    Raises:
-        MalformedBodyError: The body is invalid.
-    """
-    return REQUEST_READERS[operation](body)
-
-
 def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
     """Encode a request and its correlation ID as a MessagePack body.
 

@@ -533,17 +533,6 @@ IDENTIFY_RESPONSE: Final = struct(
 )
 
 _NEXT: Final = ("next_cursor", maybe(U64))
-_WATCH_EVENT: Final = struct(
-    "WatchEvent",
-    ("org_id", _ID_BYTES),
-    ("aggregate_type_id", _ID_BYTES),
-    ("aggregate_id", _ID_BYTES),
-    ("operation", U8),
-    ("from_aggregate_version", maybe(U64)),
-    ("to_aggregate_version", maybe(U64)),
-    ("keep_from_aggregate_version", maybe(U64)),
-)
-WATCH_RESPONSE: Final = struct("WatchResponse", ("events", list_of(_WATCH_EVENT)))
 LIST_ORGS_RESPONSE: Final = struct(
     "ListOrgsResponse", CORRELATION, ("orgs", list_of(struct("OrgItem", ("org_id", ID)))), _NEXT
 )

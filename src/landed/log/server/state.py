@@ -325,11 +325,6 @@ SEND_S: Final = 50e-6
 """Estimated cost of sending one notification."""
 SLICE_S: Final = 0.005
 """Longest uninterrupted delivery for one caller."""
-_KINDS: Final = {
-    FeedKind.DELETED: ChangeKind.DELETED,
-    FeedKind.WRITTEN: ChangeKind.WRITTEN,
-    FeedKind.TRIMMED: ChangeKind.TRIMMED,
-}
 
 
 class _Entry(NamedTuple):

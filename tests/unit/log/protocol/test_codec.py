@@ -50,7 +50,7 @@ def write(*events: Event, key: AggregateKey = KEY) -> Write:
 def test_every_log_request_is_unchanged_after_encoding_and_decoding(sent, correlation):
     operation, request = sent
     body = codec.encode_request(request, correlation)
-    assert codec.decode_request(operation, body) == (request, correlation)
+    assert decode_request(operation, body) == (request, correlation)
 
 
 @relaxed
@@ -113,7 +113,7 @@ def test_every_alternative_encoding_of_a_log_message_decodes_to_the_same_value(k
     tree = loose.parse(body)
     written = loose.write(tree, lambda forms: data.draw(st.sampled_from(forms)))
     trailing = data.draw(st.binary(max_size=3))
-    decode = codec.decode_request if is_request else codec.decode_response
+    decode = decode_request if is_request else codec.decode_response
     assert decode(operation, written + trailing) == decode(operation, body)
 
 
@@ -147,7 +147,7 @@ def agree(is_request: bool, operation: Operation, body: bytes) -> None:
     fast = reader(operation, is_request=is_request).read_canonical(body)
     if fast is not None:
         assert read_fallback(operation, body, is_request=is_request) == fast
-    decode = codec.decode_request if is_request else codec.decode_response
+    decode = decode_request if is_request else codec.decode_response
     try:
         decode(operation, body)
     except MalformedBodyError:
@@ -238,7 +238,7 @@ EXPECTED = (3, 1, 2)
 def test_the_wire_codec_rejects_a_write_request_with_a_field_of_the_wrong_type(path, new):
     tree = loose.parse(codec.encode_request(FULL, b"c" * 16))
     with pytest.raises(MalformedBodyError):
-        codec.decode_request(Operation.WRITE, loose.write(spoil(tree, path, new)))
+        decode_request(Operation.WRITE, loose.write(spoil(tree, path, new)))
 
 
 @pytest.mark.parametrize("path", [CLIENT, EVENT_ID, KEY_PART, (0,)])
@@ -252,7 +252,7 @@ def test_the_wire_codec_rejects_a_128_bit_number_encoded_as_messagepack_bin16_or
     spoiled = loose.write(tree).replace(b"\xc4\x10" + marker, header + marker)
     assert spoiled.count(header) == 1
     with pytest.raises(MalformedBodyError):
-        codec.decode_request(Operation.WRITE, spoiled)
+        decode_request(Operation.WRITE, spoiled)
 
 
 @pytest.mark.parametrize(("is_request", "operation", "body"), BODIES)
@@ -260,7 +260,7 @@ def test_the_wire_codec_rejects_a_request_or_response_with_an_extra_field(
     is_request, operation, body
 ):
     tree = loose.parse(body)
-    decode = codec.decode_request if is_request else codec.decode_response
+    decode = decode_request if is_request else codec.decode_response
     with pytest.raises(MalformedBodyError):
         decode(operation, loose.write(Node("array", [*tree.value, Node("nil", None)])))
 
@@ -270,7 +270,7 @@ def test_the_wire_codec_rejects_a_request_or_response_that_lacks_a_required_fiel
     is_request, operation, body
 ):
     tree = loose.parse(body)
-    decode = codec.decode_request if is_request else codec.decode_response
+    decode = decode_request if is_request else codec.decode_response
     missing_allowed = {(True, Operation.IDENTIFY): 1, (False, Operation.IDENTIFY): 2}
     allowed = missing_allowed.get((is_request, operation), 0)
     for dropped in range(1, len(tree.value) + 1):
@@ -289,10 +289,10 @@ def test_the_wire_codec_decodes_an_event_only_if_it_has_seven_or_eight_fields(co
     event += [Node("bin", b"x"), Node("nil", None), Node("nil", None)]
     spoiled = spoil(tree, EVENT_PATH, Node("array", event[:count]))
     with pytest.raises(MalformedBodyError):
-        codec.decode_request(Operation.WRITE, loose.write(spoiled))
+        decode_request(Operation.WRITE, loose.write(spoiled))
     eight = spoil(tree, EVENT_PATH, Node("array", event[:8]))
     seven = spoil(tree, EVENT_PATH, Node("array", event[:7]))
-    assert codec.decode_request(Operation.WRITE, loose.write(seven)) == codec.decode_request(
+    assert decode_request(Operation.WRITE, loose.write(seven)) == decode_request(
         Operation.WRITE, loose.write(eight)
     )
 
@@ -307,7 +307,7 @@ def test_the_wire_codec_rejects_a_log_request_that_lists_an_aggregate_twice(oper
     for choose in (loose.first, lambda forms: forms[-1]):
         spoiled = loose.write(spoil(tree, (3,), twice), choose)
         with pytest.raises(MalformedBodyError, match="twice"):
-            codec.decode_request(operation, spoiled)
+            decode_request(operation, spoiled)
 
 
 def test_the_wire_codec_rejects_a_write_that_lists_an_aggregate_twice_in_different_encodings():
@@ -316,7 +316,7 @@ def test_the_wire_codec_rejects_a_write_that_lists_an_aggregate_twice_in_differe
     as_number = Node("array", [Node("int", 1), Node("int", 2), Node("int", 3)])
     spoiled = spoil(tree, (3,), Node("map", [(key, part), (as_number, part)]))
     with pytest.raises(MalformedBodyError, match="twice"):
-        codec.decode_request(Operation.WRITE, loose.write(spoiled))
+        decode_request(Operation.WRITE, loose.write(spoiled))
 
 
 def test_the_wire_codec_rejects_an_identify_response_with_an_undefined_access_level():
@@ -406,7 +406,7 @@ def test_a_request_with_a_forged_length_or_nesting_depth_is_rejected_without_a_l
     tracemalloc.start()
     try:
         with pytest.raises(MalformedBodyError):
-            codec.decode_request(Operation.WRITE, body)
+            decode_request(Operation.WRITE, body)
         _, peak = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
@@ -431,10 +431,10 @@ def test_non_canonical_messagepack_is_decoded_only_up_to_a_maximum_number_of_val
         return body + bytes.fromhex("c0c3c0c2")
 
     within = VALUES_MAX - 100
-    request, _ = codec.decode_request(Operation.WRITE, payload_as_numbers(within))
+    request, _ = decode_request(Operation.WRITE, payload_as_numbers(within))
     assert request.parts[0].events[0].value == b"\x07" * within
     with pytest.raises(MalformedBodyError, match="non-canonical encoding"):
-        codec.decode_request(Operation.WRITE, payload_as_numbers(VALUES_MAX))
+        decode_request(Operation.WRITE, payload_as_numbers(VALUES_MAX))
 
 
 @pytest.mark.parametrize("data", [b"\x92\x00", b"\xdc\x00\x02\x00", b"\xdd\x00\x00\x00\x02\x00"])
@@ -451,3 +451,7 @@ def test_the_messagepack_reader_rejects_an_array_or_map_length_larger_than_the_r
 def test_the_messagepack_reader_rejects_a_string_that_is_not_utf_8():
     with pytest.raises(MalformedBodyError, match="UTF-8"):
         Cursor(b"\xa1\xff").text()
+
+
+def decode_request(operation: Operation, body: bytes):
+    return codec.REQUEST_READERS[operation](body)

@@ -16,7 +16,7 @@ from landed.db.engines import open_engine
 from landed.log.model import ANY, Mutation, Part, Write
 from landed.log.storage.group_commit.uncommitted import Group
 from landed.log.storage.sqlite import file as sqlite_file
-from landed.testing.app_harness import ManualClock
+from tests.support.manual_clock import ManualClock
 from tests.unit.log.storage.sqlite.logfile import A, LogFile, event, key, opened, raw
 
 FULL = 2
