@@ -145,7 +145,8 @@ def test_a_provider_accepts_its_vendors_published_signature_example_and_rejects_
     vendor, headers, body, now_s, monkeypatch
 ):
     """Guards against a signature that only our own tests can make."""
-    monkeypatch.setattr("landed._internal.keys.SECRET_BYTES_MIN", 8)  # Square's example has 8
+    # Square's example has 8 bytes.
+    monkeypatch.setattr("landed._internal.signing_keys.SECRET_BYTES_MIN", 8)
     loaded(vendor)
     assert isinstance(vendor.verify(lines(headers), body, now_s * 1_000_000), Verified)
     rejected = vendor.verify(lines(headers), body + b" ", now_s * 1_000_000)
