@@ -44,6 +44,35 @@ from landed.db.types import (
     uuid,
 )
 
+__all__ = [
+    "alerts",
+    "attempts",
+    "audit_log",
+    "contracts",
+    "effect_causes",
+    "effects",
+    "finished_tasks",
+    "functions",
+    "incidents",
+    "lineage",
+    "markers",
+    "meta",
+    "metadata",
+    "order_heads",
+    "projection_cursors",
+    "projection_versions",
+    "quarantine",
+    "queues",
+    "receipt_conflicts",
+    "receipts",
+    "reconciliations",
+    "replays",
+    "stats",
+    "tasks",
+    "workers",
+]
+
+
 # --- The inbox: received events, quarantine, replays and backfills
 
 receipts: Final = Table(
