@@ -101,16 +101,32 @@ async def test_the_examples_of_ordered_webhooks_and_of_a_hand_written_webhook_ro
 
 async def test_the_jobs_example_runs(shop):
     page = Page("docs/guides/jobs.md", **shop.names)
-    registration, _, calls = page.source("async def expire").partition("\n\njob = ")
+    registration, _, calls = page.source("async def expire(").partition("\n\njob = ")
     exec(registration, page.names)
     async with shop.harness(Order(id=77), Order(id=78)) as running:
         page.placeholders[registration] = ""
         async with shop.sessions.begin() as db:
-            await page.run("async def expire", db=db)
+            await page.run("async def expire(", db=db)
         await shop.enqueue(page["expire"], 78)
         await running.settle(after=timedelta(hours=2))
         assert "cancel" in calls
         assert await shop.column(Order.expired) == [False, True]
+
+
+async def test_the_batch_example_runs(shop):
+    @shop.landed.effect(key="{order}", on_unknown="incident")
+    async def notify(api, order: int): ...
+
+    page = Page("docs/guides/jobs.md", **shop.names, notify=notify)
+    registration = page.source("async def expire_all").partition("\n\nawait")[0]
+    exec(registration, page.names)
+    page.placeholders[registration] = ""
+    async with shop.harness(Order(id=77), Order(id=78)) as running:
+        async with shop.sessions.begin() as db:
+            await page.run("async def expire_all", db=db)
+        await running.settle()
+        assert await shop.column(Order.expired) == [True, False]
+        assert running.sent(notify) == [{"order": 77}]
 
 
 async def test_the_job_options_example_runs():
