@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from landed import ConfigurationError, Landed
+from landed.inbox.signatures import find_ed25519_check
 from landed.log.protocol.key_pair import KeyPair, verify_proof
 from landed.log.protocol.messages import Identify
 from landed.providers import PayPal, SendGrid, StandardWebhooks
@@ -24,6 +25,7 @@ USES = {
 @pytest.fixture(autouse=True)
 def without_cryptography(monkeypatch):
     monkeypatch.setitem(sys.modules, "cryptography", None)
+    find_ed25519_check.cache_clear()  # an earlier test may have found the package
 
 
 @pytest.mark.parametrize("use", USES)
