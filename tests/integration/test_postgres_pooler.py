@@ -11,6 +11,7 @@ import os
 import shutil
 import socket
 import subprocess
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -56,11 +57,14 @@ def pooler(place: LogDatabase, role: str, path: Path, database: str) -> Iterator
     process = subprocess.Popen([PGBOUNCER, "-q", str(path / "pgbouncer.ini")], **user)  # type: ignore[call-overload]
     try:
         conninfo = f"host=127.0.0.1 port={port} user={role} dbname={database}"
-        for _ in range(200):
+        deadline = time.monotonic() + 60
+        while True:
             try:
                 psycopg.connect(conninfo).close()
             except psycopg.OperationalError:
                 assert process.poll() is None, (path / "log").read_text()
+                assert time.monotonic() < deadline, "pgbouncer accepts no connection"
+                time.sleep(0.01)
             else:
                 break
         yield port

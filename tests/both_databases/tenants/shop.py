@@ -142,7 +142,11 @@ class Shop:
         async def run(db: AsyncSession, **arguments: Any) -> Any:
             return await db.run_sync(lambda sync: function(db=sync, **arguments))
 
-        function.__annotations__["db"] = AsyncSession
+        # Since Python 3.14, a wrapper no longer shares its annotations with the wrapped function.
+        run.__annotations__ = function.__annotations__ = {
+            **function.__annotations__,
+            "db": AsyncSession,
+        }
         return run
 
     def _register(self) -> None:

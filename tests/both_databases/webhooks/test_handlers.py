@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import threading
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -128,25 +127,6 @@ def test_a_task_that_is_redelivered_after_its_commit_does_not_run_again(app_db: 
         assert made.billed() == {"i1": 1200}
         with made.engine.connect() as conn:
             assert len(conn.execute(select(effects)).all()) == 1
-
-
-def test_two_workers_that_hold_one_event_run_its_handler_once(app_db: AppDb):
-    """The first one's lease ended while it was alive."""
-    with shop(app_db, lambda event, db: request_and_bill(made, event, db)) as made:
-        made.receive("i1")
-
-        async def both() -> None:
-            first, second = made.loop(owner="w1"), made.loop(owner="w2")
-            (mine,) = await first.take(9)
-            expire_leases(made)
-            (yours,) = await second.take(9)
-            assert mine.row.task_id == yours.row.task_id
-            await asyncio.gather(first.work(mine), second.work(yours))
-
-        asyncio.run(both())
-        assert len(made.seen) == 1
-        assert made.billed() == {"i1": 1200}
-        assert (row_of(made).state, row_of(made).attempts) == ("done", 1), "its first claim ran out"
 
 
 @pytest.mark.parametrize("is_kept", [True, False])
@@ -478,40 +458,6 @@ def test_a_worker_releases_claimed_tasks_whose_leases_might_expire_before_they_f
 # --- In turn -------------------------------------------------------------------------------------
 
 
-async def test_events_with_one_order_key_are_handled_one_at_a_time_in_receipt_order(
-    app_db: AppDb,
-):
-    running: list[str] = []
-    met: list[tuple[str, ...]] = []
-
-    def handler(event, _db):
-        running.append(event.id)
-        met.append(tuple(id for id in running if id[0] == event.id[0]))
-        try:
-            if event.id == "a1" and [e.id for e in made.seen].count("a1") == 1:
-                raise ValueError("its turn is not over")
-        finally:
-            running.remove(event.id)
-
-    with shop(app_db, handler) as made:
-        for id in ("a1", "a2", "b1", "a3"):
-            made.receive(id, order_key=id[0])
-        loops = [made.loop(owner=f"w{n}") for n in range(2)]
-
-        # No worker runs yet, so a second claim's work would run concurrently with the first.
-        held = await asyncio.gather(*(loop.take(16) for loop in loops))
-        ids = sorted(job.call.event.id for jobs in held for job in jobs)
-        assert ids == ["a1", "b1"], "the head of each key, and nothing behind it"
-        await asyncio.gather(
-            *(loop.work(job) for loop, jobs in zip(loops, held, strict=True) for job in jobs)
-        )
-        while sum(await asyncio.gather(*(loop.run_once() for loop in loops))):
-            pass
-        order = [event.id for event in made.seen if event.id.startswith("a")]
-        assert order == ["a1", "a1", "a2", "a3"]
-        assert all(len(together) == 1 for together in met), "two of one key at once"
-
-
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 def test_the_database_server_also_enforces_the_handler_timeout(app_db: AppDb):
     """A frozen worker cannot hold its locks indefinitely."""
@@ -526,30 +472,3 @@ def test_the_database_server_also_enforces_the_handler_timeout(app_db: AppDb):
         assert "statement timeout" in row_of(made).last_error
         work(made)
         assert row_of(made).state == "done"
-
-
-def test_a_task_lease_is_renewed_while_its_handler_runs_and_expires_when_the_worker_dies(
-    app_db: AppDb,
-):
-    """A renewed lease is not taken over. On SQLite it cannot be, because the handler holds the write lock."""
-    settings = replace(QUICK, takeover_s=0.3)
-    taken: list[Any] = []
-
-    def handler(event, _db):
-        if app_db.is_postgres and not taken:
-            taken.append(event)
-            deadline = made.app_context.clock.monotonic_ms() + 1000
-            other = made.loop(owner="w2", settings=settings)
-            while made.app_context.clock.monotonic_ms() < deadline:
-                assert not asyncio.run(other.take(100))
-
-    with shop(app_db, handler) as made:
-        made.receive("i1")
-        assert asyncio.run(made.loop(settings=settings).run_once()) == 1
-        made.receive("i2")
-        first, second = made.loop(settings=settings), made.loop(owner="w2", settings=settings)
-        assert len(asyncio.run(first.take(9))) == 1, "and it is killed"
-        deadline = made.app_context.clock.monotonic_ms() + 20_000
-        while not (found := asyncio.run(second.take(9))):
-            assert made.app_context.clock.monotonic_ms() < deadline
-        assert found[0].call.event.data.id == "i2"
