@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -24,6 +25,7 @@ _NOT_PRINTABLE: Final = re.compile(rb"[^\t -~]")
 class _Sending:
     request: httpx.Request
     has_connected: bool = False
+    transport: asyncio.Transport | None = None
 
 
 _SENDING: Final[ContextVar[_Sending]] = ContextVar("landed_sending")
@@ -45,7 +47,11 @@ class _Connector(aiohttp.TCPConnector):
             raise httpx.ConnectTimeout("The connection timed out.") from None
         except (aiohttp.ClientError, OSError, ValueError) as e:
             raise httpx.ConnectError(_describe(e)) from None
+        sending.transport = connection.transport
         try:
+            if connection.protocol is not None and connection.protocol.should_close:
+                # aiohttp would return what has arrived as the response to this request.
+                raise httpx.ConnectError("The server sent data on an idle connection.")  # noqa: TRY301
             if (trace := sending.request.extensions.get("trace")) is not None:
                 await trace("http11.send_request_headers.started", {})  # checks the SendDeadline
         except BaseException:
@@ -138,7 +144,7 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
         if not _can_send(request):
             return await self._fallback.handle_async_request(request)
         url, limits = request.url, request.extensions.get("timeout", {})
-        token = _SENDING.set(_Sending(request))
+        token = _SENDING.set(sending := _Sending(request))
         try:
             response = await self._session.request(
                 request.method,
@@ -151,8 +157,12 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
                     connect=limits.get("connect"), sock_read=limits.get("read")
                 ),
             )
-        except (aiohttp.ClientError, OSError) as e:
-            raise _read_error(e) from None
+        except BaseException as e:
+            if sending.transport is not None:
+                sending.transport.abort()  # a closed transport still sends its buffer, however late
+            if isinstance(e, aiohttp.ClientError | OSError):
+                raise _read_error(e) from None
+            raise
         finally:
             _SENDING.reset(token)
         return httpx.Response(response.status, headers=response.raw_headers, stream=_Body(response))
@@ -165,6 +175,8 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
 
 def _can_send(request: httpx.Request) -> bool:
     """Return whether the URL is valid and the headers are ASCII. aiohttp would encode them as UTF-8."""
+    if "expect" in request.headers:  # aiohttp would wait for a 100 Continue that need not come
+        return False
     url = request.url
     is_valid = url.scheme in ("http", "https") and bool(url.host) and 0 <= (url.port or 0) < 2**16
     return is_valid and not any(_NOT_PRINTABLE.search(b"".join(one)) for one in request.headers.raw)

@@ -238,6 +238,34 @@ async def test_each_request_is_sent_once_and_only_its_own_response_counts(app, h
                 assert ((await effect.get(n)).state, len(server.requests)) == (state, n + 1)
 
 
+async def test_aiohttp_does_not_take_data_on_an_idle_connection_for_a_response(app):
+    writers = []
+
+    async def respond(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writers.append(writer)
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(status(200))
+
+    async with await asyncio.start_server(respond, "127.0.0.1", 0) as server:
+        url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        api = Api("bank", url, idempotency_ttl=DAY, trust_env=False, http="aiohttp")
+
+        async def send(api, _):
+            await api.get("/")
+            writers[0].write(status(200))
+            await api.get(f"{url}/".replace("127.0.0.1", "localhost"))  # meanwhile it arrives
+            return await api.post("/")
+
+        effect = register(app, api, send, is_async=True)
+        async with app:
+            with app.sessions.begin() as db:
+                effect.later(db, 1)
+            await app.landed.worker().run_until_idle()
+            assert (await effect.get(1)).state == "retry"
+        for writer in writers:
+            writer.close()
+
+
 @pytest.mark.parametrize("value", [b"Jose", b"Jos\xe9", "Jos\u00e9".encode()])
 async def test_aiohttp_sends_the_same_request_as_httpx(app, value):
     def send(api, _):
