@@ -91,6 +91,8 @@ class QueueRunner(ABC, Generic[T]):
         """Call this when capacity has become free although no task has finished."""
         self.takeover_wait_s = 0.0
         """How long a running worker leaves a task whose lease has expired to its previous worker."""
+        self._taking_over: set[str] = set()
+        """The functions with ``batch=`` whose lost tasks no longer wait, since the first of them has."""
         self.held: Counter[str] = Counter()
         """The tasks that are loaded and not finished, by ``function``."""
         self._scopes = scopes or {}
@@ -305,7 +307,7 @@ class QueueRunner(ABC, Generic[T]):
     async def _run(self, item: T, on_finished: Notify, wait_s: float) -> None:
         claims = self.claims_of(item)
         try:
-            if wait_s and claims[0].expired_leases:
+            if wait_s and claims[0].expired_leases and claims[0].function not in self._taking_over:
                 await asyncio.sleep(wait_s)
             await self.work(item)
         except Exception as e:  # noqa: BLE001  # one task's failure must not stop the others

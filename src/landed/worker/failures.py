@@ -27,6 +27,7 @@ from landed._internal.task_errors import (
     MisuseError,
     OrderConflictError,
     PayloadMismatchError,
+    RetryTransactionError,
     ScheduleMismatchError,
 )
 from landed.db.connection import AppConnection, is_lock_timeout, jittered_us
@@ -105,9 +106,11 @@ def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | 
             yield
 
     pairs = zip(calls, traces, strict=True)
+    times = [one.cause.since_us for one in calls if one.cause.since_us is not None]
+    tenant, earliest_us = calls[0].cause.tenant, min(times, default=None)
     return Call(
         argument=create_batch([(one.argument, partial(enter_cause, one, at)) for one, at in pairs]),
-        cause=Cause(kind=BATCH, id=handler.name, tenant=calls[0].cause.tenant),
+        cause=Cause(kind=BATCH, id=handler.name, tenant=tenant, since_us=earliest_us),
         subject=handler.name,
         span={},
     )
@@ -288,6 +291,8 @@ class FailureRecorder:
             if type(error) is TimeoutError
             else prepare_error(error)
         )
+        if isinstance(error, RetryTransactionError):
+            text += " If this is frequent, sort the items by the rows that they lock."
         entry = FailureLogEntry(f"a batch of {len(batch)}, whose tasks now run alone", text, error)
         self._on_event("handling.failed", {"handler": batch[0].handler.name, "error": entry})
 

@@ -202,7 +202,8 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         # Tasks that have lost their worker run alone, and only a few are held at a time. A second
         # crash would otherwise turn hundreds of them into suspects.
         lost = [claim for claim in claims if claim.expired_leases]
-        self._slots.set_batching(name, is_batching=bool(claims) and not lost)
+        was_batching = self._slots.set_batching(name, is_batching=bool(claims) and not lost)
+        (self._taking_over.add if lost and not was_batching else self._taking_over.discard)(name)
         by_tenant: dict[str | None, list[queue.Claim]] = {}
         for claim in claims:
             if not claim.expired_leases:

@@ -85,9 +85,11 @@ class Slots:
         self._is_closed = is_closed
         self._grant()
 
-    def set_batching(self, name: str, *, is_batching: bool) -> None:
-        """Set whether a function with ``batch=`` claims whole batches, or single tasks like any other."""
-        self._by_name[name].batch = self.batches[name] if is_batching else 1
+    def set_batching(self, name: str, *, is_batching: bool) -> bool:
+        """Set whether a function with ``batch=`` claims whole batches, and return the previous setting."""
+        function = self._by_name[name]
+        before, function.batch = function.batch, self.batches[name] if is_batching else 1
+        return before > 1
 
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
         """Return how many more tasks the worker may take from the queue, per function.

@@ -53,7 +53,7 @@ _LOGGER: Final = logging.getLogger("landed")
 
 LIVE: Final = "live"
 BATCH: Final = "batch"
-"""The kind of a batch function's ``Cause``, under which nothing can be enqueued."""
+"""The kind of a batch function's ``Cause``. Only what its commit enqueues has it."""
 
 
 # --- The transaction in which tasks are enqueued
@@ -158,7 +158,8 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
         MisuseError: A batch function is running, and has not stated a cause.
     """
     running = _RUNNING.get()
-    if (cause := running.task) is not None and cause.kind == BATCH:
+    # A commit's listeners cannot state a cause, and after the commit an error would lose their work.
+    if (cause := running.task) is not None and cause.kind == BATCH and is_open():
         raise MisuseError(
             f"{cause.id} handles a batch, so Landed cannot tell which item this call belongs to. Write "
             "`with batch.cause(item):` around it, where `batch` is the function's parameter."

@@ -10,14 +10,14 @@ An application without tenants, or without a backlog, runs no query here.
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial
+from itertools import accumulate
 from typing import Any, Final
 
 from msgspec.structs import replace
-from sqlalchemy import Select, literal_column, select
+from sqlalchemy import Select, func, literal_column, select
 
 from landed.db.connection import AppConnection
 from landed.db.database import Database
@@ -43,18 +43,19 @@ class Turns:
         """Return the request with the tenants whose turn it is."""
         tenants = {}
         for function, last in self._last.items():
-            # A batch has one tenant, so each turn is a whole batch.
-            if limit := math.ceil(request.limit_of(function) / request.batches.get(function, 1)):
-                probed = await database.read(partial(self._probe, function, last))
+            if limit := request.limit_of(function):
+                size = request.batches.get(function, 1)  # a turn is one task, or up to one batch
+                probed = await database.read(partial(self._probe, function, last, size))
                 if probed and probed[0].is_oldest_unowned and function not in self._oldest_first:
                     self._oldest_first.add(function)
                     continue
                 self._oldest_first.discard(function)
-                due = [tenant for tenant, has_due, _ in probed if has_due]
-                tenants[function] = due[:limit]
+                due = {tenant: count for tenant, count, _ in probed if count}
+                fitting = max(1, sum(total <= limit for total in accumulate(due.values())))
+                tenants[function] = list(due)[:fitting]
                 self._last[function] = probed[-1][0] if len(probed) == _PROBES else ""
-                if len(due) > limit:
-                    self._last[function] = due[limit - 1]
+                if len(due) > fitting:
+                    self._last[function] = tenants[function][-1]
         return replace(request, tenants=tenants) if tenants else request
 
     def record(self, request: ClaimRequest, claims: Sequence[Claim]) -> Sequence[Claim]:
@@ -85,14 +86,16 @@ class Turns:
 
         return sorted(claims, key=next_place)
 
-    def _probe(self, function: str, last: str, db: AppConnection) -> Sequence[Any]:
-        return _TENANTS.execute(db, queue=self._queue, function=function, last=last).all()
+    def _probe(self, function: str, last: str, size: int, db: AppConnection) -> Sequence[Any]:
+        return _TENANTS.execute(
+            db, queue=self._queue, function=function, last=last, size=size
+        ).all()
 
 
 def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
-    """Select the tenants after ``last`` that have tasks, and whether one is due. Each takes two index probes.
+    """Select the tenants after ``last`` that have tasks, and how many are due, up to ``size``.
 
-    Each row also says whether the oldest due task has no tenant.
+    Each takes two index probes. Each row also says whether the oldest due task has no tenant.
     """
     one, row = literal_column("1", NUMBER), tasks.alias("next")
 
@@ -114,16 +117,17 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
             found.c.tenant.is_not(None), found.c.place < literal_column(str(_PROBES))
         )
     )
-    due = select_due(parts, found.c.tenant).with_only_columns(tasks.c.task_id).limit(one)
-    has_due = due.correlate(found).scalar_subquery().is_not(None)
+    due = select_due(parts, found.c.tenant).with_only_columns(tasks.c.task_id)
+    due = due.limit(parts["size"]).correlate(found)
+    count = select(func.count()).select_from(due.subquery()).scalar_subquery()
     oldest = select(tasks.c.tenant.is_(None)).where(
         tasks.c.queue == parts["queue"],
         tasks.c.function == parts["function"],
         is_due(select(parts.at).scalar_subquery()),
     )
     is_unowned = oldest.order_by(tasks.c.ready_at).limit(one).scalar_subquery()
-    tenants = select(found.c.tenant, has_due, is_unowned.label("is_oldest_unowned"))
+    tenants = select(found.c.tenant, count, is_unowned.label("is_oldest_unowned"))
     return tenants.where(found.c.tenant.is_not(None)).order_by(found.c.place)
 
 
-_TENANTS: Final = Prepared(_build_tenants, queue=TEXT, function=TEXT, last=TEXT)
+_TENANTS: Final = Prepared(_build_tenants, queue=TEXT, function=TEXT, last=TEXT, size=NUMBER)

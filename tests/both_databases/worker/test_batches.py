@@ -12,6 +12,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
+import sqlalchemy
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
@@ -22,6 +23,8 @@ from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_own_transaction import EACH_WAY, ON_POSTGRES, failures
 from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
+from tests.both_databases.worker.test_turns import Shop as TenantShop
+from tests.both_databases.worker.test_turns import tenant
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
@@ -160,6 +163,36 @@ async def test_later_without_a_cause_raises_and_shows_the_fix(app_db, way):
     ((state, error),) = failures(app_db)
     assert (state, app.rows()) == ("parked", [])
     assert "with batch.cause(item):" in error
+
+
+@EACH_WAY
+async def test_what_an_after_commit_listener_enqueues_is_not_lost(app_db, way):
+    app = Shop(app_db, way)
+
+    def follow_up(items: Batch[int], db: Session) -> None:
+        followers = [item + 10 for item in items if item < 10]
+        sqlalchemy.event.listen(db, "after_commit", lambda _: app.enqueue(work, followers))
+
+    work = app.job(follow_up)
+    async with app:
+        app.enqueue(work, [1, 2])
+        await app.work()
+    assert app.rows() == [1, 2, 11, 12]
+
+
+@on_postgres
+async def test_tenants_with_few_tasks_share_one_turn(app_db):
+    shop = TenantShop(app_db.url)
+
+    @shop.landed.job(batch=10, concurrency=1)
+    def work(items: Batch[int], db: Session) -> None:
+        shop.ran += [tenant.get()] * len(items)
+
+    shop.tasks["batch"] = work
+    await shop.landed.start()
+    shop.enqueue("batch", {"big": 100, **dict.fromkeys("cdefghij", 1)})
+    await shop.work_until(108)
+    assert {*shop.ran[:30]} == {"big", *"cdefghij"}
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
