@@ -96,11 +96,10 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 SLOW = (
-    "tests/both_databases/database/test_dashboard_queries.py",
+    "tests/both_databases/database/test_statements.py::test_no_dashboard_filter_or_page_scans_a_whole_table_or_index",
     "tests/both_databases/database/test_engines.py",
     "tests/both_databases/database/test_outages.py",
     "tests/both_databases/database/test_schema_sql.py",
-    "tests/both_databases/database/test_statements.py::test_the_housekeeping_query_for_the_outbox_messages_caused_by_an_event_uses_an_index",
     "tests/both_databases/database/test_statements.py::test_periodic_queries_never_scan_finished_rows",
     "tests/both_databases/django_app/test_django.py::test_the_django_projects_webhook_job_and_effect_tests_pass[postgres-psycopg2]",
     "tests/both_databases/django_app/test_django.py::test_the_django_projects_webhook_job_and_effect_tests_pass[sqlite]",
@@ -109,7 +108,6 @@ SLOW = (
     "tests/both_databases/idempotency/test_django.py::test_django_views_give_the_same_responses_as_other_frameworks[sqlite]",
     "tests/both_databases/restore/",
     "tests/both_databases/stories/test_crash_points.py",
-    "tests/both_databases/stories/test_rolling_deploy.py",
     "tests/both_databases/test_bounded_storage.py",
     "tests/both_databases/testing/test_plugin.py",
     "tests/both_databases/webhooks/test_encryption.py",

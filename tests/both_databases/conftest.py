@@ -65,6 +65,10 @@ class AppDb:
         """Run one transaction, as production code does."""
         return transact(self.engine, work)
 
+    def call(self, function: Callable[..., T], *args: object, **kwargs: object) -> T:
+        """Call a function whose first parameter is an ``AppConnection``, in one transaction."""
+        return self.transact(lambda conn: function(self.on(conn), *args, **kwargs))
+
     def close(self) -> None:
         for engine in [self.engine, *self._opened]:
             close_engine(engine)

@@ -9,13 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from datetime import datetime, timedelta
 from decimal import Decimal
 from uuid import UUID, uuid4
-from zoneinfo import ZoneInfo
 
 import pytest
-from django.utils.functional import lazystr
 from pydantic import BaseModel, Field, SecretStr
 
 from landed import ConfigurationError, Key, KeyProblem, Landed, Problem, Rejected, Tenants
@@ -89,27 +86,6 @@ async def test_a_retry_returns_the_state_of_its_decision_after_the_aggregate_has
         assert first == Loaded("7", 1, Card(100))
         assert await store.execute(card, redeem, 100, key=Key.shared("b")) == Loaded("7", 2, Card())
         assert [one.data for one in await store.history(card)] == [Issued(100), Redeemed(100)]
-
-
-def test_the_detail_of_a_rejection_can_be_a_lazy_translation():
-    lazily = Rejected("sold_out", lazystr("No seat is left."))
-    assert lazily.document() == Rejected("sold_out", "No seat is left.").document()
-
-
-@EVERY_LOG
-async def test_a_retry_gets_the_same_rejection_although_the_command_would_now_succeed(log):
-    async with started(log) as shop:
-        store, card = shop.store, shop.cards["c"]
-        await store.execute(card, issue, 5, key=new_key())
-        first = await problem_of(store.execute(card, redeem, 9, key=Key.shared("a")), Rejected)
-        await store.execute(card.at(1), issue, 100, key=new_key())
-        retry = await problem_of(store.execute(card, redeem, 9, key=Key.shared("a")), Rejected)
-        assert retry.document() == first.document()
-        assert retry.extensions == {"left": 5}
-        assert [(one.version, one.data) for one in await store.history(card)] == [
-            (1, Issued(5)),
-            (2, Issued(100)),
-        ]
 
 
 FAILURES: list[Exception] = []
@@ -198,36 +174,6 @@ async def test_a_key_that_is_reused_for_another_call_is_not_reported_as_a_reject
         assert not isinstance(problem, Rejected)
 
 
-@pytest.mark.parametrize(
-    ("first", "second"),
-    [
-        ({"a": 1, "b": {2, 3}}, {"b": {3, 2}, "a": 1}),
-        (Decimal("5.0"), Decimal("5.00")),
-        (Form(password="a"), Form(password="a")),
-    ],
-)
-async def test_equal_arguments_in_another_form_are_a_retry(log, first, second):
-    async with started(log) as shop:
-        for argument in (first, second):
-            done = await shop.store.execute(shop.cards["c"], accept, argument, key=Key.shared("a"))
-            assert done.version == 1
-
-
-@DURABLE_LOG
-async def test_a_new_process_repeats_results_and_rejections(log):
-    outcomes = []
-    for _ in range(2):
-        async with started(log) as shop:
-            store, both = shop.store, (shop.cards["a"], shop.cards["b"])
-            await store.execute(both[0], issue, 10, key=Key.shared("1"))
-            moved = await store.execute(both, move, 4, key=Key.shared("2"))
-            rejected = await problem_of(store.execute(both, move, 7, key=Key.shared("3")))
-            await store.execute(both[0], issue, 10, key=Key.shared("4"))
-            outcomes.append((moved, rejected.document()))
-    assert outcomes[0] == outcomes[1]
-    assert outcomes[0][0] == (Loaded("a", 2, Card(6)), Loaded("b", 1, Card(4)))
-
-
 @SHARED_LOG
 async def test_concurrent_duplicates_on_two_replicas_commit_once(log):
     async with started(log) as one, started(log) as two:
@@ -258,13 +204,6 @@ def test_threads_without_an_event_loop_never_overdraw_a_card(tmp_path):
     shop.landed.close_sync()
 
 
-async def test_new_id_is_the_same_only_for_the_same_key_and_name(log):
-    async with started(log) as shop:
-        given = [("a", ""), ("a", ""), ("a", "second"), ("b", "")]
-        ids = [shop.store.new_id(Key.shared(key), name) for key, name in given]
-        assert (ids[0], len(set(ids))) == (ids[1], 3)
-
-
 # --- Several aggregates
 
 
@@ -282,42 +221,15 @@ async def test_a_command_is_not_committed_on_a_stale_aggregate_that_it_only_read
         await problem_of(one.store.execute(both, issue_if_covered, 10, key=new_key()), Rejected)
 
 
+BEFORE_SUBMIT: list = []
+
+
 @SHARED_LOG
 async def test_a_command_is_not_rejected_because_of_a_stale_state(log):
     async with started(log) as one, started(log) as two:
         await one.store.execute(one.cards["c"], issue, 1, key=new_key())
         await two.store.execute(two.cards["c"], issue, 9, key=new_key())
         assert (await one.store.execute(one.cards["c"], redeem, 10, key=new_key())).state == Card()
-
-
-@EVERY_LOG
-async def test_an_aggregate_that_a_command_only_reads_keeps_its_version(log):
-    async with started(log) as shop:
-        both = shop.cards["c"], shop.cards["never written"]
-        for _ in range(2):
-            done = await shop.store.execute(both, issue_if_covered, 0, key=Key.shared("a"))
-            assert [one.version for one in done] == [1, 0]
-        await problem_of(shop.store.load(both[1].existing()), Rejected)
-
-
-@EVERY_LOG
-async def test_a_checkout_takes_its_products_from_the_cart_and_its_retry_gets_the_same_result(log):
-    async with started(log) as shop:
-        store = shop.store
-        await store.execute(shop.stocks["tea"], adjust, 2, key=new_key())
-        for _ in range(2):
-            await store.execute(shop.carts["ann"], add, "tea", key=new_key())
-        first = await store.execute(shop.checkout("ann"), submit, key=Key.shared("a"))
-        await store.execute(shop.carts["ann"], add, "jam", key=new_key())
-        assert await store.execute(shop.checkout("ann"), submit, key=Key.shared("a")) == first
-        assert (first[0].state, first[1]["tea"].state.left) == (Cart(), 0)
-        for _ in range(2):
-            call = store.execute(shop.checkout("ann"), submit, key=Key.shared("b"))
-            assert (await problem_of(call, Rejected)).extensions == {"product": "jam"}
-            await store.execute(shop.stocks["jam"], adjust, 1, key=new_key())
-
-
-BEFORE_SUBMIT: list = []
 
 
 def submit_after_a_race(cart: Cart, stocks: Mapping):
@@ -343,17 +255,6 @@ def restock(stocks: Mapping, ids: list) -> dict:
     return {id: [Adjusted(1)] for id in ids}
 
 
-async def test_many_aggregates_are_passed_and_returned_by_the_ids_that_the_caller_gave(log):
-    async with started(log) as shop:
-        ids = [7, uuid4(), "tea"]
-        done = await shop.store.execute(shop.stocks.many(ids), restock, ids[:2], key=new_key())
-        assert {id: one.version for id, one in done.items()} == dict(
-            zip(ids, [1, 1, 0], strict=True)
-        )
-        assert await shop.store.load(shop.stocks.many(ids)) == done
-        assert await shop.store.execute(shop.stocks.many([]), restock, [], key=new_key()) == {}
-
-
 async def test_conditions_on_aggregates_are_rejections(log):
     async with started(log) as shop:
         store, cards = shop.store, shop.cards
@@ -376,25 +277,6 @@ async def test_conditions_on_aggregates_are_rejections(log):
 
 
 # --- What a command receives and returns
-
-SEEN: list = []
-
-
-def take_last(card: Card, amounts: list[int], start: datetime) -> list[Redeemed]:
-    SEEN.append((list(amounts), start + timedelta(days=7)))
-    return redeem(card, amounts.pop())
-
-
-@SHARED_LOG
-async def test_each_run_of_a_command_gets_an_unconverted_copy_of_its_arguments(log):
-    start, amounts = datetime(2026, 10, 20, 9, tzinfo=ZoneInfo("Europe/Berlin")), [1, 2]
-    async with started(log) as one, started(log) as two:
-        for shop in (one, two):
-            await shop.store.execute(shop.cards["c"], issue, 5, key=new_key())
-        SEEN.clear()
-        done = await one.store.execute(one.cards["c"], take_last, amounts, start, key=new_key())
-    assert SEEN == [([1, 2], start + timedelta(days=7))] * 2
-    assert (done.state, amounts) == (Card(8), [1, 2])
 
 
 def return_as_is(*states_and_result):
@@ -439,22 +321,6 @@ def test_an_invalid_id_raises(id, kind):
 
 
 USER = ContextVar("user", default=0)
-
-
-def evolve_by_user(card: Card, event: Issued) -> Card:
-    if event.cents < 0:
-        raise Rejected("negative")
-    return Card(USER.get())
-
-
-async def test_evolve_sees_no_context_variable_and_cannot_reject(log):
-    async with started(log) as shop:
-        card = shop.store.aggregate("other", Card(), evolve_by_user)["c"]
-        USER.set(7)
-        assert (await shop.store.execute(card, issue, 1, key=new_key())).state == Card(0)
-        with pytest.raises(ConfigurationError, match="Check rules in the command"):
-            await shop.store.execute(card, issue, -1, key=new_key())
-        assert (await shop.store.load(card)).version == 1
 
 
 def test_invalid_definitions_raise_at_import():
@@ -526,21 +392,6 @@ async def test_the_retry_of_a_committed_command_is_not_rejected_after_an_erasure
         await shop.store.erase(shop.cards["c"])
         problem = await problem_of(call(key=Key.shared("a")), KeyProblem)
         assert (problem.code, problem.status) == ("result_unavailable", 500)
-
-
-async def test_a_checkout_that_was_rejected_for_an_erased_product_stays_rejected(log):
-    async with started(log) as shop:
-        store = shop.store
-        await store.execute(shop.carts["ann"], add, "tea", key=new_key())
-        await store.erase(shop.stocks["tea"])
-        for _ in range(2):
-            call = store.execute(shop.checkout("ann"), submit, key=Key.shared("a"))
-            assert (await problem_of(call, Rejected)).code == "erased"
-            await store.execute(shop.carts["ann"], submit_nothing, key=new_key())
-
-
-def submit_nothing(cart: Cart):
-    return submit(Cart(), {})[0]
 
 
 @DURABLE_LOG

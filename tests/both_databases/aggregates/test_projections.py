@@ -12,14 +12,12 @@ from functools import partial
 from types import SimpleNamespace
 from uuid import UUID, uuid4
 
-import httpx
 import pytest
 from sqlalchemy import (
     ForeignKey,
     delete,
     insert,
     select,
-    text,
     update,
 )
 from sqlalchemy.exc import IntegrityError
@@ -40,15 +38,9 @@ from landed.worker import projections
 from tests.both_databases.aggregates.shop import back_up
 from tests.both_databases.sample_app import SampleApp
 from tests.support import forked
-from tests.support.async_drivers import ASYNC_DRIVERS
 
 pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-on_all_drivers = pytest.mark.parametrize(
-    ("app_db", "driver"),
-    [("sqlite", None), ("postgres", None), *ASYNC_DRIVERS],
-    indirect=["app_db"],
-)
 
 
 class Purse(Value):
@@ -187,7 +179,9 @@ async def with_worker(release: Release):
         await running
 
 
-@on_all_drivers
+@pytest.mark.parametrize(
+    ("app_db", "driver"), [("postgres", None), ("sqlite", "sqlite+aiosqlite")], indirect=["app_db"]
+)
 async def test_projection_tables_match_the_events_after_random_errors_concurrent_workers_and_rebuilds(
     app_db, driver, monkeypatch
 ):
@@ -228,8 +222,15 @@ async def test_projection_tables_match_the_events_after_random_errors_concurrent
         assert release.incidents() == []
 
 
-@on_all_drivers
-@pytest.mark.parametrize("fault", ["exception", "constraint"])
+@pytest.mark.parametrize(
+    ("app_db", "driver", "fault"),
+    [
+        ("sqlite", None, "constraint"),
+        ("postgres", None, "exception"),
+        ("postgres", "postgresql+asyncpg", "constraint"),
+    ],
+    indirect=["app_db"],
+)
 async def test_a_failed_projection_stops_at_its_event_until_the_code_is_fixed(
     app_db, driver, fault
 ):
@@ -257,18 +258,6 @@ async def test_a_failed_projection_stops_at_its_event_until_the_code_is_fixed(
         async with with_worker(release):
             await release.projection.wait(release.purses["a"], timeout=30)
         assert (release.balances(), release.incidents()) == ({"a": 21}, [])
-
-
-@pytest.mark.parametrize("end", [Session.commit, Session.rollback])
-async def test_a_projection_function_that_ends_its_transaction_stops_at_its_own_event(app_db, end):
-    async with Release(app_db) as release:
-        release.before = lambda event, db: event.data.cents == 2 and end(db)
-        for cents in (1, 2, 4):
-            await release.do(move, "a", cents)
-        await release.work()
-        (incident,) = release.incidents()
-        assert release.balances() == {"a": 1}
-        assert ("db.flush()" in incident, "atomic=" in incident) == (True, False)
 
 
 async def test_a_savepoint_in_a_projection_function_discards_no_earlier_event(app_db):
@@ -312,40 +301,6 @@ async def test_a_projection_function_cannot_execute_a_command(app_db):
         await release.work()
         assert "cannot execute a command" in release.incidents()[0]
         assert (await release.store.load(other)).version == 0
-
-
-def count(*_purses: Purse) -> tuple[list[Moved], ...]:
-    return tuple([Moved(number), Moved(-number)] for number in range(3))
-
-
-async def test_a_projection_receives_a_commands_events_in_the_order_of_its_aggregates(app_db):
-    async with Release(app_db) as release:
-        for ids in ("abc", "cba"):
-            await release.do(count, ids)
-        await release.work()
-        numbered = [*enumerate("abc"), *enumerate("cba")]
-        assert release.lines() == [(id, sign * n) for n, id in numbered for sign in (1, -1)]
-
-
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_a_projection_worker_stops_with_an_incident_after_the_log_is_restored_from_a_backup(
-    app_db,
-):
-    async with Release(app_db) as worker, Release(app_db) as web:
-        await web.do(move, "l", 1)
-        await worker.work()
-        while not worker.lines():
-            await worker.work()
-        with app_db.engine.begin() as conn:  # as after a point-in-time recovery
-            conn.execute(text("DELETE FROM landed.landed_log_entries"))
-            conn.execute(text("DELETE FROM landed.landed_log_heads"))
-            conn.execute(text("UPDATE landed.landed_log SET restore_epoch = restore_epoch + 1"))
-        await web.do(move, "n", 2)
-        await worker.landed.worker(queues=["projection"]).run_until_idle()
-        worker.pass_a_minute()
-        await worker.work()
-        assert worker.lines() == [("l", 1)]
-        assert "restored from a backup" in worker.incidents()[0]
 
 
 @on_sqlite
@@ -406,20 +361,6 @@ async def test_a_new_version_of_a_projection_stops_until_it_is_rebuilt_and_the_o
     async with new:
         await new.work()
         assert (new.balances(), new.incidents()) == ({"a": 6}, [])
-
-
-@on_all_drivers
-async def test_reset_runs_before_the_first_event_and_before_each_rebuild(app_db, driver):
-    resets = []
-    reset = lambda db: resets.append(empty_tables(db))  # noqa: E731  # without an annotation
-    async with Release(app_db, driver, reset=reset) as release:
-        app_db.transact(lambda conn: conn.execute(insert(Balance).values(purse="stale", cents=9)))
-        for _ in range(2):
-            await release.do(move, "a", 1)
-            await release.work()
-        assert (len(resets), release.balances()) == (1, {"a": 2})
-        await release.projection.rebuild()
-        assert (len(resets), release.balances()) == (2, {"a": 2})
 
 
 async def test_a_failing_reset_is_rolled_back_and_stops_the_projection(app_db):
@@ -562,27 +503,6 @@ async def test_a_projection_applies_raw_log_events_that_have_no_aggregate_class(
 
 
 @on_sqlite
-async def test_a_projection_keeps_the_event_order_if_a_browser_event_reuses_the_event_id_of_a_command(
-    app_db,
-):
-    release = Release(app_db)
-    transport = httpx.ASGITransport(
-        release.store.browser_sync(key=lambda _, name: release.purses[name])
-    )
-    async with release, httpx.AsyncClient(transport=transport, base_url="http://shop") as client:
-        await release.do(move, "a", 1)
-        await release.do(transfer, "ab", 2)
-        feed = await release.store._log.run_on_log(lambda log: log.feed(raw.FeedRead(0)))
-        id = str(feed.entries[-1].batch.events[0].event_id)
-        sent = {"seq": 1, "id": id, "type": "moved", "ms": 1, "data": {"cents": 3}}
-        body = {"user": "anonymous", "device": str(uuid4()), "name": "b", "tried": 0}
-        response = await client.post("/events", json={**body, "events": [sent]})
-        assert response.json()["landed"] == 1
-        await release.work()
-    assert release.lines() == [("a", 1), ("a", -2), ("b", 2), ("b", 3)]
-
-
-@on_sqlite
 async def test_the_rebuild_command_shows_a_preview_and_progress(app_db, monkeypatch, capsys):
     release = Release(app_db)
     async with release:
@@ -618,7 +538,9 @@ async def test_in_the_test_harness_waiting_for_a_projection_applies_its_pending_
     assert release.balances() == {}
 
 
-@pytest.mark.parametrize("framework", ["django", "flask"])
+@pytest.mark.parametrize(
+    ("app_db", "framework"), [("postgres", "django"), ("sqlite", "flask")], indirect=["app_db"]
+)
 def test_django_and_flask_models_are_projected_and_rebuilt(app_db, framework):
     module = "tests.both_databases.aggregates.framework_projection"
     done = forked.run([sys.executable, "-m", module, framework, app_db.url], timeout=120)

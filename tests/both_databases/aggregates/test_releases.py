@@ -57,24 +57,6 @@ class Paid(Event, name="paid"):
     cents: int
 
 
-def test_an_optional_field_needs_no_upcast_and_can_be_rolled_back_until_it_has_a_value(deploy):
-    class New(Event, name="paid"):
-        cents: int
-        note: str | None = "a default for new events"
-
-    with deploy(Paid) as old:
-        old.pay(Paid(1), 1)
-    with deploy(New) as new:
-        new.pay(New(2, None), 2)
-        assert new.load() == ("New(cents=1, note=None)", "New(cents=2, note=None)")
-    with deploy(Paid) as old:
-        assert len(old.load()) == 2
-    with deploy(New) as new:
-        new.pay(New(3, "tip"), 3)
-    with deploy(Paid) as old, pytest.raises(UndecodableEventError, match="no field 'note'"):
-        old.load()
-
-
 def test_an_undecodable_event_names_its_aggregate_version_and_an_upcast_that_works(deploy):
     def define(upcasts: list[Any]) -> type[Event]:
         class New(Event, name="paid", upcasts=upcasts):

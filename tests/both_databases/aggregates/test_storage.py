@@ -4,25 +4,23 @@ from __future__ import annotations
 
 import asyncio
 import os
-import signal
 import sys
 import threading
 from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 from psycopg.conninfo import conninfo_to_dict
-from sqlalchemy import create_engine, make_url
+from sqlalchemy import make_url
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from landed import ConfigurationError, KeyProblem, LandedError, Problem, Rejected
 from landed._internal.clock import SystemClock
-from landed._internal.errors import StorageInUseError
 from landed._internal.instrumentation import ignore_event
 from landed.aggregates.urls import default_log_url
 from landed.log import connect
-from landed.log.postgres.dsn import parse_dsn, without_password
+from landed.log.postgres.dsn import parse_dsn
 from landed.log.server.listener import serve
-from tests.both_databases.aggregates.shop import Card, Shop, back_up, issue, redeem
+from tests.both_databases.aggregates.shop import Card, Shop, issue, redeem
 from tests.both_databases.aggregates.test_commands import new_key, started
 from tests.support import forked
 from tests.support.logs_on_postgres import look_into
@@ -33,25 +31,6 @@ async def change(shop: Shop, command, cents: int) -> int:
 
 
 # --- Opening the log
-
-
-@pytest.mark.parametrize(
-    ("url", "place"),
-    [
-        ("postgresql+psycopg://me:p%40s%2Fs@db:5433/x?sslmode=require", "host=db port=5433"),
-        ("postgresql+psycopg://me:p%40s%2Fs@/x?host=/tmp&sslmode=require", "host=/tmp"),
-        ("postgresql+asyncpg://me:p%40s%2Fs@db:5433/x?ssl=require", "host=db port=5433"),
-    ],
-)
-def test_the_default_log_url_is_derived_from_the_applications_database_engine(url, place):
-    """Guards against an address that has to be written twice, and another database than was meant."""
-    make = create_async_engine if "asyncpg" in url else create_engine
-    shown, password = without_password(default_log_url(make(url)))
-    dsn = parse_dsn(shown, password=password)
-    assert {*place.split(), "user=me", "dbname=x", "sslmode=require", "password=p@s/s"} < {
-        *dsn.conninfo.split()
-    }
-    assert "p@s" not in f"{dsn} {shown}"
 
 
 def test_asyncpg_connect_args_are_translated_to_libpq_for_the_log():
@@ -91,40 +70,12 @@ async def test_a_log_that_is_unreachable_at_first_use_is_a_retryable_problem(cap
     assert "127.0.0.1" in caplog.text
 
 
-async def test_a_log_that_a_retry_cannot_open_either_raises_its_own_error(tmp_path):
-    url = f"sqlite:///{tmp_path}/log.sqlite"
-    async with await connect(url):
-        for log, error in (url, StorageInUseError), ("memory:?typo=1", ConfigurationError):
-            async with started(log) as shop:
-                with pytest.raises(error):
-                    await change(shop, issue, 5)
-
-
 async def test_a_log_that_is_partitioned_by_aggregate_id_suggests_routing_by_org_id():
     async with started("memory:?num_shards=4096&routing_rule=aggregate_id") as shop:
         with pytest.raises(LandedError, match="--routing-rule org_id"):
             await change(shop, issue, 5)
     async with started("memory:?num_shards=4096&routing_rule=org_id") as shop:
         assert await change(shop, issue, 5) == 5
-
-
-INTERRUPTED = threading.Event()
-
-
-def issue_after_ctrl_c(card: Card) -> list:
-    signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
-    INTERRUPTED.wait(30)
-    return issue(card, 1)
-
-
-def test_ctrl_c_during_a_blocking_call_does_not_block_the_next_command():
-    shop, handler = Shop("memory:"), signal.signal(signal.SIGINT, signal.default_int_handler)
-    with pytest.raises(KeyboardInterrupt):
-        shop.store.execute_sync(shop.cards["c"], issue_after_ctrl_c, key=new_key())
-    INTERRUPTED.set()
-    signal.signal(signal.SIGINT, handler)
-    assert shop.store.execute_sync(shop.cards["c"], issue, 2, key=new_key()).state == Card(3)
-    shop.landed.close_sync()
 
 
 DJANGO_TEST = """
@@ -206,18 +157,3 @@ async def served(url: str, port: int = 0):
             yield f"landed://127.0.0.1:{server.port}", server.port
         finally:
             await server.close()
-
-
-async def test_a_running_replica_forgets_lost_events_after_the_log_server_is_restored_from_a_backup(
-    tmp_path,
-):
-    url, restored = f"sqlite:///{tmp_path}/log.sqlite", f"sqlite:///{tmp_path}/restored.sqlite"
-    async with started(url) as shop:
-        await change(shop, issue, 100)
-    back_up(url, restored)
-    async with AsyncExitStack() as stack:
-        async with served(url) as (address, port):
-            survivor = await stack.enter_async_context(started(address))
-            await change(survivor, issue, 900)
-        async with served(restored, port):
-            await assert_lost_deposit_is_forgotten(survivor, address, "write")

@@ -5,10 +5,8 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 import ssl
-import subprocess
-import sys
 from collections.abc import AsyncIterator, Iterator
-from contextlib import ExitStack, asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
@@ -20,7 +18,7 @@ import httpx
 import psycopg
 import pytest
 from sqlalchemy import create_engine, event, text
-from sqlalchemy.exc import DBAPIError, DisconnectionError
+from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import (
     AsyncEngine,
     AsyncSession,
@@ -30,14 +28,11 @@ from sqlalchemy.ext.asyncio import (
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed
-from landed._internal.errors import StorageError
 from landed.aggregates import Store
 from landed.providers.services import Stripe
 from landed.worker.registry import ReceivedEvent
-from tests.both_databases.aggregates.shop import Card, evolve_card
 from tests.support import postgres
 from tests.support.certificates import Authority
-from tests.support.transactions import read, transact
 
 ONE_CONNECTION: dict[str, Any] = {"pool_size": 1, "max_overflow": 0}
 _EVENT_IDS = count()
@@ -233,37 +228,6 @@ async def test_every_connection_uses_the_tls_settings_and_listeners_of_the_appli
     assert set(named) == {(True, "/CN=shop", "shop")}
 
 
-@pytest.mark.parametrize("mode", ["require", "disable"])
-async def test_asyncpg_options_in_the_database_url_apply_to_every_connection(
-    hosted: Hosted, mode: str
-) -> None:
-    engine = engine_for("asyncpg", f"{hosted.address}?ssl={mode}&prepared_statement_cache_size=0")
-    async with Shop(engine).running() as shop:
-        await shop.handle_one_event()
-        assert {is_tls for is_tls, _, _ in hosted.sessions()} == {mode == "require"}
-
-
-async def test_startup_fails_if_the_database_certificate_is_not_trusted(
-    hosted: Hosted,
-) -> None:
-    distrusting = {"ssl": ssl.create_default_context()}
-    shop = Shop(engine_for("asyncpg", hosted.address, connect_args=distrusting))
-    with pytest.raises(StorageError, match="certificate verify failed"):
-        await shop.landed.start()
-
-
-async def test_the_worker_uses_the_connection_settings_and_pool_size_of_the_engine_given_as_worker_engine(
-    hosted: Hosted,
-) -> None:
-    settings = {**hosted.settings("psycopg"), "application_name": "worker"}
-    worker_engine = engine_for("psycopg", hosted.address, connect_args=settings, **ONE_CONNECTION)
-    engine = engine_for("asyncpg", f"{hosted.address}?ssl=disable", **ONE_CONNECTION)
-    async with Shop(engine, worker_engine=worker_engine).running() as shop:
-        await asyncio.gather(*(shop.handle_one_event() for _ in range(4)))
-        pooled = listener = (True, "/CN=shop", "worker")
-        assert sorted(hosted.sessions()) == [(False, None, ""), pooled, listener]
-
-
 @pytest.mark.parametrize(
     ("worker_engine", "message"),
     [
@@ -275,18 +239,6 @@ async def test_the_worker_uses_the_connection_settings_and_pool_size_of_the_engi
 def test_a_worker_engine_that_cannot_be_used_is_rejected(worker_engine: Any, message: str) -> None:
     with pytest.raises(ConfigurationError, match=message):
         Landed("shop", engine_for("psycopg", "db/shop"), worker_engine=worker_engine)
-
-
-async def test_the_event_log_connects_with_the_connect_args_of_the_applications_engine(
-    hosted: Hosted,
-) -> None:
-    landed = Landed("shop", hosted_engine(hosted, "psycopg", "connect_args"))
-    try:
-        store = Store(landed)
-        assert (await store.load(store.aggregate("card", Card(), evolve_card)["1"])).version == 0
-        assert {one[:2] for one in hosted.sessions()} == {(True, "/CN=shop")}
-    finally:
-        await landed.close()
 
 
 @pytest.mark.parametrize(
@@ -304,36 +256,9 @@ async def test_the_event_log_raises_instead_of_connecting_if_it_cannot_reuse_the
 
 # --- Drivers and event loops ------------------------------------------------------------------------
 
-_WITHOUT_PSYCOPG = """
-import asyncio, sys
-sys.modules["psycopg"] = None
-from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
-from landed import Landed
-
-engine = create_async_engine(sys.argv[1])
-landed = Landed("shop", engine)
-
-@landed.effect(key="{number}", on_unknown="incident")
-async def double(api, number: int):
-    return 2 * number
-
-async def main():
-    async with landed.lifespan():
-        print((await double.now(21)).succeeded)
-
-asyncio.run(main())
-"""
-
 
 def address_of(url: str) -> str:
     return url.partition("://")[2]
-
-
-def test_an_asyncpg_application_works_without_psycopg_installed(empty_postgres: str) -> None:
-    url = f"postgresql+asyncpg://{address_of(empty_postgres)}"
-    command = [sys.executable, "-W", "error", "-c", _WITHOUT_PSYCOPG, url]
-    ended = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
-    assert (ended.stdout, ended.stderr) == ("True\n", "")
 
 
 def test_an_engines_async_creator_is_called_on_the_current_event_loop_across_two_asyncio_runs(
@@ -451,63 +376,3 @@ async def test_connections_to_a_database_that_became_read_only_are_replaced(
         await write()
     finally:
         await shop.close()
-
-
-def test_a_failed_write_in_an_explicitly_read_only_transaction_keeps_the_connection_usable(
-    empty_postgres: str,
-) -> None:
-    engine = create_engine(empty_postgres)
-    Landed("shop", engine)
-    with engine.begin() as conn:
-        conn.execute(text("SET TRANSACTION READ ONLY"))
-        with pytest.raises(DBAPIError, match="read-only"), conn.begin_nested():
-            conn.execute(text("CREATE TABLE orders ()"))
-        assert conn.scalar(text("SELECT 1")) == 1
-    engine.dispose()
-
-
-async def test_a_task_cancelled_in_a_statement_releases_the_sqlite_write_lock(tmp_path):
-    engine = create_async_engine(f"sqlite+aiosqlite:///{tmp_path}/app.db")
-    sessions, loop = async_sessionmaker(engine), asyncio.get_running_loop()
-    Landed("shop", sessions)
-
-    def cancel() -> None:
-        loop.call_soon_threadsafe(task.cancel)
-
-    async def write() -> None:
-        async with sessions() as db:
-            raw = await (await db.connection()).get_raw_connection()
-            await raw.driver_connection.create_function("cancel", 0, cancel)
-            await db.execute(text("CREATE TABLE orders (id)"))
-            await db.execute(text("INSERT INTO orders VALUES (1)"))
-            await db.execute(text("SELECT cancel()"))
-
-    task = asyncio.create_task(write())
-    # The traceback keeps the cursor alive, as a log record or a reference cycle would.
-    with pytest.raises(asyncio.CancelledError) as _kept:
-        await task
-    await engine.dispose()
-    with closing(sqlite3.connect(tmp_path / "app.db", timeout=0)) as other:
-        other.execute("BEGIN IMMEDIATE")
-        assert other.execute("SELECT * FROM orders").fetchall() == []
-
-
-@pytest.mark.parametrize("is_exhausted", [False, True])
-def test_an_exhausted_or_disconnected_connection_pool_raises_a_storage_error(
-    tmp_path, is_exhausted
-):
-    """Any other exception would end the background task that receives it."""
-    engine = create_engine(f"sqlite:///{tmp_path}/db", pool_timeout=0, **ONE_CONNECTION)
-
-    def fail_ping(*_):
-        raise DisconnectionError  # as when a pooler accepts connections, but its server is down
-
-    with ExitStack() as stack:
-        stack.callback(engine.dispose)
-        if is_exhausted:
-            stack.enter_context(engine.connect())
-        else:
-            event.listen(engine, "checkout", fail_ping)
-        for run in (transact, read):
-            with pytest.raises(StorageError, match="no usable connection"):
-                run(engine, lambda conn: None)

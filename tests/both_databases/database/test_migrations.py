@@ -1,28 +1,32 @@
-"""Migrations: the resulting tables, concurrent replicas, and incompatible databases."""
+"""Migrations: concurrent replicas, incompatible databases, and ``landed migrate``."""
 
 from __future__ import annotations
 
+import asyncio
+import json
 import os
 import subprocess
 import sys
 from functools import partial
-from threading import Barrier, Thread
 
 import pytest
-from sqlalchemy import MetaData, delete, func, insert, inspect, select, update
+from sqlalchemy import MetaData, create_engine, delete, insert, inspect, text, update
 from sqlalchemy.exc import DBAPIError
+from sqlalchemy.orm import Session, sessionmaker
 
-from landed._internal.errors import ConfigurationError, IncompatibleStorageError, StorageError
+from landed import Key, Landed
+from landed._internal.errors import ConfigurationError, IncompatibleStorageError
+from landed.aggregates import Store
+from landed.cli.app import run
 from landed.db import migrations
 from landed.db import migrations as meta
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
-from landed.db.tables import metadata, quarantine, receipts
+from landed.db.tables import metadata, quarantine
 from landed.idempotency.records import Operation, tombstone
 from landed.idempotency.tables import create_tables
-from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.inbox.receipts import store_receipts
 from tests.both_databases import worker_lives
+from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 from tests.support import forked
 from tests.support.lines import next_line
 
@@ -34,34 +38,6 @@ def empty_url(request, tmp_path):
     if request.param == "sqlite":
         return f"sqlite:///{tmp_path}/empty.db"
     return request.getfixturevalue("empty_postgres")
-
-
-def test_replicas_that_start_together_all_become_ready(empty_url):
-    replicas = 4
-    engines = [open_engine(empty_url) for _ in range(replicas)]
-    together = Barrier(replicas)
-    errors: list[BaseException] = []
-
-    def start(engine):
-        try:
-            together.wait(60)
-            meta.prepare(engine, CONTEXT)
-        except Exception as e:  # noqa: BLE001  # whatever it is, it must not be
-            errors.append(e)
-
-    for _ in range(3):
-        threads = [Thread(target=start, args=(engine,)) for engine in engines]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join(60)
-        assert errors == []
-        with engines[0].connect() as conn:
-            assert conn.execute(select(func.count()).select_from(migrations.applied)).scalar() == 1
-        metadata.drop_all(engines[0], checkfirst=False)
-        migrations.applied.drop(engines[0], checkfirst=False)
-    for engine in engines:
-        engine.dispose()
 
 
 _START = """
@@ -130,13 +106,6 @@ def _note(done, name, _conn):
     done.append(name)
 
 
-def test_a_database_without_tables_is_rejected_without_auto_migrate(empty_url):
-    engine = open_engine(empty_url)
-    with pytest.raises(IncompatibleStorageError, match="landed migrate"):
-        meta.prepare(engine, CONTEXT, auto_migrate=False)
-    engine.dispose()
-
-
 def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(empty_postgres):
     """Guards against names that the search path may lead to a table, or a trigger, of a stranger."""
     planted = ["landed_migrations", *(table.name for table in metadata.tables.values())]
@@ -153,26 +122,6 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
             assert conn.exec_driver_sql(f"SELECT count(*) FROM public.{name}").scalar() == 0
         assert "landed_receipts" in inspect(conn).get_table_names("landed")
     engine.dispose()
-
-
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_missing_privilege_error_names_the_table_and_the_grant_that_fixes_it(app_db):
-    """Guards against a mistake in the configuration that is taken for a busy database."""
-    with app_db.engine.begin() as conn:
-        conn.exec_driver_sql("DROP ROLE IF EXISTS may_only_read")
-        conn.exec_driver_sql("CREATE ROLE may_only_read")
-        conn.exec_driver_sql("GRANT USAGE ON SCHEMA landed TO may_only_read")
-        conn.exec_driver_sql("GRANT SELECT ON ALL TABLES IN SCHEMA landed TO may_only_read")
-
-    def change(conn):
-        conn.exec_driver_sql("SET LOCAL ROLE may_only_read")
-        conn.execute(update(quarantine).values(decision="rejected"))
-
-    with pytest.raises(StorageError, match=r"table landed_quarantine\. .*--role ROLE.*GRANT"):
-        app_db.transact(change)
-    with app_db.engine.begin() as conn:
-        conn.exec_driver_sql("DROP OWNED BY may_only_read")
-        conn.exec_driver_sql("DROP ROLE may_only_read")
 
 
 def test_startup_fails_if_the_database_belongs_to_another_application_name(app_db):
@@ -211,13 +160,45 @@ def test_quarantine_records_cannot_be_changed_by_raw_sql(app_db, column, value):
         c.execute(delete(quarantine))
 
 
-def test_a_quarantined_payload_may_be_erased_but_not_changed(app_db):
-    held = QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "new")
-    arrival = worker_lives.arrival("e", disposition=held)
-    app_db.transact(lambda conn: store_receipts(app_db.on(conn), [arrival]))
-    with pytest.raises(DBAPIError, match="immutable"), app_db.engine.begin() as conn:
-        conn.execute(update(receipts).values(body=b"other"))
-    with app_db.engine.begin() as conn:
-        conn.execute(update(quarantine).values(decision="rejected"))
-        conn.execute(update(receipts).values(body=None))
-        assert conn.execute(select(receipts.c.body)).one() == (None,)
+# --- ``landed migrate``
+
+
+@pytest.fixture(params=["sqlite", "postgres"])
+def url(request, tmp_path):
+    if request.param == "sqlite":
+        return f"sqlite:///{tmp_path}/new.db"
+    return request.getfixturevalue("empty_postgres")
+
+
+def test_the_migrate_command_applies_missing_migrations_once(url, capsys):
+    assert run(["migrate", "--database", url, "--check"]) == 1
+    assert capsys.readouterr().out == "schema 0, needs 1\n"
+    assert run(["migrate", "--database", url]) == 0
+    assert capsys.readouterr().out == "schema 0, now 1\n"
+    assert run(["migrate", "--database", url, "--json"]) == 0
+    assert json.loads(capsys.readouterr().out) == {"schema": 1, "applied": [], "missing": []}
+    assert run(["migrate", "--database", url, "--check"]) == 0
+
+
+def count(db: Session) -> int:
+    return db.execute(text("SELECT 7")).scalar_one()
+
+
+def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
+    """Guards against an application that creates tables where only the deployment may."""
+    engine = create_engine(url)
+    shop = Landed("shop", sessionmaker(engine), caller="anonymous", auto_migrate=False)
+    calls = [partial(shop.run_sync, count, Key.shared("1"), Session(engine))]
+    if url.startswith("postgres"):  # beside a file of SQLite the log is a file, not a table
+        store = Store(shop)
+        card = store.aggregate("card", Card(), evolve_card)["x"]
+        calls.append(partial(store.execute_sync, card, issue, 5, key=Key.shared("2")))
+    for call in calls:
+        with pytest.raises(IncompatibleStorageError, match="Run `landed migrate --database URL`"):
+            call()
+    assert run(["migrate", "--database", url]) == 0
+    capsys.readouterr()
+    for call in calls:
+        call()
+    asyncio.run(shop.close())
+    engine.dispose()

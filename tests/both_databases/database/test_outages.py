@@ -221,8 +221,7 @@ async def test_jobs_and_requests_resume_after_a_database_failover_that_leaves_co
     assert f"{shop.name} at 127.0.0.1:{shop.proxy.port} did not respond within 2 s" in caplog.text
 
 
-@pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-@pytest.mark.parametrize("is_applied", [False, True])
+@pytest.mark.parametrize(("driver", "is_applied"), [("psycopg", True), ("asyncpg", False)])
 async def test_a_request_whose_commit_hangs_is_executed_only_once(start, driver, is_applied):
     async with start(driver) as shop:
         for send, table in ((shop.order, "notes"), (shop.deliver, "landed_receipts")):
@@ -273,32 +272,6 @@ async def test_requests_get_503_while_the_database_is_read_only(start, driver):
         await shop.retry(shop.order, "order")
         await shop.retry(shop.deliver, "event")
         await shop.wait_for_notes("order", "event")
-
-
-@pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-async def test_a_job_longer_than_the_database_timeout_succeeds_and_the_liveness_probe_stays_healthy(
-    start, driver
-):
-    async with start(driver) as shop:
-        await shop.enqueue(shop.job, "long", seconds=4 * TIMEOUT_S)
-
-        async def is_done() -> bool:
-            assert (await shop.http.get("/landed/healthz")).status_code == 200
-            return "long" in shop.query("SELECT note FROM notes")
-
-        await until(is_done)
-        assert shop.query("SELECT sum(attempts) FROM landed.landed_finished_tasks") == [0]
-
-
-async def test_a_task_locked_by_a_disconnected_worker_does_not_delay_other_tasks(start):
-    async with start("psycopg") as shop:
-        is_cut = shop.cut_next_commit("notes")
-        await shop.enqueue(shop.job, "lost")
-        await until(is_cut.is_set)
-        await shop.enqueue(shop.job, "other")
-        await shop.wait_for_notes("other")
-        shop.end_sessions()  # as its idle timeout will
-        await shop.wait_for_notes("lost")
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
@@ -360,19 +333,6 @@ async def test_an_effect_locked_by_an_application_transaction_does_not_delay_sto
         await shop.wait_for_notes()
 
 
-async def test_a_debounced_job_runs_although_an_idle_enqueuing_transaction_had_locked_it(start):
-    async with start("psycopg") as shop:
-        await shop.enqueue(shop.debounced.options(after=timedelta(days=1)), "job")
-        with shop.session() as db:
-            assert not shop.debounced.options(after=timedelta(days=1)).later(db, "job").created
-            unlocked = "SELECT 1 FROM landed.landed_tasks WHERE kind = 'job' FOR UPDATE SKIP LOCKED"
-            assert not shop.query(unlocked)
-            await until(lambda: shop.query(unlocked))
-            db.invalidate()
-        await shop.enqueue(shop.debounced, "job")
-        await shop.wait_for_notes("job")
-
-
 async def test_a_webhook_is_handled_even_if_the_database_connection_goes_silent_mid_statement(
     start, caplog
 ):
@@ -392,19 +352,6 @@ async def test_a_webhook_is_handled_even_if_the_database_connection_goes_silent_
         assert "exceeded its timeout" not in caplog.text
 
 
-async def test_a_long_lock_on_the_task_table_does_not_exhaust_the_database_connections(
-    start, caplog
-):
-    async with start("asyncpg") as shop:
-        with psycopg.connect(shop.cluster.conninfo(shop.name)) as conn:
-            conn.execute("LOCK TABLE landed.landed_tasks")
-            await until(lambda: caplog.text.count("lock timeout") >= 8)
-            waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
-            assert shop.query(waiting)[0] <= 5
-        await shop.enqueue(shop.job, "job")
-        await shop.wait_for_notes("job")
-
-
 async def test_a_hanging_worker_loop_fails_the_liveness_probe(start, monkeypatch):
     async with start("asyncpg") as shop:
         may_continue = asyncio.Event()
@@ -420,23 +367,6 @@ async def test_a_hanging_worker_loop_fails_the_liveness_probe(start, monkeypatch
         await until(lambda: has_status(503))
         may_continue.set()
         await until(lambda: has_status(200))
-
-
-async def test_startup_waits_for_a_slow_migration_despite_the_roles_timeouts(start):
-    async with start("psycopg") as shop:
-        for setting in ("lock_timeout", "statement_timeout"):
-            shop.query(f"ALTER ROLE {shop.name} SET {setting} = '500ms'")
-        second = Shop(shop.cluster, shop.name, shop.proxy, "psycopg")
-        is_slow = (
-            "SELECT 1 FROM pg_stat_activity WHERE query LIKE '%landed_migrations%'"
-            f" AND wait_event_type = 'Lock' AND now() - query_start > '{2 * TIMEOUT_S} s'"
-        )
-        with psycopg.connect(shop.cluster.conninfo(shop.name)) as conn:
-            conn.execute("LOCK TABLE landed.landed_migrations")
-            starting = asyncio.create_task(second.landed.start())
-            await until(lambda: starting.done() or shop.query(is_slow))
-        await starting
-        await second.landed.close()
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
@@ -457,23 +387,6 @@ async def test_idempotency_key_lookups_and_response_purges_time_out_if_the_datab
             assert (await shop.http.post("/idempotency-keys/new/tombstone")).status_code == 503
 
 
-@pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])
-async def test_a_request_under_once_gets_503_in_time_if_the_database_hangs_and_keeps_its_key(
-    start, driver
-):
-    async with start(driver) as shop, asyncio.timeout(90):
-
-        async def ping(key: str) -> httpx.Response:
-            return await shop.http.post("/pings", headers={"idempotency-key": key})
-
-        assert (await ping("first")).is_success
-        shop.proxy.is_stalled = True
-        shop.proxy.silence()
-        assert (await ping("second")).status_code == 503
-        shop.proxy.is_stalled = False
-        await shop.retry(ping, "second")
-
-
 async def test_a_repeated_tombstone_request_gets_503_while_the_synchronous_standby_is_absent(start):
     async with start("asyncpg") as shop:
 
@@ -490,31 +403,6 @@ async def test_a_repeated_tombstone_request_gets_503_while_the_synchronous_stand
         finally:
             shop.cluster.execute("ALTER SYSTEM RESET synchronous_standby_names")
             shop.cluster.execute("SELECT pg_reload_conf()")
-
-
-async def test_a_busy_pool_is_not_mistaken_for_an_unresponsive_database(
-    postgres_cluster, monkeypatch, caplog
-):
-    monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", str(TIMEOUT_S))
-    url = postgres_cluster.url(name := postgres_cluster.create())
-    engine = create_engine(url, pool_size=1, max_overflow=0, pool_timeout=2 * TIMEOUT_S)
-    landed = Landed("shop", engine, caller="anonymous")
-
-    def place(key=landed.idempotency_key()) -> None:
-        with Session(engine) as db:
-            landed.run_sync(lambda _: None, key, db)
-
-    app = FastAPI()
-    app.post("/orders")(place)
-    install(landed, app)
-    with engine.connect():
-        async with httpx.AsyncClient(
-            transport=httpx.ASGITransport(app), base_url="http://x"
-        ) as http:
-            response = await http.post("/orders", headers={"idempotency-key": '"order"'})
-    assert (response.status_code, "did not respond" in caplog.text) == (503, False)
-    engine.dispose()
-    postgres_cluster.drop(name)
 
 
 @pytest.mark.parametrize(

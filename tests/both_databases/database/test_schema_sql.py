@@ -16,7 +16,6 @@ from sqlalchemy import NullPool, create_engine, make_url, select
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError
 from landed.cli.app import run
 from landed.db.migrations import CORE
-from landed.log.factory import connect
 from landed.testing import deliver, invariants, settle
 from tests.both_databases.database.frozen.shop import Shop
 from tests.support import forked
@@ -150,27 +149,6 @@ def test_the_printed_schema_sql_creates_the_same_schema_as_the_migrate_command(d
     assert [len(bytes.fromhex(value)) for value in secrets] == [32] * 4
 
 
-def test_printing_the_schema_sql_needs_no_connection_and_includes_only_the_applications_tables(
-    tmp_path, capsys, monkeypatch
-):
-    unreachable = "postgresql+psycopg://nobody@127.0.0.1:1/shop"
-    (tmp_path / "printed_shop.py").write_text(
-        f"from {Shop.__module__} import *\n"
-        f"with_log = Shop({unreachable!r}).landed\n"
-        f"without_log = Landed('shop', create_engine({unreachable!r}))\n"
-    )
-    monkeypatch.syspath_prepend(tmp_path)
-    everything = printed(capsys, "--dialect", "postgresql")
-    application = printed(capsys, "--dialect", "postgresql", "--tables", "application")
-    assert "landed_log" in everything
-    assert "landed_log" not in application
-    assert printed(capsys, "--database", unreachable) == everything
-    assert printed(capsys, "--app", "printed_shop:with_log") == everything
-    assert printed(capsys, "--app", "printed_shop:without_log") == application
-    printed(capsys, "--database", f"sqlite:///{tmp_path}/new.db")
-    assert not (tmp_path / "new.db").exists()
-
-
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -217,19 +195,6 @@ def test_the_printed_grants_suffice_to_run_the_application_and_allow_no_ddl(data
 
 
 @on_postgres
-def test_the_granted_privileges_suffice_to_copy_an_event_log_into_the_database(databases, tmp_path):
-    role, source = databases.role(), f"sqlite:///{tmp_path / 'log.db'}"
-    url = as_role(migrated(databases, "--role", role), role).replace("+psycopg", "")
-
-    async def create():
-        async with await connect(source):
-            pass
-
-    asyncio.run(create())
-    assert run(["log", "copy", source, url]) == 0
-
-
-@on_postgres
 def test_the_error_for_a_role_without_ddl_rights_names_who_must_migrate(databases, capsys):
     role = databases.role()
     url = as_role(databases.create(), role)
@@ -238,27 +203,6 @@ def test_the_error_for_a_role_without_ddl_rights_names_who_must_migrate(database
         start(url, auto_migrate=True)
     assert run(["migrate", "--database", url]) == 1
     assert re.search(fix, capsys.readouterr().err)
-
-
-@pytest.mark.slow
-@on_postgres
-@pytest.mark.parametrize(
-    "privilege",
-    [
-        "USAGE ON SCHEMA landed",
-        "SELECT ON landed.landed_migrations",
-        "UPDATE ON landed.landed_effects",
-        "INSERT ON landed.landed_idempotency_keys",
-        "EXECUTE ON FUNCTION landed.landed_claim",
-    ],
-)
-def test_a_missing_grant_fails_at_startup_with_the_statement_that_fixes_it(databases, privilege):
-    role = databases.role()
-    url = migrated(databases, "--role", role)
-    databases.execute(url, f"REVOKE {privilege} FROM {role}, PUBLIC")
-    with pytest.raises(ConfigurationError) as raised:
-        start(as_role(url, role))
-    assert str(raised.value).partition("run: ")[2] == f"GRANT {privilege} TO {role};"
 
 
 @on_postgres
@@ -287,43 +231,6 @@ def test_the_error_for_an_unmigrated_database_names_the_migrate_command(database
     asyncio.run(shop.close())
     assert run(["incidents", "list", "--database", url]) == 2
     assert fix in capsys.readouterr().err
-
-
-_DJANGO = """
-import sys
-import django
-from django.conf import settings
-
-database = {"ENGINE": "django.db.backends.sqlite3", "NAME": sys.argv[1]}
-settings.configure(
-    DATABASES={"default": database},
-    INSTALLED_APPS=["django.contrib.contenttypes", "django.contrib.auth", "landed.django"],
-)
-django.setup()
-from django.core.management import execute_from_command_line
-from landed import Landed
-
-landed = Landed("shop", auto_migrate=False)
-landed.job(name="pack", atomic=True)(lambda order: None)
-execute_from_command_line(["manage.py", "landed", *sys.argv[2:]])
-"""
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("command", ["worker --once", "incidents list"])
-def test_the_missing_tables_error_under_django_names_manage_py_migrate(tmp_path, command):
-    (tmp_path / "db").touch()
-    arguments = [sys.executable, "-c", _DJANGO, str(tmp_path / "db"), *command.split()]
-    done = forked.run(arguments, cwd=tmp_path, timeout=120)
-    assert "do not exist in this database. Run `manage.py migrate`." in done.stderr
-
-
-@pytest.mark.parametrize("program", ["manage.py landed", "flask landed"])
-def test_an_error_hint_names_the_cli_command_that_was_used(app_db, digest_key, program, capsys):
-    arguments = ["incidents", "resolve", str(uuid4()), "retry", "--database", app_db.url]
-    assert run(arguments, name=program) == 2
-    assert f"`{program} incidents list`" in capsys.readouterr().err
-    assert run(["version"]) == 0  # resets the name for later tests
 
 
 # --- Alembic

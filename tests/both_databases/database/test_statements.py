@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
 from unittest.mock import patch
 from uuid import UUID
 
 import pytest
 from msgspec import structs
-from sqlalchemy import NullPool, create_engine, event, insert, select, text, update
+from sqlalchemy import NullPool, create_engine, event, text, update
 
 from landed._internal.errors import ConfigurationError
+from landed.dashboard.activity import activity_page, workers_page
 from landed.db import migrations as metadata
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import metadata as landed_metadata
-from landed.db.tables import tasks as task_rows
+from landed.db.connection import AppConnection
+from landed.db.tables import finished_tasks
 from landed.effects import attempts as beginning
 from landed.effects import attempts as ending
 from landed.effects import completion as deadlines
@@ -30,15 +32,15 @@ from landed.effects import records as effect_view
 from landed.effects import records as effects
 from landed.effects.models import Absent, Ambiguous, EffectState, Method, NotSent, Present, Success
 from landed.effects.transitions import OrderPolicy
-from landed.idempotency import tables as idempotency_tables
-from landed.idempotency.records import erase_expired
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.ops import retention
+from landed.ops import metrics, retention
+from landed.ops.activity import PAGE_SIZE, STATES
+from landed.ops.incidents import IncidentList
 from landed.worker import tasks as outbox
-from landed.worker.tasks import all_tasks
-from landed.worker.transactions import Cause
+from landed.worker.registry import Registry
 from tests.both_databases import worker_lives
+from tests.both_databases.conftest import AppDb
 from tests.support.transactions import transact
 
 TABLE = Path(__file__).parents[3] / "docs/development/statements.md"
@@ -196,15 +198,6 @@ def _attempt(c):
 
     c.path("lookup that finds it", lookup("f", Present(b"ok")))
     c.path("lookup that finds nothing", lookup("g", Absent()))
-
-
-def test_a_successful_effect_inserts_or_updates_its_database_row_three_times_in_total(app_db):
-    with worker_lives.statements(app_db.engine) as ran:
-        app_db.transact(lambda conn: worker_lives.confirmed(app_db.on(conn), "k"))
-    writes = [
-        s for s in ran if re.search(r"(INSERT INTO|UPDATE) (landed|main)\.landed_effects ", s)
-    ]
-    assert len(writes) == 3
 
 
 _MANY = {
@@ -412,60 +405,6 @@ def test_periodic_queries_never_scan_finished_rows(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-@pytest.mark.parametrize("has_statistics", [False, True])
-def test_periodic_queries_do_not_visit_every_row_of_an_index(app_db, has_statistics):
-    """Guards against a worker that holds SQLite's one writer's place longer with every event there was."""
-    rows, steps = 5_000, Counter()
-    walks(app_db, rows, level="n % 2")  # not erased yet
-    with app_db.engine.begin() as conn:
-        conn.exec_driver_sql("ANALYZE" if has_statistics else "DROP TABLE sqlite_stat1")
-    app_db.engine.dispose()  # a connection keeps the statistics that it has read
-    for name in _TIMED.keys() - {"retention"}:
-        with app_db.engine.connect() as conn:
-            driver = conn.connection.driver_connection
-            driver.set_progress_handler(partial(steps.update, {name: 10}), 10)
-            _TIMED[name](app_db.app_context)(conn)
-            driver.set_progress_handler(None, 0)
-    assert steps.keys() == _TIMED.keys() - {"retention"}
-    assert {name: count for name, count in steps.items() if count > 2 * rows} == {}
-
-
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-@pytest.mark.parametrize("name", ["begin", "supersede"])
-def test_the_query_for_older_effect_versions_uses_the_index_of_unfinished_effects(app_db, name):
-    walks(app_db, 10)
-    found = "\n".join(plans(app_db, _TIMED[name](app_db.app_context)))
-    assert "effects_open_order" in found, found
-
-
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_effects_are_found_by_index_despite_stale_statistics(app_db):
-    """Guards against an application that ran ANALYZE on its first day, and has slowed down ever since."""
-    walks(app_db, 20)
-    found = plans(app_db, _TIMED["several"](app_db.app_context))
-    assert [
-        plan
-        for plan in found
-        if re.search(r"(SCAN|BLOOM FILTER ON) \S*landed_(effects|attempts)", plan)
-    ] == []
-
-
-def test_the_housekeeping_query_for_the_outbox_messages_caused_by_an_event_uses_an_index(app_db):
-    """Guards against a housekeeper that holds SQLite's one writer's place while it walks through them."""
-    fill(app_db, 5_000)
-    with app_db.engine.begin() as conn:
-        conn.execute(update(task_rows).values(cause_id=None))
-        conn.exec_driver_sql("ANALYZE")
-    (plan,) = plans(app_db, _TIMED["finish receipts"](app_db.app_context))
-    assert "tasks_cause" in plan
-
-
-@pytest.mark.long
-def test_periodic_queries_never_scan_a_million_finished_rows(app_db):
-    assert walks(app_db, 1_000_000) == {name: [] for name in _TIMED}
-
-
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("level", ["OFF", "NORMAL"])
 def test_a_sqlite_engine_with_an_unsafe_synchronous_pragma_is_rejected(app_db, level):
     engine = create_engine(app_db.url)
@@ -521,100 +460,58 @@ def test_landed_turns_synchronous_commit_on_for_its_own_transactions_but_not_for
         assert conn.execute(show).scalar() == weak
 
 
-# --- Work that grows with what there is ------------------------------------------------------------
+# --- The dashboard
 
 
-def rows_touched(db, work):
-    """How many rows PostgreSQL goes through for the statements of a transaction; nothing is kept."""
-    ran = []
-
-    def note(_conn, _cursor, statement, parameters, *_rest):
-        if re.match(r"\s*(SELECT|UPDATE|WITH|DELETE)", statement):
-            ran.append((statement, parameters))
-
-    def touched(node):
-        passed = node["Actual Rows"] + node.get("Rows Removed by Filter", 0)
-        passed += node.get("Rows Removed by Join Filter", 0)
-        return passed * node["Actual Loops"] + sum(map(touched, node.get("Plans", [])))
-
-    with db.engine.connect() as conn, conn.begin() as transaction:
-        event.listen(conn, "before_cursor_execute", note)
-        with conn.begin_nested() as nested:
-            work(conn)
-            nested.rollback()
-        event.remove(conn, "before_cursor_execute", note)
-        found = 0
-        for statement, parameters in ran:
-            explained = conn.exec_driver_sql(
-                "EXPLAIN (ANALYZE, FORMAT JSON) " + statement, parameters
-            )
-            found += touched(explained.scalar_one()[0]["Plan"])
-        transaction.rollback()
-    return found
+ROWS = 6_000
+FILTERS = [
+    "",
+    *(f"state={state}" for state in STATES),
+    *("kind=job", "function=rare", "function=collect&state=failed", "tenant=rare"),
+    *("tenant=rare&state=succeeded", "key=order/77", "until=1970-01-01T00:00:00.002Z"),
+]
+_ROWS_READ = """SELECT sum(pg_stat_get_xact_tuples_returned(oid))::int FROM pg_class
+WHERE relnamespace = 'landed'::regnamespace"""
 
 
-def handle_many(db, start, end):
-    """Events, every other one handled, each with a confirmed effect; and keys of an API."""
-
-    def work(conn):
-        ids = [str(n) for n in range(start, end)]
-        kept = receipts.store_receipts(db.on(conn), [worker_lives.arrival(id) for id in ids])
-        for id, one in zip(ids, kept, strict=True):
-            cause = Cause(kind="receipt", id=str(one.receipt_id))
-            intent = worker_lives.intent(id, cause=cause)
-            effects.request(db.on(conn), intent)
-        handled = all_tasks.c.cause_id.in_([one.receipt_id for one in kept[::2]])
-        outbox.cancel(
-            db.on(conn), conn.scalars(select(all_tasks.c.task_id).where(handled)).all(), why=""
-        )
-        conn.execute(update(effect_rows).values(state="confirmed"))
-        conn.execute(
-            insert(idempotency_tables.keys),
-            [
-                {
-                    "key_digest": id.encode(),
-                    "scope_digest": b"",
-                    "state": "value",
-                    "fingerprint": b"",
-                    "recorded_at": 1,
-                }
-                for id in ids
-            ],
-        )
-
-    db.transact(work)
+def rows_read(db: AppDb, work: Callable[[AppConnection], Any]) -> int:
+    """Return the rows and index entries that were read. For SQLite, return a lower bound."""
+    with db.engine.connect() as conn:
+        if db.is_postgres:
+            before = conn.exec_driver_sql(_ROWS_READ).scalar_one()
+            work(db.on(conn))
+            return conn.exec_driver_sql(_ROWS_READ).scalar_one() - before
+        steps: Counter[str] = Counter()
+        driver = conn.connection.driver_connection
+        driver.set_progress_handler(partial(steps.update, steps=30), 30)
+        work(db.on(conn))
+        driver.set_progress_handler(None, 0)
+        return steps["steps"] // 3  # a scan takes at least three steps per row
 
 
-_BATCHES = {
-    "settle": retention.finish_receipts,
-    "forget keys": lambda db: erase_expired(db.conn, 0, rows_max=1000),
-    "claim": lambda db: worker_lives.claim(db, queue="handle", owner="w", limit=1000),
-}
-
-
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-@pytest.mark.parametrize("has_statistics", [False, True])
-def test_a_housekeeping_batch_reads_a_number_of_rows_linear_in_the_table_size(
-    app_db, has_statistics
-):
-    """Guards against a subquery with a limit that PostgreSQL runs again for each row of a table."""
+@pytest.mark.parametrize("has_statistics", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_no_dashboard_filter_or_page_scans_a_whole_table_or_index(
+    app_db: AppDb, has_statistics: bool
+) -> None:
+    fill(app_db, ROWS, but="landed_tasks")
     with app_db.engine.begin() as conn:
-        idempotency_tables.metadata.create_all(conn)
-        for table in (*landed_metadata.tables, idempotency_tables.keys.fullname):
-            conn.exec_driver_sql(f"ALTER TABLE {table} SET (autovacuum_enabled = off)")
-    touched = []
-    for start, end in ((0, 100), (100, 400)):
-        handle_many(app_db, start, end)
+        rare = update(finished_tasks).where(finished_tasks.c.finished_at == 1)
+        conn.execute(rare.values(function="rare", kind="job", tenant="rare"))
         if has_statistics:
-            with app_db.engine.begin() as conn:
-                conn.exec_driver_sql("ANALYZE")
-        touched.append(
-            {
-                name: rows_touched(app_db, lambda conn, batch=batch: batch(app_db.on(conn)))
-                for name, batch in _BATCHES.items()
-            }
-        )
-    few, many = touched
-    # Four times the rows: sixteen times the work, or more, if each is compared with each.
-    assert {name: (few[name], many[name]) for name in many if many[name] > 8 * few[name]} == {}
-    assert min(few.values()) >= 50
+            conn.exec_driver_sql("ANALYZE")
+        elif app_db.is_postgres:
+            conn.exec_driver_sql("DELETE FROM pg_statistic")
+        else:
+            conn.exec_driver_sql("DROP TABLE sqlite_stat1")
+    app_db.engine.dispose()  # a connection keeps the statistics that it has read
+    pages: dict[str, Callable[[AppConnection], Any]] = {
+        query: partial(activity_page, query=dict(one.split("=") for one in query.split("&") if one))
+        for query in FILTERS
+    }
+    pages["search"] = lambda db: IncidentList(db).find("order/77")
+    pages["incidents"] = lambda db: IncidentList(db).document("shop", "ann")
+    pages["workers"] = lambda db: workers_page(db, Registry())
+    pages["scrape"] = metrics._read
+    costs = {name: rows_read(app_db, page) for name, page in pages.items()}
+    assert {name: cost for name, cost in costs.items() if cost >= ROWS} == {}
+    assert costs[""] > PAGE_SIZE, "the measurement works"

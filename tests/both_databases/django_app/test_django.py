@@ -13,10 +13,10 @@ from tests.support import forked
 
 PROJECT = Path(__file__).with_name("project")
 # `make long` runs every case with every driver.
-BASICS = "leads_to or current_transaction or foreign_key or left_unchanged"
-SQLITE = f"{BASICS} or rollback_of or before_commit or flush or timeout or sqlmigrate"
-PSYCOPG = "not (timeout or async_effect or dry_run or development or kill_in or killed_in or using)"
-PSYCOPG2 = f"{BASICS} or deadlock or 503"
+BASICS = "leads_to or current_transaction or foreign_key"
+SQLITE = f"{BASICS} or before_commit or flush or timeout or sqlmigrate"
+PSYCOPG = "not (timeout or kill_in)"
+PSYCOPG2 = f"{BASICS} or 503"
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The arguments of effects and jobs arrive as they were passed, or ``later`` raises."""
+"""Arguments, messages and results arrive as they were passed, or the call raises."""
 
 import json
 from collections.abc import Sequence
@@ -6,28 +6,27 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
 from enum import StrEnum
+from types import SimpleNamespace
 from typing import Any
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
-from pydantic import BaseModel, ConfigDict, Field, HttpUrl, SecretStr, field_validator
+from pydantic import AliasChoices, BaseModel, ConfigDict, Field, HttpUrl, SecretStr, field_validator
+from pydantic.alias_generators import to_camel
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
-from landed import Api
+from landed import Api, Result
 from landed._internal.task_errors import PayloadMismatchError
 from landed.db.tables import effects, incidents
 from landed.db.tables import tasks as task_rows
 from landed.outbox import Delivered, OutgoingMessage
 from landed.worker.tasks import all_tasks
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp
 
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 class Refund(BaseModel):
@@ -160,20 +159,6 @@ async def test_enqueuing_rejects_an_argument_that_would_not_survive_serializatio
                 assert "hunter2" not in str(raised.value)
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_datetime_argument_in_the_repeated_daylight_saving_hour_keeps_its_offset(
-    app_db: AppDb,
-) -> None:
-    app, arrived = SampleApp(app_db), {}
-    moment = datetime(2026, 10, 25, 2, 30, fold=1, tzinfo=ZoneInfo("Europe/Berlin"))
-    (send, _), _ = declare(app, [(datetime, moment)], arrived)
-    async with app:
-        with app.sessions.begin() as db:
-            send.later(db, "key", moment)
-        await app.work()
-    assert arrived["key"].isoformat() == "2026-10-25T02:30:00+01:00"
-
-
 async def test_reusing_a_key_with_another_large_integer_raises_even_if_both_round_to_the_same_float(
     app_db: AppDb,
 ) -> None:
@@ -185,38 +170,6 @@ async def test_reusing_a_key_with_another_large_integer_raises_even_if_both_roun
                 function.later(db, "key", value)
                 with pytest.raises(PayloadMismatchError):
                     function.later(db, "key", value + 1)
-
-
-async def test_a_webhook_with_a_large_integer_is_deduplicated_when_its_json_keys_are_reordered(
-    app_db: AppDb,
-) -> None:
-    app, seen = SampleApp(app_db), []
-
-    @app.stripe.on("charge.refunded")
-    def refunded(event: Any, db: Session) -> None:
-        seen.append(event.object["user"])
-
-    async with app:
-        for data in ({"id": "a", "user": 2**63 + 1}, {"user": 2**63 + 1, "id": "a"}):
-            assert await app.deliver("charge.refunded", json.loads(json.dumps(data))) == 200
-        await app.work()
-    assert (seen, open_incidents(app_db)) == ([2**63 + 1], [])
-
-
-async def test_a_published_message_keeps_large_integers(app_db: AppDb) -> None:
-    app, sent = SampleApp(app_db), []
-
-    class Bus:
-        async def send(self, message: OutgoingMessage) -> Delivered:
-            sent.append(json.loads(message.cloudevent())["data"])
-            return Delivered()
-
-    topic = app.landed.outbox("bus", Bus())
-    async with app:
-        with app.sessions.begin() as db:
-            topic.publish(db, "user.joined", {"id": 2**63 + 1})
-        await app.work()
-    assert sent == [{"id": 2**63 + 1}]
 
 
 def open_incidents(db: AppDb) -> list[str]:
@@ -274,6 +227,7 @@ async def test_work_whose_arguments_do_not_fit_a_new_signature_stays_pending_wit
 
 
 @pytest.mark.parametrize("provider", ["acme", "added"])
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 async def test_an_effect_that_no_release_defines_is_an_incident_after_a_minute(
     app_db: AppDb, provider: str
 ) -> None:
@@ -336,3 +290,72 @@ async def test_equal_values_give_the_same_key(app_db: AppDb, first, equal, other
                     one.later(db, equal)
                 assert one.later(db, other).created
                 assert one.cancel(db, first)
+
+
+# --- Pydantic models with aliases
+
+
+class Order(BaseModel):
+    model_config = ConfigDict(alias_generator=to_camel)
+    discount_cents: int = 0
+
+
+class Outgoing(BaseModel):
+    discount_cents: int = Field(0, serialization_alias="discountCents")
+
+
+class Label(BaseModel):
+    tracking: str | None = Field(None, validation_alias="trackingNo")
+
+
+class Shipment(BaseModel):
+    labels: dict[str, list[Label]] = Field({}, validation_alias=AliasChoices("Labels", "parcels"))
+    outgoing: Outgoing
+
+
+LABEL = Label.model_validate({"trackingNo": "1Z"})
+SHIPMENT = Shipment.model_validate({"parcels": {"a": [LABEL]}, "outgoing": {"discount_cents": 1}})
+ORDER, OUTGOING = Order(discountCents=300), Outgoing(discount_cents=300)
+
+
+async def test_a_model_is_published_by_alias_unless_it_would_not_come_back(app_db: AppDb) -> None:
+    app, sent = SampleApp(app_db), []
+
+    def send(message: OutgoingMessage) -> Delivered:
+        sent.append(json.loads(message.data))
+        return Delivered()
+
+    topic = app.landed.outbox("orders", SimpleNamespace(send=send))
+    async with app:
+        with app.sessions.begin() as db:
+            with pytest.raises(TypeError, match="Outgoing would not get these values back"):
+                topic.publish(db, "placed", OUTGOING)
+            for data in (ORDER, [ORDER], OUTGOING.model_dump(mode="json", by_alias=True)):
+                topic.publish(db, "placed", data, key=1)
+        await app.work()
+    assert sent == [{"discountCents": 300}, [{"discountCents": 300}], {"discountCents": 300}]
+
+
+@pytest.mark.parametrize("value", [ORDER, OUTGOING, LABEL, SHIPMENT])
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_model_comes_back_equal_from_a_result(app_db: AppDb, value: BaseModel) -> None:
+    app, seen = SampleApp(app_db), []
+
+    @app.landed.job
+    def bill(db: Session, order: Order) -> None:
+        charge.later(db, order)
+
+    @app.landed.effect(key=None, on_unknown="retry")
+    def charge(api: Any, order: Order) -> BaseModel:
+        seen.append(order)
+        return value
+
+    @charge.done
+    def charged(result: Result, db: Session) -> None:
+        seen.append(type(value).model_validate(result.value))
+
+    async with app:
+        with app.sessions.begin() as db:
+            bill.later(db, ORDER)
+        await app.work()
+    assert seen == [ORDER, value]

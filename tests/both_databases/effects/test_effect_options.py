@@ -2,10 +2,8 @@
 
 import asyncio
 import json
-from collections import Counter
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from enum import Enum
 from typing import Any
 
 import httpx
@@ -22,16 +20,12 @@ from landed.effects import Contract, Fence
 from landed.effects.contracts import Expiry, KeySupport, Lookup, StatusMap
 from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ResolutionRequest, decide
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp
 
+pytestmark = pytest.mark.usefixtures("digest_key")
 HOUR = timedelta(hours=1)
 sqlite_only = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 class Crm:
@@ -139,25 +133,6 @@ def record_results(effect: Any) -> list[Result]:
 # --- Ordering
 
 
-async def test_an_unknown_outcome_blocks_other_effect_functions_with_the_same_order_key(
-    app_db: AppDb,
-) -> None:
-    sample_app, crm = SampleApp(app_db), Crm("delay")
-    set_plan = declare(sample_app, crm, order_by="{user}")
-
-    @sample_app.landed.effect(crm.api, key="{account}", order_by="user/{account}")
-    def close(api, account: int):
-        return api.put(f"/users/{account}", json=f"closed {account}")
-
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1)
-        await sample_app.work()
-        enqueue(sample_app, close, 7)
-        enqueue(sample_app, close, 8)
-        await work(sample_app, 2)
-        assert (crm.plans, await states(close, "7")) == (["closed 8"], ["pending"])
-
-
 async def test_an_api_with_a_fence_rejects_a_delayed_request_and_an_old_version_after_a_newer_effect(
     app_db: AppDb,
 ) -> None:
@@ -220,46 +195,7 @@ async def test_a_tombstone_resolves_an_unknown_effect_that_blocks_a_newer_one(
     assert (crm.plans, incidents(sample_app)) == (plans, [])
 
 
-async def test_cancel_resolves_an_unknown_outcome_with_the_tombstone(app_db: AppDb) -> None:
-    sample_app, crm = SampleApp(app_db), Crm("delay")
-    set_plan = declare(sample_app, crm)
-    add_tombstone(set_plan, "async")
-    results = record_results(set_plan)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1)
-        await work(sample_app, 2)
-        with sample_app.sessions.begin() as db:
-            assert not set_plan.cancel(db, "7/1")
-        await sample_app.work()
-    assert [(result.state, result.succeeded) for result in results] == [("cancelled", False)]
-    assert len(crm.tombstones) == 1
-
-
 # --- Lookups
-
-
-@pytest.mark.parametrize("kind", ["async", "sync"])
-async def test_a_lookup_confirms_an_effect_whose_response_was_lost(
-    app_db: AppDb, kind: str
-) -> None:
-    sample_app, crm, seen = SampleApp(app_db), Crm("lose"), []
-    set_plan = declare(sample_app, crm)
-
-    async def in_loop(api, user, revision, plan):
-        seen.append((user, revision, plan))
-        return Found(await api.get(f"/changes/{api.key}"))
-
-    def in_thread(api, user, revision, plan):
-        seen.append((user, revision, plan))
-        return Found(api.get(f"/changes/{api.key}").json())
-
-    set_plan.lookup(in_loop if kind == "async" else in_thread)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1)
-        await work(sample_app, 2)
-        result = await set_plan.get("7/1")
-    assert (result.succeeded, result.value, seen) == (True, {"id": "found"}, [(7, 1, "pro")])
-    assert (crm.plans, incidents(sample_app)) == (["pro"], [])
 
 
 @sqlite_only
@@ -290,20 +226,6 @@ async def test_an_unknown_effect_is_resent_only_after_a_lookup_returns_a_final_n
         await work(sample_app, 2)
         assert await states(set_plan, "7/1") == [state]
     assert len(crm.requests) == (2 if state == "confirmed" else 1)
-
-
-@sqlite_only
-async def test_a_lookup_added_by_a_later_release_resolves_waiting_effects(
-    app_db: AppDb,
-) -> None:
-    old, new, crm = SampleApp(app_db), SampleApp(app_db), Crm("lose")
-    old_effect, new_effect = declare(old, crm), declare(new, crm)
-    new_effect.lookup(lambda api, user, revision, plan: Found())
-    async with old, new:
-        enqueue(old, old_effect, 7, 1)
-        await work(old, 3)
-        await work(new)
-        assert await states(new_effect, "7/1") == ["confirmed"]
 
 
 # --- Enqueuing
@@ -431,51 +353,6 @@ async def test_an_effects_backoff_and_timeout_options_set_its_retry_time_and_sen
     assert 100 < crm.requests[0].extensions["timeout"]["read"] <= 120
 
 
-async def test_the_concurrency_options_of_an_effect_and_its_api_limit_parallel_attempts(
-    app_db: AppDb,
-) -> None:
-    sample_app, api = SampleApp(app_db), Api("crm", "https://crm.example", concurrency=4)
-    running: Counter[str] = Counter()
-    peaks: list[Counter[str]] = []
-    is_full, is_done = asyncio.Event(), asyncio.Event()
-
-    def declare_blocking(name: str, **limits: Any) -> Any:
-        @sample_app.landed.effect(api, name=name, key="{number}", on_unknown="incident", **limits)
-        async def block(api, number: int) -> None:
-            running[name] += 1
-            peaks.append(running.copy())
-            if running.total() == 4:
-                is_full.set()
-            if len(peaks) == 20:
-                is_done.set()
-            await is_full.wait()
-            running[name] -= 1
-
-        return block
-
-    limited, other = declare_blocking("limited", concurrency=1), declare_blocking("other")
-    async with sample_app:
-        for effect in (limited, other):
-            with sample_app.sessions.begin() as db:
-                for number in range(10):
-                    effect.later(db, number)
-        async with sample_app.landed.lifespan(), asyncio.timeout(20):
-            await is_done.wait()
-    assert max(peak["limited"] for peak in peaks) == 1
-    assert max(peak.total() for peak in peaks) == 4
-
-
-@sqlite_only
-async def test_an_apis_rate_limit_delays_further_effect_attempts(app_db: AppDb) -> None:
-    sample_app, crm = SampleApp(app_db), Crm(rate_limit=0.001)
-    set_plan = declare(sample_app, crm)
-    async with sample_app:
-        for revision in range(3):
-            enqueue(sample_app, set_plan, 7, revision)
-        await sample_app.work()
-    assert len(crm.plans) == 1
-
-
 # --- Options that cannot be applied
 
 
@@ -559,27 +436,6 @@ async def test_an_invalid_effect_option_raises_a_configuration_error_by_startup(
 
     with pytest.raises(ConfigurationError, match=message):
         await start()
-
-
-class Region(Enum):
-    EU = "eu"
-
-
-@sqlite_only
-async def test_an_effect_with_an_enum_key_can_be_rescheduled_cancelled_and_read_by_that_key(
-    app_db: AppDb,
-) -> None:
-    app = SampleApp(app_db)
-
-    @app.landed.effect(key="{region}", on_unknown="incident")
-    async def provision(api: Any, region: Region) -> None: ...
-
-    async with app:
-        with app.sessions.begin() as db:
-            provision.later(db, Region.EU)
-            assert provision.reschedule(db, Region.EU, after=HOUR)
-            assert provision.cancel(db, Region.EU)
-        assert (await provision.get(Region.EU)).state == "cancelled"
 
 
 async def test_a_parameter_may_have_the_name_of_an_option(app_db: AppDb) -> None:

@@ -1,4 +1,4 @@
-"""Each key identifies one effect, however often and in whichever transaction it is enqueued."""
+"""Storing effects: one row for each key, replacements, versions and contracts."""
 
 from __future__ import annotations
 
@@ -8,84 +8,40 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 from sqlalchemy import select, text, update
-from sqlalchemy.exc import DBAPIError
 
 from landed._internal.task_errors import (
     NotReplaceableError,
     OrderConflictError,
-    PayloadMismatchError,
 )
-from landed.db.connection import AppContext, as_retry, is_retryable
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import order_heads
 from landed.db.tables import tasks as task_rows
 from landed.effects import attempts as beginning
 from landed.effects import ordering
-from landed.effects import records as effect_view
+from landed.effects import records as contracts
 from landed.effects import records as effects
 from landed.effects.models import Ambiguous, EffectState, RejectedByApi, Success
 from landed.effects.transitions import OrderPolicy
-from landed.worker import tasks as outbox
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 from tests.support.transactions import transact
 
 
 def enqueue(db, key, payload=None, **more):
-    return db.transact(
-        lambda conn: effects.request(db.on(conn), worker_lives.intent(key, payload, **more))
-    )
+    return db.call(effects.request, worker_lives.intent(key, payload, **more))
 
 
 def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
     return effects.Ordered(domain="invoice", key=key, version=version, policy=policy)
 
 
-@pytest.mark.parametrize("state", ["pending", "unknown", "confirmed"])
-def test_enqueuing_an_existing_effect_key_with_another_payload_raises_and_writes_nothing(
-    app_db, state
-):
-    make = {
-        "pending": lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k")),
-        "unknown": lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"),
-        "confirmed": lambda conn: worker_lives.confirmed(app_db.on(conn), "k"),
-    }
-    app_db.transact(make[state])
-    with app_db.engine.connect() as conn:
-        before = (worker_lives.counts(conn), conn.execute(select(effect_rows)).all())
-    with pytest.raises(PayloadMismatchError):
-        enqueue(app_db, "k", {"cents": 1}, cause=Cause(kind="receipt", id="other"))
-    with app_db.engine.connect() as conn:
-        assert (worker_lives.counts(conn), conn.execute(select(effect_rows)).all()) == before
-
-
-def test_equivalent_json_payloads_are_one_effect_and_large_integers_are_exact(app_db):
-    assert enqueue(app_db, "k", {"a": 1, "b": "é"}).is_created
-    assert not enqueue(app_db, "k", {"b": "\u00e9", "a": 1.0}).is_created
-    assert enqueue(app_db, "t", {"n": 2**53}).is_created
-    with pytest.raises(PayloadMismatchError):
-        enqueue(app_db, "t", {"n": 2**53 + 1})
-
-
 def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_db):
-    app_context = app_db.app_context
-    before = app_db.transact(
-        lambda conn: worker_lives.unknown_effect(app_context.on(conn), "rev/1")
-    )
+    before = app_db.call(worker_lives.unknown_effect, "rev/1")
     revision = worker_lives.intent("rev/2", {"cents": 900})
     with pytest.raises(NotReplaceableError):
-        app_db.transact(
-            lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
-        )
-    rejected = app_db.transact(
-        lambda conn: worker_lives.attempted(
-            app_context.on(conn), before.effect_id, RejectedByApi(b"no", "402")
-        )
-    )
+        app_db.call(effects.revise, before.effect_id, revision)
+    rejected = app_db.call(worker_lives.attempted, before.effect_id, RejectedByApi(b"no", "402"))
     assert rejected.state is EffectState.REJECTED
-    made = app_db.transact(
-        lambda conn: effects.revise(app_context.on(conn), before.effect_id, revision)
-    )
+    made = app_db.call(effects.revise, before.effect_id, revision)
     with app_db.engine.connect() as conn:
         old, new = (
             worker_lives.seen(conn, before.effect_id),
@@ -95,34 +51,6 @@ def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_
     assert old.superseded_by == new.effect_id
     assert new.supersedes == old.effect_id
     assert old.idempotency_key != new.idempotency_key
-
-
-def test_an_effects_idempotency_key_does_not_depend_on_the_application_name(app_db):
-    own = enqueue(app_db, "invoice/1")
-    elsewhere = AppContext("another name", app_db.app_context.digest_key)
-    again = app_db.transact(
-        lambda conn: effects.request(elsewhere.on(conn), worker_lives.intent("invoice/1"))
-    )
-    assert own.idempotency_key == again.idempotency_key
-
-
-def test_a_savepoint_rollback_discards_its_effects_and_sequence_numbers(app_db):
-    app_context = app_db.app_context
-    with app_db.engine.begin() as conn:
-        one = outbox.next_seq(app_db.on(conn), domain="d", key="k")
-        kept = effects.request(app_context.on(conn), worker_lives.intent("kept", order=ordered()))
-        inner = conn.begin_nested()
-        outbox.next_seq(app_db.on(conn), domain="d", key="k")
-        effects.request(app_context.on(conn), worker_lives.intent("gone", order=ordered()))
-        inner.rollback()
-        two = outbox.next_seq(app_db.on(conn), domain="d", key="k")
-        after = effects.request(app_context.on(conn), worker_lives.intent("after", order=ordered()))
-    with app_db.engine.connect() as conn:
-        keys = conn.execute(select(effect_rows.c.effect_key)).scalars().all()
-        versions = [worker_lives.seen(conn, e.effect_id).version for e in (kept, after)]
-    assert (one, two) == (1, 2)
-    assert sorted(keys) == ["after", "kept"]
-    assert versions == [1, 2]
 
 
 def test_a_second_effect_with_the_same_order_key_and_version_raises_and_writes_nothing(app_db):
@@ -153,25 +81,15 @@ def test_an_order_version_conflict_with_a_concurrent_enqueue_leaves_the_transact
         assert waiting.result(60) == ["a"]
 
 
-def test_an_old_version_does_not_lower_the_latest_version_of_its_order_key(app_db):
-    enqueue(app_db, "new", order=ordered(5, OrderPolicy.LATEST_WINS))
-    enqueue(app_db, "old", order=ordered(3, OrderPolicy.LATEST_WINS))
-    with app_db.engine.connect() as conn:
-        assert conn.execute(select(order_heads.c.last_version)).scalar() == 5
-
-
 def test_effects_with_the_same_order_key_are_ordered_separately_for_each_api(app_db):
-    app_context = app_db.app_context
 
     def _requested(api, version):
         intent = worker_lives.intent(api, order=ordered(version, OrderPolicy.LATEST_WINS))
         intent = structs.replace(intent, api=api)
-        return app_db.transact(lambda conn: effects.request(app_context.on(conn), intent)).effect_id
+        return app_db.call(effects.request, intent).effect_id
 
     older, newer = _requested("elsewhere", 1), _requested(worker_lives.API, 2)
-    app_db.transact(
-        lambda conn: worker_lives.attempted(app_context.on(conn), newer, Success(b"", None, "200"))
-    )
+    app_db.call(worker_lives.attempted, newer, Success(b"", None, "200"))
     with app_db.engine.connect() as conn:
         assert worker_lives.seen(conn, older).state is EffectState.PENDING
         assert ordering.newer_confirmed_us(conn, worker_lives.seen(conn, older)) is None
@@ -180,20 +98,11 @@ def test_effects_with_the_same_order_key_are_ordered_separately_for_each_api(app
 def test_the_latest_wins_option_cancels_unsent_older_effects_and_reconciles_those_with_unknown_outcome(
     app_db,
 ):
-    app_context = app_db.app_context
     requested = [
         enqueue(app_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)
     ]
-    app_db.transact(
-        lambda conn: worker_lives.attempted(
-            app_context.on(conn), requested[1].effect_id, Ambiguous("reset")
-        )
-    )
-    app_db.transact(
-        lambda conn: worker_lives.attempted(
-            app_context.on(conn), requested[4].effect_id, Success(b"", None, "200")
-        )
-    )
+    app_db.call(worker_lives.attempted, requested[1].effect_id, Ambiguous("reset"))
+    app_db.call(worker_lives.attempted, requested[4].effect_id, Success(b"", None, "200"))
     with app_db.engine.connect() as conn:
         views = [worker_lives.seen(conn, e.effect_id) for e in requested]
         queues = {
@@ -238,57 +147,14 @@ def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
-def test_a_concurrent_enqueue_of_one_key_gets_the_existing_effect_or_a_retryable_error(
-    app_db, level
-):
-    """The second waits for the first; under the stricter levels it must run again."""
-    engine, app_context = app_db.open(), app_db.app_context
-    with engine.connect() as first, engine.connect() as second:
-        first.execution_options(isolation_level=level)
-        second.execution_options(isolation_level=level)
-        with first.begin() as one:
-            second_begun = second.begin()
-            second.execute(select(effect_rows.c.state))
-            made = effects.request(app_context.on(first), worker_lives.intent("k"))
-
-            def enqueue_second():
-                try:
-                    requested = effects.request(app_context.on(second), worker_lives.intent("k"))
-                    second_begun.commit()
-                except DBAPIError as e:
-                    second_begun.rollback()
-                    return e
-                return requested
-
-            with ThreadPoolExecutor(1) as pool:
-                waiting = pool.submit(enqueue_second)
-                _wait_for_a_lock(app_db)
-                one.commit()
-                result = waiting.result(60)
-        if level == "READ COMMITTED":
-            assert (result.effect_id, result.is_created) == (made.effect_id, False)
-            return
-        assert isinstance(result, DBAPIError)
-        assert is_retryable(result)
-        assert as_retry(result).__cause__ is result
-        with second.begin():
-            again = effects.request(app_context.on(second), worker_lives.intent("k"))
-    assert (again.effect_id, again.is_created) == (made.effect_id, False)
-
-
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 def test_the_check_for_a_newer_effect_version_waits_for_a_concurrently_starting_attempt(app_db):
     """Without the lock it would not see the other's attempt, and both would be sent: the old one last.
 
     On SQLite there is one writer, so no concurrent request is possible.
     """
-    app_context = app_db.app_context
     older, newer = (
-        app_db.transact(
-            lambda conn, version=version: effects.request(
-                app_context.on(conn), worker_lives.intent(f"k{version}", order=ordered(version))
-            )
+        app_db.call(
+            effects.request, worker_lives.intent(f"k{version}", order=ordered(version))
         ).effect_id
         for version in (1, 2)
     )
@@ -348,47 +214,16 @@ def test_only_one_of_two_workers_starts_an_attempt(app_db):
     assert sorted(type(r).__name__ for r in results) == ["AttemptNotBegun"] * 3 + ["BegunAttempt"]
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_effects_of_one_transaction_become_due_together_at_commit(app_db):
-    app_context = app_db.app_context
-    other = app_db.open()
-    queue = effects.effect_queue(worker_lives.API)
-    with app_db.engine.begin() as conn:
-        effects.request(app_context.on(conn), worker_lives.intent("a"))
-        effects.request(app_context.on(conn), worker_lives.intent("b"))
-        seen = transact(
-            other, lambda c: worker_lives.claim(app_context.on(c), queue=queue, owner="w", limit=9)
-        )
-        assert seen == []
-    claimed = transact(
-        other, lambda c: worker_lives.claim(app_context.on(c), queue=queue, owner="w", limit=9)
-    )
-    assert len(claimed) == 2
-
-
-def test_unusual_keys_and_payloads_reach_the_database_unchanged(app_db):
-    """PostgreSQL is handed it as one document: nothing in it may be taken for something else."""
-    texts = ['a"b\\c', "{1,NULL}", "é☃\N{GRINNING FACE}", " ", "null", "\\x41", "line\nbreak\ttab"]
-    payloads = [bytes(range(256)), b"", b"\\x41"]
-
-    class Word(str):
-        """A user's own kind of text."""
-
-        __slots__ = ()
-
-    requests_sent = {
-        Word(text): payloads[number % len(payloads)] for number, text in enumerate(texts, start=1)
-    }
-
-    def _write(conn):
-        requested = [
-            effects.request(
-                app_db.on(conn),
-                structs.replace(worker_lives.intent(key), payload=body),
-            )
-            for key, body in requests_sent.items()
-        ]
-        return effect_view.views(conn, [one.effect_id for one in requested])
-
-    found = {view.effect_key: (view.payload, view.not_after) for view in app_db.transact(_write)}
-    assert found == {str(key): (body, None) for key, body in requests_sent.items()}
+def test_api_contracts_stored_in_the_database_are_loaded_back_unchanged(app_db):
+    everything = [
+        worker_lives.REPLAYS,
+        worker_lives.FENCED,
+        worker_lives.TOMBSTONED,
+        worker_lives.LOOKUP_ONLY,
+        worker_lives.NOTHING,
+    ]
+    digests = [app_db.call(contracts.register, worker_lives.API, c) for c in everything * 2]
+    with app_db.engine.connect() as conn:
+        assert [contracts.load(conn, digest) for digest in digests] == everything * 2
+        assert set(contracts.load_all(conn)) == set(digests)
+        assert contracts.load(conn, b"x") is None

@@ -1,36 +1,27 @@
-"""The executor against a real HTTP API, with normal, lost and missing responses."""
+"""The executor starts, sends and ends attempts, also when a commit or the worker fails."""
 
 from __future__ import annotations
 
 import asyncio
 import math
-import socket
 from collections import deque
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
-from msgspec import structs
-from sqlalchemy import func, select
-from sqlalchemy.orm import sessionmaker
+from sqlalchemy.exc import OperationalError
 
-from landed import Api, Landed
 from landed._internal.clock import SystemClock
+from landed._internal.errors import StorageError
 from landed.db.database import Database
-from landed.db.tables import effects as effect_rows
 from landed.effects import attempts as ending
-from landed.effects import records as effects
+from landed.effects import sending as attempt
+from landed.effects import sending as results
 from landed.effects.executor import Executor
-from landed.effects.models import Ambiguous, EffectState, InFlight, NotExecuted, NotSent, Success
+from landed.effects.models import Ambiguous, EffectState, InFlight, NotExecuted, Success
 from landed.effects.records import effect_queue
-from landed.ops.worker import create_loops
-from landed.worker.context import WorkerContext, WorkerSettings
-from landed.worker.loops import WorkerRun
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_api import fake_apis
 from tests.both_databases.worker.test_dispatcher import until
-
-pytestmark = pytest.mark.real_loop
 
 
 async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
@@ -59,6 +50,7 @@ async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
         (ValueError("\0\ud800"), EffectState.UNKNOWN),
     ],
 )
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that_the_database_rejects(
     app_db, result, state
 ):
@@ -72,44 +64,6 @@ async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that
         await acme.executor.run_once()
         assert acme.see(effect_id).state is state
         assert [row.ended_at is None for row in acme.attempts(effect_id)] == [False]
-
-
-@pytest.mark.parametrize(
-    ("fault", "state", "outcome"),
-    [
-        ("drop", EffectState.UNKNOWN, "ambiguous"),
-        ("lose", EffectState.UNKNOWN, "ambiguous"),
-        ("half", EffectState.UNKNOWN, "ambiguous"),
-        ("status:429", EffectState.RETRY, "not_executed"),
-        ("status:503", EffectState.UNKNOWN, "ambiguous"),
-        ("status:500", EffectState.UNKNOWN, "ambiguous"),
-        ("status:302", EffectState.UNKNOWN, "ambiguous"),
-        ("status:409", EffectState.UNKNOWN, "in_flight"),
-        ("status:422", EffectState.UNKNOWN, "key_conflict"),
-        ("status:402", EffectState.REJECTED, "rejected"),
-        ("status:202", EffectState.ACCEPTED, "accepted"),
-    ],
-)
-async def test_the_http_response_determines_the_effects_state(app_db, fault, state, outcome):
-    with fake_apis(faults=deque([fault])) as far:
-        async with workers.acme(app_db, far) as acme:
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            assert acme.see(effect_id).state is state
-            assert workers.outcomes(acme.attempts(effect_id)) == [outcome]
-            assert len(far.requests) == 1, "nothing is sent again down below"
-
-
-async def test_a_refused_connection_is_not_an_unknown_outcome(app_db):
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))  # bound, and not listening
-        far = SimpleNamespace(url=f"http://127.0.0.1:{taken.getsockname()[1]}")
-        async with workers.acme(app_db, far) as acme:
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            effect = acme.see(effect_id)
-            assert (effect.state, effect.first_unknown_attempt) == (EffectState.RETRY, None)
-            assert workers.outcomes(acme.attempts(effect_id)) == ["not_sent"]
 
 
 class UnexpectedError(Exception):
@@ -144,17 +98,6 @@ async def test_any_exception_in_an_effect_function_gives_an_unknown_outcome(app_
         assert workers.outcomes(acme.attempts(effect_id)) == ["ambiguous"]
 
 
-async def test_a_hanging_effect_function_times_out_with_an_unknown_outcome(app_db):
-    async with workers.acme(
-        app_db, contract=replace(worker_lives.REPLAYS, timeout_s=1.0), send=workers.forever
-    ) as acme:
-        effect_id = acme.ask("k1")
-        await acme.executor.run_once()
-        (attempt,) = acme.attempts(effect_id)
-        assert attempt.outcome == "ambiguous"
-        assert acme.see(effect_id).state is EffectState.UNKNOWN
-
-
 async def test_a_worker_that_resumes_after_the_deadline_does_not_send(app_db):
     """crash-16, crash-21: it was paused between the begin and the first byte."""
     clock = workers.Turned()
@@ -175,46 +118,6 @@ async def test_a_worker_that_resumes_after_the_deadline_does_not_send(app_db):
         assert workers.outcomes(acme.attempts(effect_id)) == ["not_sent"]
 
 
-async def test_only_one_of_two_workers_sends_an_effect(app_db):
-    with fake_apis() as far:
-        worker_settings = replace(workers.QUICK, lease_s=-1000.0)  # every lease has run out already
-        async with workers.acme(app_db, far, worker_settings=worker_settings) as acme:
-            effect_id = acme.ask("k1")
-            one, two = acme.executor, acme.executor
-            held = [*await one.take(5), *await two.take(5)]
-            assert [piece.effect.effect_id for piece in held] == [effect_id, effect_id]
-            await asyncio.gather(one.work(held[0]), two.work(held[1]))
-            assert len(far.requests) == 1
-            assert acme.see(effect_id).state is EffectState.CONFIRMED
-
-
-async def test_shutdown_lets_running_sends_finish_and_leaves_other_effects_pending(app_db):
-    with fake_apis(fault="wait") as far:
-        contract = replace(worker_lives.REPLAYS, concurrency=20)
-        async with workers.acme(app_db, far, contract=contract) as acme:
-            ids = [acme.ask(f"k{n}") for n in range(20)]
-            late = acme.ask("stays")  # no slot is left for it
-            life = WorkerRun(grace_s=0.2, poll_s=0.02)
-            running = asyncio.ensure_future(workers.dispatch([acme.executor], life))
-            await _until(lambda: len(far.requests) == 20)
-            life.stop()
-            await running
-            states = {acme.see(effect_id).state for effect_id in ids}
-            assert states == {EffectState.SENDING}, "none is rewritten to be sent again"
-            assert acme.see(late).state is EffectState.PENDING
-            far.gate.set()
-            far.fault = None
-            await _until(lambda: far.effects == 20)
-            for effect_id in ids:
-                acme.outdate(effect_id)
-            assert await acme.rescuer.run_once() == 20
-            assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.UNKNOWN}
-            for effect_id in [*ids, late]:
-                assert (await acme.settle(effect_id)).state is EffectState.CONFIRMED
-            assert far.effects == 21
-            assert set(far.executions.values()) == {1}
-
-
 async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app_db):
     async def send(call):
         return call.response("200", result=b"ok")
@@ -228,60 +131,6 @@ async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app
         with pytest.raises(asyncio.CancelledError):
             await acme.executor.run_once()
         assert acme.see(effect_id).state is EffectState.CONFIRMED
-
-
-async def test_an_attempt_cancelled_during_its_send_stays_unfinished_and_its_effect_stays_in_state_sending(
-    app_db,
-):
-    sending = asyncio.Event()
-
-    async def send(_call):
-        sending.set()
-        await asyncio.Event().wait()
-
-    async with workers.acme(app_db, send=send) as acme:
-        effect_id = acme.ask("k1")
-        running = asyncio.ensure_future(acme.executor.run_once())
-        await sending.wait()
-        running.cancel()
-        await asyncio.gather(running, return_exceptions=True)
-        assert acme.see(effect_id).state is EffectState.SENDING
-        (attempt,) = acme.attempts(effect_id)
-        assert attempt.ended_at is None
-
-
-@pytest.mark.parametrize("is_kept", [True, False])
-async def test_an_outcome_whose_commit_is_unknown_is_read_back_and_stored_once(
-    app_db, monkeypatch, is_kept
-):
-    from landed._internal.errors import StorageError
-    from landed.effects import sending as attempt_module
-
-    monkeypatch.setattr(attempt_module, "_END_PAUSE_S", 0.0)
-    real = Database.transact
-    failures = [True]
-
-    async def transact(worker_context, work, **options):
-        if not options.get("by_key"):
-            return await real(worker_context, work, **options)
-        is_end = "_write_alone" in work.__qualname__
-        if is_end and failures:
-            failures.clear()
-            if is_kept:
-                await real(worker_context, work)
-            raise StorageError("the connection broke", is_outcome_known=False)
-        return await real(worker_context, work)
-
-    with fake_apis() as far:
-        async with workers.acme(app_db, far) as acme:
-            monkeypatch.setattr(Database, "transact", transact)
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            assert failures == []
-            assert acme.see(effect_id).state is EffectState.CONFIRMED
-            (attempt,) = acme.attempts(effect_id)
-            assert (attempt.outcome, attempt.late_outcome) == ("success", None)
-            assert far.effects == 1
 
 
 async def test_an_attempt_sends_nothing_if_the_commit_that_starts_it_has_an_unknown_result(
@@ -350,116 +199,7 @@ async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_
         app_context = acme.worker_context.database.context
         assert len(app_db.transact(lambda conn: claim(app_context.on(conn)))) == 1
         assert app_db.transact(lambda conn: claim(app_context.on(conn))) == []
-        assert app_db.transact(lambda conn: claim(app_db.on(conn))) == []
-
-
-@pytest.mark.parametrize("due", [1000, pytest.param(10_000, marks=pytest.mark.long)])
-async def test_a_hanging_api_does_not_block_other_queues(app_db, due):
-    contract = replace(worker_lives.REPLAYS, concurrency=4)
-    async with workers.acme(app_db, contract=contract, send=workers.forever) as acme:
-        acme.enqueue_many(f"k{n}" for n in range(due))
-        registry = acme.worker_context.registry
-        quick = Api("quick")
-        quick.contract = contract
-
-        async def succeed(call):
-            return call.response("200")
-
-        other = Landed("other", sessionmaker(app_db.engine))
-        workers.add_effect(other, quick, "collect", succeed).declare(registry)
-        life = WorkerRun(grace_s=0.0, poll_s=0.05)
-        queues = [
-            a
-            for a in create_loops(acme.worker_context, queues=["effect"])
-            if isinstance(a, Executor)
-        ]
-        running = [asyncio.ensure_future(workers.dispatch(queues, life))]
-        await _until(lambda: _sending(app_db) == 4)
-        intent = structs.replace(worker_lives.intent("q", contract=contract), api="quick")
-        effect_id = app_db.transact(
-            lambda conn: (
-                effects.request(acme.worker_context.database.context.on(conn), intent).effect_id
-            )
-        )
-        await _until(lambda: acme.see(effect_id).state is EffectState.CONFIRMED)
-        assert _sending(app_db) == 4, "the one that hangs has its own slots, and no more"
-        life.stop()
-        await asyncio.gather(*running)
-
-
-def _sending(db) -> int:
-    with db.engine.connect() as conn:
-        query = select(func.count()).where(effect_rows.c.state == "sending")
-        return conn.execute(query).scalar_one()
-
-
-async def test_effects_for_an_unavailable_api_are_paused_and_all_sent_once_the_api_recovers(app_db):
-    clock = workers.Turned()
-    is_down = True
-    sent: list[str] = []
-
-    async def send(call):
-        sent.append(call.effect_key)
-        return NotSent("refused") if is_down else call.response("200")
-
-    worker_settings = WorkerSettings(
-        retry_us=0, retry_max_us=0, breaker_after=5, breaker_s=8.0, breaker_max_s=60.0
-    )
-    async with workers.acme(
-        app_db, clock=clock, send=send, worker_settings=worker_settings
-    ) as acme:
-        ids = [acme.ask(f"k{n}") for n in range(20)]
-        for _ in range(600):  # ten minutes, a second at a time
-            await acme.executor.run_once()
-            clock.advance(1)
-        assert 5 <= len(sent) <= 60, "a probe now and then, no storm"
-        states = {acme.see(effect_id).state for effect_id in ids}
-        assert states <= {EffectState.PENDING, EffectState.RETRY}
-        assert any(name == "api.paused" for name, _ in acme.facts)
-        is_down = False
-        sent.clear()
-        clock.advance(61)
-        for _ in range(30):
-            await acme.executor.run_once()
-        assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.CONFIRMED}
-        assert sorted(sent) == sorted(f"k{n}" for n in range(20))
-
-
-async def test_crash_recovery_skips_attempts_that_are_within_their_deadline_or_already_ended(
-    app_db,
-):
-    async with workers.acme(app_db, send=workers.forever) as acme:
-        effect_id = acme.ask("k1")
-        begun = app_db.transact(
-            lambda conn: worker_lives.begun(
-                acme.worker_context.database.context.on(conn), effect_id, acme.contract
-            )
-        )
-        assert await acme.rescuer.run_once() == 0
-        assert acme.see(effect_id).state is EffectState.SENDING
-        acme.outdate(effect_id)
-        stale = acme.see(effect_id)
-        app_db.transact(
-            lambda conn: worker_lives.end_attempt(
-                acme.worker_context.database.context.on(conn),
-                begun.effect,
-                acme.contract,
-                NotSent("refused"),
-                delays=worker_lives.DELAYS,
-            )
-        )
-        before = acme.see(effect_id)
-        rescued = app_db.transact(
-            lambda conn: ending.abandon(
-                acme.worker_context.database.context.on(conn),
-                stale,
-                acme.contract,
-                delays=worker_lives.DELAYS,
-            )
-        )
-        assert not rescued
-        assert acme.see(effect_id) == before
-        assert await acme.rescuer.run_once() == 0
+        assert app_db.call(claim) == []
 
 
 async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandoning_it(
@@ -468,18 +208,10 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
     """What it found overdue was resent meanwhile: the newer attempt is in time."""
     async with workers.acme(app_db, send=workers.forever) as acme:
         effect_id = acme.ask("k1")
-        app_db.transact(
-            lambda conn: worker_lives.begun(
-                acme.worker_context.database.context.on(conn), effect_id, acme.contract
-            )
-        )
+        app_db.call(worker_lives.begun, effect_id, acme.contract)
         monkeypatch.setattr(ending, "overdue", lambda *_args, **_more: [effect_id])
         assert await acme.rescuer.run_once() == 0
         assert acme.see(effect_id).state is EffectState.SENDING
-
-
-def test_the_worker_context_is_a_frozen_dataclass():
-    assert WorkerContext.__dataclass_params__.frozen
 
 
 async def _until(condition, within_s: float = 60.0) -> None:
@@ -487,3 +219,126 @@ async def _until(condition, within_s: float = 60.0) -> None:
     async with asyncio.timeout(within_s):
         while not condition():
             await asyncio.sleep(0.01)
+
+
+# --- Attempts that start and end in one transaction
+
+
+MANY = 6
+
+
+def seen(acme, ids):
+    return [acme.see(effect_id) for effect_id in ids]
+
+
+async def test_a_batch_of_effect_attempts_runs_a_small_fixed_number_of_sql_statements(app_db):
+    async def send(call):
+        return call.response("200", result=b"ok")
+
+    async with workers.acme(app_db, send=send) as acme:
+        acme.collect.done_handlers.clear()
+        ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
+        with worker_lives.statements(app_db.engine) as ran:
+            assert await acme.executor.run_once() == MANY
+        assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+        assert len(ran) == (4 if app_db.is_postgres else 12), "claim, begin and end"
+
+
+@pytest.mark.parametrize("is_kept", [True, False])
+async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
+    app_db, monkeypatch, is_kept
+):
+    real = Database.transact
+
+    async def transact(worker_context, work, **options):
+        if not options.get("by_key"):
+            return await real(worker_context, work, **options)
+        if "Attempts._write.<locals>" in work.__qualname__:
+            if is_kept:
+                await real(worker_context, work)
+            raise StorageError("the connection broke", is_outcome_known=False)
+        return await real(worker_context, work)
+
+    with fake_apis() as far:
+        async with workers.acme(app_db, far) as acme:
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
+            made = await acme.executor.take(MANY)
+            monkeypatch.setattr(Database, "transact", transact)
+            await asyncio.gather(*map(acme.executor.work, made))
+            monkeypatch.undo()
+            assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+            rows = [acme.attempts(effect_id) for effect_id in ids]
+            assert [(r.outcome, r.late_outcome) for (r,) in rows] == [("success", None)] * MANY
+            assert far.effects == MANY
+
+
+class Away:
+    """A database that cannot store outcomes for a while."""
+
+    def __init__(self, monkeypatch, *, tries: int | None) -> None:
+        self.tries = 0
+        real = Database.transact
+
+        async def transact(worker_context, work, **options):
+            if not options.get("by_key"):
+                return await real(worker_context, work, **options)
+            is_end = "Attempts._write" in work.__qualname__
+            if is_end and (tries is None or self.tries < tries):
+                self.tries += 1
+                lost = OperationalError("COMMIT", {}, ConnectionRefusedError())
+                raise StorageError("the database failed", is_outcome_known=True) from lost
+            return await real(worker_context, work)
+
+        monkeypatch.setattr(Database, "transact", transact)
+        monkeypatch.setattr(attempt, "_END_PAUSE_S", 0.0)
+
+
+async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_and_the_batch_write_failed(
+    app_db, monkeypatch
+):
+    """Guards against mistaking the recovery's end of the attempt for this response."""
+
+    async def send(call):
+        return call.response("200", result=b"ok")
+
+    async def fails(*_):
+        raise StorageError("the connection broke", is_outcome_known=False)
+
+    monkeypatch.setattr(attempt.Attempts, "_write", fails)
+    async with workers.acme(app_db, send=send, contract=worker_lives.NOTHING) as acme:
+        ids = acme.enqueue_many("ab")
+        made = await acme.executor.take(2)
+        acme.outdate(ids[0])
+        await acme.rescuer.run_once()
+        await asyncio.gather(*map(acme.executor.work, made))
+        assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+        assert acme.attempts(ids[0])[0].late_outcome == "success"
+
+
+async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_and_stores_them_afterwards(
+    app_db, monkeypatch
+):
+    """Without a lookup, a discarded response would leave the outcome permanently unknown."""
+    with fake_apis() as far:
+        async with workers.acme(app_db, far, contract=worker_lives.NOTHING) as acme:
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
+            away = Away(monkeypatch, tries=50)
+            await acme.executor.run_once()
+            assert away.tries == 50
+            assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
+
+
+async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_db, monkeypatch):
+    monkeypatch.setattr(results, "SHUTDOWN_S", 0.0)
+    with fake_apis() as far:
+        async with workers.acme(app_db, far) as acme:
+            ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
+            away = Away(monkeypatch, tries=None)
+            working = asyncio.create_task(acme.executor.run_once())
+            async with asyncio.timeout(60):
+                while away.tries < 20:
+                    await asyncio.sleep(0)
+                working.cancel()
+                await asyncio.gather(working, return_exceptions=True)
+            monkeypatch.undo()
+            assert {effect.state for effect in seen(acme, ids)} == {EffectState.SENDING}

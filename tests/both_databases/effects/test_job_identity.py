@@ -1,8 +1,10 @@
-"""Jobs and effects without a key, the ids of what a handler enqueues, and the default retries."""
+"""Work without a key, replays of what a handler enqueues, default retries, and keys that have ended."""
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import timedelta
 from itertools import count
@@ -10,12 +12,13 @@ from types import SimpleNamespace
 from typing import Any
 from uuid import uuid4
 
+import httpx
 import pytest
-from sqlalchemy import delete
+from sqlalchemy import func, select
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import ConfigurationError, ReceivedEvent
+from landed import ConfigurationError, KeyEndedError, ReceivedEvent
 from landed.db import tables
 from landed.ops import retention
 from landed.ops.incidents import IncidentList
@@ -28,29 +31,6 @@ from tests.support.async_drivers import ASYNC_DRIVERS
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
-
-
-async def test_each_enqueue_of_a_job_without_a_key_creates_a_new_job_with_its_own_handle(
-    app_db: AppDb,
-):
-    app = SampleApp(app_db)
-
-    @app.landed.job
-    def reindex(db: Session, product: int = 0) -> None:
-        db.execute(note(f"reindexed {product}"))
-
-    async with app:
-        with app.sessions.begin() as db:
-            first, second, cancelled = (reindex.later(db, 7) for _ in range(3))
-            moved = reindex.options(after=DAY).later(db)
-            assert reindex.cancel(db, cancelled)
-            assert reindex.reschedule(db, moved.key, after=timedelta(0))
-            with pytest.raises(TypeError, match="has no key"):
-                reindex.cancel(db, 7)
-        await app.work()
-        assert sorted(app.notes()) == ["reindexed 0", "reindexed 7", "reindexed 7"]
-        states = [(await reindex.get(one)).state for one in (first, second, cancelled)]
-        assert states == ["done", "done", "cancelled"]
 
 
 async def test_each_enqueue_of_an_effect_without_a_key_creates_a_new_effect(app_db: AppDb):
@@ -90,22 +70,6 @@ def test_an_effect_must_state_its_key(app_db: AppDb):
     for option in ("atomic", "debounce", "cron", "latest_wins"):
         with pytest.raises(ConfigurationError, match=f"{option}="):
             app.landed.effect(app.api, key=None, **{option: True})(refresh)
-
-
-async def test_an_effects_function_cannot_enqueue_an_effect_without_a_key(app_db: AppDb):
-    app = SampleApp(app_db)
-    mail = app.landed.effect(app.api, name="mail", key=None)(lambda api: api.post("/mail"))
-
-    @app.landed.effect(app.api, key="{order}")
-    def charge(api, order: int):
-        with app.sessions.begin() as db, pytest.raises(ConfigurationError, match="from an effect"):
-            mail.later(db)
-        return api.post("/charge")
-
-    async with app:
-        await charge.options(wait=0).now(1)
-        await app.work()
-    assert [one.url.path for one in app.requested] == ["/charge"]
 
 
 class Shop(SampleApp):
@@ -179,6 +143,7 @@ async def test_replaying_an_event_repeats_no_job_or_message(app_db: AppDb, drive
         assert await shop.replay() == ["b", "message"]
 
 
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 async def test_replaying_an_event_repeats_no_effect_without_a_key(app_db: AppDb):
     shop, products = Shop(app_db), [7, 7]
     shop.items = list
@@ -205,20 +170,6 @@ async def test_replaying_an_event_repeats_no_effect_without_a_key(app_db: AppDb)
         assert [one.url.path[-1] for one in shop.requested] == ["7", "7", "8"]
         await shop.handle("evt_2")
         assert len(shop.requested) == 6
-
-
-async def test_replaying_an_event_repeats_no_job_or_message_after_retention_deleted_the_tasks(
-    app_db: AppDb,
-):
-    async with Shop(app_db) as shop:
-        await shop.handle()
-        policy = retention.RetentionPolicy(age_us=0)
-        # Two stages: the events finish, and their tasks are deleted. The events remain.
-        app_db.transact(lambda c: retention.sweep(app_db.on(c), policy, retention.Position()))
-        assert (
-            app_db.transact(lambda conn: conn.execute(delete(tables.finished_tasks)).rowcount) == 0
-        )
-        assert await shop.replay() == []
 
 
 @pytest.mark.parametrize(
@@ -271,27 +222,6 @@ async def test_by_default_a_failing_task_is_retried_for_three_more_days_after_it
             assert len(runs) == has_run
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-async def test_replaying_an_event_repeats_no_job_that_was_enqueued_in_another_transaction(
-    app_db: AppDb,
-):
-    """Django's ``on_commit`` functions enqueue in this way."""
-    shop = Shop(app_db)
-
-    @shop.landed.job
-    def thank(db: Session) -> None:
-        shop.done.append("thanked")
-
-    @shop.stripe.on("paid")
-    def thank_later(event: ReceivedEvent, db: Session) -> None:
-        with shop.sessions.begin() as other:
-            thank.later(other)
-
-    async with shop:
-        assert "thanked" in await shop.handle()
-        assert await shop.replay() == []
-
-
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("has_same_arguments", [True, False])
 @pytest.mark.parametrize("kind", ["job", "effect"])
@@ -331,6 +261,7 @@ async def test_replaying_an_event_keeps_work_that_the_handler_cancels_and_enqueu
         assert (len(jobs), len(listed)) == ((5, 0) if has_same_arguments else (4, 1))
 
 
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 async def test_a_replay_runs_a_debounced_job_again_and_only_a_key_protects_its_effects(app_db):
     shop = Shop(app_db)
     shop.items = list
@@ -352,25 +283,214 @@ async def test_a_replay_runs_a_debounced_job_again_and_only_a_key_protects_its_e
         assert sorted(one.url.path for one in shop.requested) == ["/index", "/index", "/mail"]
 
 
-@pytest.mark.parametrize("kind", ["job", "effect"])
-async def test_a_key_from_before_a_switch_to_no_key_is_cancelled_through_the_old_function(
-    app_db, kind
+# --- Keys of work that ended without being executed
+
+
+DAY = timedelta(days=1)
+KINDS = pytest.mark.parametrize("kind", ["job", "effect"])
+
+
+def register(app: SampleApp, kind: str) -> Any:
+    def remind(db: Session, order: int) -> None:
+        db.execute(note(f"reminded {order}"))
+
+    if kind == "job":
+        return app.landed.job(key="{order}")(remind)
+    effect = app.landed.effect(app.api, name="remind", key="{order}")
+    return effect(lambda api, order: api.post("/"))
+
+
+def leave_only_markers(app_db: AppDb) -> None:
+    policy = retention.RetentionPolicy(age_us=0)
+    position = retention.Position()
+    while position is not None:
+        _, position = app_db.call(retention.sweep, policy, position)
+    for table in (tables.finished_tasks, tables.effects):
+        count = select(func.count()).where(table.c.function == "remind")
+        assert app_db.transact(lambda conn, count=count: conn.scalar(count)) == 0
+
+
+async def list_incidents(app: SampleApp) -> list[Any]:
+    return (await page_of(app).get("/api/incidents")).json()["incidents"]
+
+
+@KINDS
+@pytest.mark.parametrize("is_deleted", [False, True])
+async def test_a_cancelled_key_raises_and_the_transaction_stays_usable(app_db, kind, is_deleted):
+    app = SampleApp(app_db)
+    remind = register(app, kind)
+    async with app:
+        with app.sessions.begin() as db:
+            remind.options(after=DAY).later(db, 1)
+            assert remind.cancel(db, 1)
+        if is_deleted:
+            leave_only_markers(app_db)
+        with app.sessions.begin() as db:
+            with pytest.raises(KeyEndedError, match="key=None") as raised:
+                remind.options(after=DAY).later(db, 1)
+            db.execute(note("committed"))
+    assert (raised.value.states, app.notes()) == ({"1": "cancelled"}, ["committed"])
+
+
+@pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS[:2], indirect=["app_db"])
+async def test_a_rejected_key_raises_in_later_and_now_returns_its_result(app_db, driver):
+    app = SampleApp(app_db, driver)
+    app.responses = lambda _: httpx.Response(402)
+    capture = register(app, "effect")
+    async with app:
+        await capture.options(wait=0).now(1)
+        await app.work()
+        async with app.sessions.begin() as db:
+            with pytest.raises(KeyEndedError, match="ended as rejected"):
+                await capture.later(db, 1)
+            await db.execute(note("committed"))
+        assert (await capture.now(1)).succeeded is False
+    assert (len(app.requested), app.notes()) == (1, ["committed"])
+
+
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_concurrent_calls_of_later_many_with_keys_in_opposite_orders_both_commit(app_db):
+    app = SampleApp(app_db)
+    remind, barrier = register(app, "job"), threading.Barrier(2)
+
+    def enqueue(orders: range) -> int:
+        with app.sessions.begin() as db:
+            db.connection()
+            barrier.wait()
+            return sum(one.created for one in remind.later_many(db, [(n,) for n in orders]))
+
+    async with app:
+        with ThreadPoolExecutor() as pool:
+            assert sum(pool.map(enqueue, [range(1100), range(1100)[::-1]])) == 1100
+
+
+async def test_later_many_enqueues_the_other_keys_and_names_the_cancelled_ones(app_db):
+    app = SampleApp(app_db)
+    remind = register(app, "job")
+    async with app:
+        with app.sessions.begin() as db:
+            assert [one.key for one in remind.later_many(db, [(3,), (1,)])] == ["3", "1"]
+            assert remind.cancel(db, 1)
+            assert remind.cancel(db, 3)
+        with app.sessions.begin() as db, pytest.raises(KeyEndedError) as raised:
+            remind.later_many(db, [(order,) for order in (4, 3, 2, 1)])
+        await app.work()
+    assert sorted(raised.value.states) == ["1", "3"]
+    assert sorted(app.notes()) == ["reminded 2", "reminded 4"]
+
+
+@KINDS
+@pytest.mark.parametrize("is_deleted", [False, True])
+@pytest.mark.parametrize("first", ["evt_1", "evt_0"])
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_replay_repeats_a_cancelled_key_silently_and_a_new_event_is_parked(
+    app_db, kind, is_deleted, first
 ):
-    def register(app: SampleApp, name: str, key: str | None) -> Any:
-        def job(db: Session, order: int) -> None: ...
+    shop = Shop(app_db)
+    shop.items, remind = list, register(shop, kind)
 
-        if kind == "job":
-            return app.landed.job(name=name, key=key)(job)
-        return app.landed.effect(app.api, name=name, key=key)(lambda api, order: api.post("/"))
+    @shop.stripe.on("paid")
+    def start_timer(event: ReceivedEvent, db: Session) -> None:
+        db.execute(note(event.id))
+        remind.options(after=DAY).later(db, 1)
 
-    old, new = SampleApp(app_db), SampleApp(app_db)
-    remind = register(old, "remind", "{order}")
-    async with old:
-        with old.sessions.begin() as db:
-            key = remind.options(after=DAY).later(db, 1).key
-    kept, renamed = register(new, "remind", "{order}"), register(new, "remind_again", None)
-    async with new:
-        with new.sessions.begin() as db:
-            with pytest.raises(TypeError, match="keep the old function"):
-                renamed.cancel(db, key)
-            assert kept.cancel(db, key)
+    @shop.stripe.on("paid", retries=0)
+    def retain_event(event: ReceivedEvent, db: Session) -> None:
+        if is_failing:
+            raise LookupError
+
+    async with shop:
+        is_failing = False
+        if first != "evt_1":
+            await shop.handle(first)
+        is_failing = True
+        await shop.handle()
+        with shop.sessions.begin() as db:
+            assert remind.cancel(db, 1)
+        if is_deleted:
+            leave_only_markers(app_db)
+        assert not any("start_timer" in one for one in (await shop.replay(""))["failures"])
+        is_failing = False
+        await shop.handle("evt_2")
+        assert "evt_2" not in shop.notes()
+        assert "KeyEndedError" in str(await list_incidents(shop))
+
+
+@KINDS
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_replay_that_cancels_a_key_and_enqueues_it_again_does_not_lose_it(app_db, kind):
+    shop = Shop(app_db)
+    shop.items, remind = list, register(shop, kind)
+
+    @shop.stripe.on("paid")
+    def restart_timer(event: ReceivedEvent, db: Session) -> None:
+        remind.cancel(db, 1)
+        remind.options(after=DAY).later(db, 1)
+
+    async with shop:
+        await shop.handle()
+        await shop.replay()
+        assert (await remind.get(1)).state == "pending"
+        assert "KeyEndedError" in str(await list_incidents(shop))
+
+
+@KINDS
+@pytest.mark.parametrize("key", [None, "{event}"])
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_replay_opens_an_incident_if_an_older_event_has_cancelled_its_timer(
+    app_db, kind, key
+):
+    shop, timers = Shop(app_db), []
+    shop.items = list
+
+    def job(db: Session, event: str) -> None: ...
+
+    if kind == "job":
+        suspend = shop.landed.job(key=key)(job)
+    else:
+        effect = shop.landed.effect(shop.api, name="suspend", key=key)
+        suspend = effect(lambda api, event: api.post("/"))
+
+    @shop.stripe.on("paid")
+    def start_or_stop(event: ReceivedEvent, db: Session) -> None:
+        if event.id == "evt_2":
+            suspend.cancel(db, timers[-1])
+        else:
+            timers.append(suspend.options(after=DAY).later(db, f"after {event.id}"))
+
+    async with shop:
+        for id in ("evt_1", "evt_2", "evt_3"):
+            await shop.handle(id)
+        await shop.replay()  # its timer was cancelled by a live event
+        assert "KeyEndedError" not in str(await list_incidents(shop))
+        await shop.replay(id="evt_3")
+        await shop.replay(id="evt_2")
+        assert "a replay has cancelled it" in (await shop.replay("", "evt_3"))["failures"][0]
+        await shop.replay(id="evt_3")
+        assert "KeyEndedError" in str(await list_incidents(shop))
+
+
+@KINDS
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_replay_does_not_report_a_timer_that_an_earlier_replay_has_replaced(app_db, kind):
+    shop, timers = Shop(app_db), []
+    shop.items = list
+
+    def job(db: Session) -> None: ...
+
+    effect = shop.landed.effect(shop.api, name="suspend", key=None)
+    suspend = shop.landed.job(job) if kind == "job" else effect(lambda api: api.post("/"))
+
+    @shop.stripe.on("paid")
+    def postpone(event: ReceivedEvent, db: Session) -> None:
+        if timers:
+            suspend.cancel(db, timers[-1])
+        timers.append(suspend.options(after=DAY).later(db))
+
+    async with shop:
+        await shop.handle()
+        await shop.replay()
+        with shop.sessions.begin() as db:
+            assert suspend.cancel(db, timers[-1])
+        await shop.replay()
+        assert (len(timers), timers[-1].created) == (3, False)

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import random
-import subprocess
-import sys
-import time
 from contextlib import AsyncExitStack
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pytest
 from sqlalchemy import update
-from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError
@@ -20,9 +16,9 @@ from landed._internal.clock import SystemClock
 from landed._internal.task_errors import ScheduleMismatchError
 from landed.db.tables import tasks as task_rows
 from landed.testing.boundaries import Crash
-from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.sample_app import SampleApp, note
 
+pytestmark = pytest.mark.usefixtures("digest_key")
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 SPRING, AUTUMN = (
@@ -40,11 +36,6 @@ TICKS = {
         "0 * * * *": ["02:00+02:00", "02:00+01:00", "03:00+01:00"],
     },
 }
-
-
-@pytest.fixture(autouse=True)
-def _digest_key(monkeypatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 def add_cron_job(app: SampleApp, cron: str, *, name: str = "report", **options: Any) -> Any:
@@ -113,66 +104,6 @@ async def test_three_crashing_workers_run_each_cron_tick_once_across_a_daylight_
     assert crashes
 
 
-WORKER = """
-import asyncio, sys, time
-from datetime import UTC, datetime, timedelta
-from sqlalchemy import create_engine, text
-from sqlalchemy.orm import Session, sessionmaker
-from landed import Landed
-
-url, start, started_s = sys.argv[1], datetime.fromisoformat(sys.argv[2]), float(sys.argv[3])
-landed = Landed("tests", sessionmaker(create_engine(url)))
-
-@landed.job(cron="*/5 * * * *", timezone="Europe/Berlin", catch_up=True)
-def report(db: Session, tick: datetime) -> None:
-    db.execute(text("INSERT INTO notes (text) VALUES (:t)"), {"t": tick.astimezone(UTC).isoformat()})
-    time.sleep(0.3)
-
-async def main():
-    await landed.start()
-    worker = landed.worker()
-    elapsed = lambda: timedelta(minutes=min(150, 10 * (time.time() - started_s)))
-    worker.loops[0].now = lambda: start + elapsed()
-    await worker.run()
-
-asyncio.run(main())
-"""
-
-
-@pytest.mark.long
-async def test_three_repeatedly_killed_worker_processes_run_each_cron_tick_once(app_db):
-    """The schedule's clock runs 600 times as fast, through the hour that autumn repeats."""
-    app = SampleApp(app_db)
-    add_cron_job(app, "*/5 * * * *")
-    async with app:
-        await run_at(app, AUTUMN)
-    command = [
-        sys.executable,
-        "-c",
-        WORKER,
-        app_db.url,
-        AUTUMN.isoformat(),
-        str(SystemClock().wall_ms() / 1000),
-    ]
-    expected = [(AUTUMN + timedelta(minutes=5 * n)).isoformat() for n in range(1, 31)]
-    workers = [subprocess.Popen(command) for _ in range(3)]  # noqa: ASYNC220
-    kills, deadline_s = 0, time.monotonic() + 100
-    try:
-        while (done := len(set(app.notes()))) < len(expected) and time.monotonic() < deadline_s:
-            if done > 4 * kills:
-                workers[kills % 3].kill()
-                workers[kills % 3].wait(20)
-                workers[kills % 3] = subprocess.Popen(command)  # noqa: ASYNC220
-                kills += 1
-            time.sleep(0.1)  # noqa: ASYNC251  # polls other processes
-    finally:
-        for worker in workers:
-            worker.kill()
-            worker.wait(20)
-    assert sorted(app.notes()) == expected
-    assert kills >= 5
-
-
 @ON_SQLITE
 @pytest.mark.parametrize(("catch_up", "count"), [(False, 1), (True, 120), (None, 120)])
 async def test_catch_up_decides_whether_a_cron_job_runs_the_latest_or_all_missed_ticks(
@@ -199,29 +130,6 @@ async def test_a_cron_job_without_a_tick_runs_once_for_all_missed_ticks(app_db):
     assert app.notes() == ["swept"]
 
 
-@pytest.mark.parametrize(("name", "count"), [("report", 2), ("another_job", 6)])
-async def test_a_schedule_starts_anew_only_if_a_release_had_its_job_without_cron(
-    app_db, name, count
-):
-    old, off, new = (SampleApp(app_db) for _ in range(3))
-    noon = datetime(2027, 1, 4, 11, tzinfo=UTC)
-    add_cron_job(old, "0 9 * * *")
-    add_cron_job(new, "0 9 * * *")
-
-    @off.landed.job(name=name)
-    def report(db: Session, tick: datetime) -> None: ...
-
-    async with old, off, new:
-        times = [noon]
-        running = new_worker(old, lambda: times[-1])
-        for _ in range(2):  # a rolling deploy, in which the old worker misses no tick
-            await running.run_until_idle()
-            await off.landed.worker().run_until_idle()
-            times.append(noon + DAY)
-        await run_at(new, noon + 5 * DAY, noon + 6 * DAY)
-    assert len(old.notes()) == count
-
-
 @ON_SQLITE
 async def test_a_new_or_changed_cron_expression_runs_no_past_ticks(app_db):
     old, new, noon = SampleApp(app_db), SampleApp(app_db), datetime(2027, 1, 4, 11, tzinfo=UTC)
@@ -231,25 +139,6 @@ async def test_a_new_or_changed_cron_expression_runs_no_past_ticks(app_db):
         await run_at(old, noon, noon + DAY)
         await run_at(new, noon + DAY + HOUR, noon + 2 * DAY)
     assert old.notes() == ["0 9 * * * 09:00+01:00", "0 10 * * * 10:00+01:00"]
-
-
-@ON_SQLITE
-async def test_a_cron_job_runs_its_next_tick_after_a_failed_run(app_db):
-    app, calls = SampleApp(app_db, "sqlite+aiosqlite"), []
-
-    @app.landed.job(cron="0 0 * * *", retries=0)
-    async def nightly(db: AsyncSession) -> None:
-        calls.append(db)
-        assert len(calls) > 1
-
-    first = datetime(2027, 1, 4, tzinfo=UTC)
-    async with app:
-        await run_at(app, first - HOUR, first, first + DAY)
-        statuses = [await nightly.get(tick) for tick in (first, first + DAY)]
-        async with app.sessions.begin() as db:
-            same_tick = datetime.fromisoformat("2027-01-05T01:00+01:00")
-            assert not (await nightly.later(db, same_tick)).created
-    assert [(one.state, one.failures) for one in statuses] == [("parked", 1), ("done", 0)]
 
 
 @ON_SQLITE

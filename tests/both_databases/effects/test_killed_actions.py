@@ -28,8 +28,6 @@ from tests.both_databases.cut_short import AFTER
 from tests.both_databases.stories.test_essential import SQLITE_FIRST
 from tests.both_databases.webhooks.test_retention import POLICY, aged, handled_event, settle
 
-pytestmark = pytest.mark.real_loop
-
 
 def count(db: AppDb, table) -> int:
     with db.engine.connect() as conn:
@@ -51,7 +49,7 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
     aside = worker_lives.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
-    (kept,) = app_db.transact(lambda conn: receipts.store_receipts(app_db.on(conn), [aside]))
+    (kept,) = app_db.call(receipts.store_receipts, [aside])
     action_id = uuid4()
 
     def decision() -> str:
@@ -82,7 +80,7 @@ def test_an_operator_action_repeated_after_a_process_kill_takes_effect_once(app_
     aside = worker_lives.arrival(
         "e", disposition=QuarantinedEvent(QuarantineReason.UNSUPPORTED_TYPE, "v2")
     )
-    (kept,) = app_db.transact(lambda conn: receipts.store_receipts(app_db.on(conn), [aside]))
+    (kept,) = app_db.call(receipts.store_receipts, [aside])
     action_id = uuid4()
     given = (kept.receipt_id, action_id)
     assert cut_short.cut_short(cut_short.release, app_db.url, *given, at=AFTER)
@@ -109,9 +107,7 @@ def test_retention_leaves_a_row_or_its_marker_when_killed_at_any_statement(app_d
     assert statement > 6, "there were statements to be killed at"
     assert count(app_db, markers) == 6
     assert is_whole(app_db)
-    again = app_db.transact(
-        lambda conn: receipts.store_receipts(app_db.on(conn), [worker_lives.arrival("e0")])
-    )
+    again = app_db.call(receipts.store_receipts, [worker_lives.arrival("e0")])
     assert type(again[0]) is receipts.DuplicateReceipt
 
 

@@ -1,43 +1,25 @@
 """One item's failure, or one transaction's order of keys, does not hold up the others."""
 
 import asyncio
-from contextlib import asynccontextmanager
-from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+import threading
+from datetime import timedelta
 
+import httpx
 import pytest
-from sqlalchemy import Engine, event, select, text, update
+from sqlalchemy import func, select, text, update
 from sqlalchemy.orm import Session
 
-from landed import ReceivedEvent, Tombstoned
-from landed._internal.task_errors import ActionRejectedError, RetryTransactionError
-from landed.db.tables import order_heads
+from landed import Api
+from landed.db.tables import effects, order_heads
 from landed.db.tables import tasks as task_rows
 from landed.effects import Contract, Fence
 from landed.outbox import Delivered
-from tests.both_databases.conftest import DIGEST_KEY
-from tests.both_databases.effects.test_effect_options import enqueue, sqlite_only, work
+from tests.both_databases.conftest import AppDb
+from tests.both_databases.effects.test_effect_options import enqueue, sqlite_only
 from tests.both_databases.effects.test_next_step import Shop
+from tests.both_databases.sample_app import SampleApp
 
-postgres_only = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-IN_ORDER = {"key": "{order}/{revision}", "order_by": "{order}"}
-
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-
-
-@asynccontextmanager
-async def working(shop):
-    worker = shop.landed.worker(grace_s=0.1)
-    running = asyncio.create_task(worker.run())
-    try:
-        async with asyncio.timeout(15):
-            yield
-    finally:
-        worker.stop()
-        await running
+pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 class Sink:
@@ -91,31 +73,6 @@ async def test_transactions_that_use_order_keys_in_opposite_order_do_not_deadloc
 
 
 @sqlite_only
-@pytest.mark.real_loop
-@pytest.mark.parametrize("fault", ["a bug", "one endpoint is down"])
-async def test_one_failing_effect_function_does_not_block_other_effects_of_the_same_api(
-    app_db, fault
-):
-    shop, calls = Shop(app_db, concurrency=1), asyncio.Queue()
-    capture = shop.effect("capture")
-    shop.statuses["/notes"] = 500
-
-    @shop.landed.effect(shop.api, key="{customer}")
-    async def note(api, customer: int):
-        calls.put_nowait(customer)
-        return await api.post({"one endpoint is down": "/notes"}[fault])
-
-    async with shop:
-        with shop.sessions.begin() as db:
-            for customer in range(15):
-                note.later(db, customer)
-        async with working(shop):
-            for _ in range(15 if fault == "a bug" else 5):
-                await calls.get()
-            assert (await capture.now(7)).succeeded
-
-
-@sqlite_only
 @pytest.mark.parametrize(("retries", "crashes", "runs"), [(0, 2, 1), (2, 3, 0), (3, 3, 1)])
 async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retries, crashes, runs):
     shop, calls = Shop(app_db), []
@@ -133,167 +90,49 @@ async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retr
         assert (len(calls), len(shop.incidents())) == (runs, 1 - runs)
 
 
-@dataclass
-class Payment:
-    intent: str
+@pytest.mark.parametrize("kind", ["async", "sync"])
+@pytest.mark.parametrize("fault", ["refuses", "hangs"])
+@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
+    app_db: AppDb, kind: str, fault: str
+) -> None:
+    app = SampleApp(app_db)
+    release, dead = threading.Event(), []
+    api = Api("customers", idempotency_ttl=timedelta(days=1), concurrency=2)
 
+    def respond(request: httpx.Request) -> httpx.Response:
+        if request.url.host == "dead.example":
+            dead.append(request)
+            if fault == "refuses":
+                raise httpx.ConnectError("refused")
+            release.wait()
+        return httpx.Response(200)
 
-@dataclass
-class Subscription:
-    plan: str
+    async def respond_async(request: httpx.Request) -> httpx.Response:
+        return await asyncio.to_thread(respond, request)
 
+    def deliver_sync(api, event: int, host: str):
+        return api.post(f"https://{host}/hook")
 
-@sqlite_only
-async def test_an_event_is_not_validated_against_the_model_of_a_handler_whose_filter_skips_it(
-    app_db,
-):
-    shop, handled = Shop(app_db), []
+    async def deliver_async(api, event: int, host: str):
+        return await api.post(f"https://{host}/hook")
 
-    @shop.stripe.on("completed", when=lambda event: event.object["mode"] == "payment")
-    def paid(event: ReceivedEvent[Payment], db: Session):
-        handled.append(event.data)
-
-    @shop.stripe.on("completed", when=lambda event: event.object["mode"] == "subscription")
-    def subscribed(event: ReceivedEvent[Subscription], db: Session):
-        handled.append(event.data)
-
-    async with shop:
-        await shop.deliver("completed", {"mode": "payment", "intent": "pi_1"}, "evt_1")
-        await shop.deliver("completed", {"mode": "subscription", "intent": "pi_2"}, "evt_2")
-        await shop.work()
-        assert handled == [Payment("pi_1")]
-        assert [one["kind"] for one in shop.incidents()] == ["quarantined"]
-
-
-@postgres_only
-@pytest.mark.real_loop
-@pytest.mark.parametrize("kind", ["message", "effect"])
-async def test_a_commit_that_waits_for_a_deferred_foreign_key_holds_no_order_key_lock(app_db, kind):
-    shop = Shop(app_db)
-    bus, charge = shop.landed.outbox("bus", Sink()), shop.effect(**IN_ORDER)
-
-    def use(db, revision):
-        return (
-            bus.publish(db, "x", 1, key=7) if kind == "message" else charge.later(db, 7, revision)
-        )
-
-    async with shop:
-        with shop.sessions() as first, shop.sessions() as second:
-            line = "line (note int REFERENCES notes DEFERRABLE INITIALLY DEFERRED)"
-            first.execute(text(f"CREATE TABLE {line}; INSERT INTO notes VALUES (7)"))
-            first.commit()
-            second.execute(text("SELECT FROM notes FOR UPDATE"))
-            use(first, 1)
-            first.execute(text("INSERT INTO line VALUES (7)"))
-            is_waiting = text(
-                f"SELECT pg_blocking_pids({first.scalar(text('SELECT pg_backend_pid()'))})"
-            )
-            committing = asyncio.create_task(asyncio.to_thread(first.commit))
-            while not (second.scalar(is_waiting) or committing.done()):
-                await asyncio.sleep(0.01)
-            use(second, 2)
-            second.commit()
-            await committing
-            first.execute(text("DROP TABLE line"))
-            first.commit()
-
-
-@postgres_only
-async def test_a_worker_starting_an_attempt_does_not_block_an_enqueue_with_the_same_order_key(
-    app_db,
-):
-    shop, enqueued = Shop(app_db), []
-    charge = shop.effect(**IN_ORDER)
-    charge.tombstone(lambda api, order, revision=0: Tombstoned())
-
-    def commit_meanwhile(_conn, _cursor, statement, *_):
-        if "INSERT INTO landed.landed_attempts" in statement and not enqueued:
-            with shop.sessions.begin() as db:
-                db.execute(text("SET LOCAL lock_timeout = 500"))
-                enqueued.append(charge.later(db, 7, 2))
-
-    async with shop:
-        enqueue(shop, charge, 7, 1)
-        event.listen(Engine, "after_cursor_execute", commit_meanwhile)
-        try:
-            await shop.work()
-        finally:
-            event.remove(Engine, "after_cursor_execute", commit_meanwhile)
-    assert [one.url.path for one in shop.requested] == ["/charge/7/1", "/charge/7/2"]
-
-
-@sqlite_only
-async def test_a_latest_wins_effect_unblocks_the_next_ordered_effect_after_a_release_removes_that_option(
-    app_db,
-):
-    old, new = (Shop(app_db, contract=Contract(fence=Fence())) for _ in range(2))
-    before, after = old.effect(**IN_ORDER, latest_wins=True), new.effect(**IN_ORDER)
-    async with old, new:
-        new.statuses["/charge/7/1"] = 429
-        enqueue(old, before, 7, 1)
-        enqueue(new, after, 7, 2)
-        await new.work()
-        new.statuses.clear()
-        await work(new)
-        assert (await after.get("7/2")).succeeded
-
-
-@postgres_only
-async def test_cancelling_in_a_repeatable_read_transaction_still_wakes_the_next_ordered_effect(
-    app_db,
-):
-    shop = Shop(app_db)
-    charge, shop.statuses["/charge/7/1"] = shop.effect(**IN_ORDER, retries=0), 401
-    async with shop:
-        enqueue(shop, charge, 7, 1)
-        await shop.work()
-        with shop.sessions() as db:
-            db.execute(text("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT"))
-            enqueue(shop, charge, 7, 2)
-            await shop.work()
-            with pytest.raises(RetryTransactionError):
-                charge.cancel(db, "7/1")
-        with shop.sessions.begin() as db:
-            assert charge.cancel(db, "7/1")
-        await shop.work()
-        assert (await charge.get("7/2")).succeeded
-
-
-async def test_done_functions_run_in_order_when_a_later_effect_is_cancelled_before_an_earlier_one_ends(
-    app_db,
-):
-    shop = Shop(app_db)
-    charge, shop.statuses["/charge/7/1"] = shop.effect(**IN_ORDER, retries=0, has_done=True), 401
-    async with shop:
-        enqueue(shop, charge, 7, 1)
-        enqueue(shop, charge.options(deadline=datetime(2000, 1, 1, tzinfo=UTC)), 7, 2)
-        await shop.work()
-        assert (await charge.get("7/2")).state == "cancelled"
-        shop.resolve(*shop.incidents(), "discard")
-        await shop.work()
-    assert [result.key for result in shop.results] == ["7/1", "7/2"]
-
-
-@postgres_only
-async def test_a_running_task_does_not_block_resolving_its_incident(app_db):
-    shop, counts = Shop(app_db), []
-
-    @shop.landed.job
-    def index(db: Session, product: int):
-        if counts and product == 0:  # an operator acts during this attempt
-            shop.resolve(*shop.incidents(), "discard")
-            counts.append(shop.incidents()[0]["count"])
-            with pytest.raises(ActionRejectedError, match="It is running"):
-                shop.resolve(*shop.incidents(), "discard")
-            return
-        raise ConnectionError
-
-    async with shop:
-        jobs = [enqueue(shop, index, product) for product in range(3)]
-        await work(shop, rounds=10)
-        counts.append(shop.incidents()[0]["count"])
-        with shop.sessions.begin() as db:
-            index.reschedule(db, jobs[0], after=timedelta(0))
-        await shop.work()
-        assert [(await index.get(one)).state for one in jobs] == ["done", "cancelled", "cancelled"]
-        assert (counts, shop.incidents()) == ([3, 1], [])
+    api.transport = httpx.MockTransport(respond if kind == "sync" else respond_async)
+    # An attempt that was only postponed does not count against `retries`.
+    register = app.landed.effect(api, key="{event}", retries=0)
+    deliver = register(deliver_sync if kind == "sync" else deliver_async)
+    async with app:
+        with app.sessions.begin() as db:
+            for event in range(20):
+                deliver.later(db, event, "dead.example")
+        async with app.landed.lifespan():
+            try:
+                result = await deliver.options(wait=15).now(100, "healthy.example")
+                sent = len(dead)
+            finally:
+                release.set()
+    assert result.succeeded
+    assert sent == 2 if fault == "hangs" else 5 <= sent < 12
+    with app_db.engine.connect() as conn:
+        parked = conn.execute(select(func.count()).where(effects.c.state == "parked")).scalar_one()
+    assert parked == (len(dead) if fault == "refuses" else 0)

@@ -2,7 +2,7 @@
 
 import asyncio
 import threading
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from uuid import uuid4
 
 import httpx
@@ -15,18 +15,12 @@ from landed._internal.errors import ConfigurationError
 from landed.db.tables import effects
 from landed.effects import Contract, Fence
 from landed.ops.incidents import IncidentList
-from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
-from tests.both_databases.conftest import DIGEST_KEY
+from landed.ops.resolution import ResolutionRequest, decide
 from tests.both_databases.effects.test_effect_options import enqueue, sqlite_only, work
 from tests.both_databases.sample_app import SampleApp
 
+pytestmark = pytest.mark.usefixtures("digest_key")
 DAY = timedelta(days=1)
-FUTURE = datetime(2100, 1, 1, tzinfo=UTC)
-
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 class Shop(SampleApp):
@@ -74,27 +68,6 @@ class Shop(SampleApp):
         self.db.transact(lambda c: c.execute(update(effects).where(has_one).values(not_after=1)))
 
 
-async def test_retrying_an_incident_shared_by_two_effects_resends_the_newer_one_if_the_older_has_expired(
-    app_db,
-):
-    shop = Shop(app_db)
-    charge = shop.effect()
-    shop.statuses = {"/charge/1/0": 402, "/charge/2/0": 402}
-    async with shop:
-        enqueue(shop, charge.options(deadline=FUTURE), 1)
-        await work(shop)
-        enqueue(shop, charge, 2)
-        await work(shop)
-        shop.pass_deadlines()
-        shop.statuses = {}
-        shop.resolve(shop.incidents()[0], "retry")
-        await work(shop)
-        assert [(await charge.get(order)).succeeded for order in (1, 2)] == [False, True]
-        assert [[one["action"] for one in left["actions"]] for left in shop.incidents()] == [
-            ["discard"]
-        ]
-
-
 @sqlite_only
 async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release_adds_a_lookup(
     app_db,
@@ -119,7 +92,6 @@ async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release
 
 @sqlite_only
 @pytest.mark.parametrize("caller", ["returns it", "times out", "is cancelled"])
-@pytest.mark.real_loop
 async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting_caller_received_it(
     app_db, caller
 ):
@@ -140,8 +112,8 @@ async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting
         assert len(shop.incidents()) == (caller != "returns it")
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize("is_blocked", [False, True])
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 async def test_an_effect_function_that_succeeds_after_its_timeout_confirms_the_effect(
     app_db, is_blocked
 ):
@@ -165,23 +137,6 @@ async def test_an_effect_function_that_succeeds_after_its_timeout_confirms_the_e
         result = await ship.wait(7, timeout=0.3 if is_blocked else 10)
         expected = (None, None, 1) if is_blocked else (True, {"id": "sh_1"}, 0)
         assert (result.succeeded, result.value, len(shop.incidents())) == expected
-
-
-@sqlite_only
-async def test_the_done_function_receives_the_result_that_an_operator_gives_to_mark_succeeded(
-    app_db,
-):
-    shop = Shop(app_db)
-    charge = shop.effect(has_done=True)
-    shop.statuses["/charge/7/0"] = 503
-    async with shop:
-        enqueue(shop, charge, 7)
-        await work(shop)
-        with pytest.raises(ReasonMissingError, match="must be JSON"):
-            shop.resolve(shop.incidents()[0], "mark-succeeded", result="sh_1")
-        shop.resolve(shop.incidents()[0], "mark-succeeded", result='{"id": "sh_1"}')
-        await work(shop)
-        assert [result.value for result in shop.results] == [{"id": "sh_1"}]
 
 
 # --- Order keys

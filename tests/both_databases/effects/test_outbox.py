@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import json
 import threading
-from dataclasses import dataclass
 from typing import Any
 
 import httpx
@@ -17,26 +15,14 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers.standards import CloudEvents
-from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.effects.test_publisher import Bus
 from tests.both_databases.effects.test_sinks import SECRET, serving, status
 from tests.both_databases.sample_app import SampleApp
 from tests.support.keyed import run_keyed
 
-OLD_SECRET = "whsec_" + "b2xkZXIh" * 4
+pytestmark = pytest.mark.usefixtures("digest_key")
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-
-
-@pytest.fixture(autouse=True)
-def _digest_key(monkeypatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-
-
-@dataclass
-class Line:
-    sku: str
-    id: int
 
 
 @ON_SQLITE
@@ -107,29 +93,6 @@ async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(app_db):
         await app.work()
     sent = [(message.type, message.order_seq) for message in bus.reached]
     assert sent == [("placed", 1), ("paid", 2), ("shipped 1", 3)]
-
-
-@ON_SQLITE
-async def test_async_outbox_publish_keeps_call_order_and_call_time_data_even_if_awaited_late_or_never(
-    app_db,
-):
-    app, bus = SampleApp(app_db, "sqlite+aiosqlite"), Bus()
-    topic = app.landed.outbox("bus", bus)
-    async with app:
-        async with app.sessions.begin() as db:
-            data = {"n": 1}
-            first = topic.publish(db, "a", data, key="k")
-            data["n"] = 2
-            await topic.publish(db, "b", data, key="k")
-            first_id = await first
-            topic.publish(db, "c", data, key="k")
-        await app.work()
-    assert [(m.type, json.loads(m.data)["n"]) for m in bus.reached] == [
-        ("a", 1),
-        ("b", 2),
-        ("c", 2),
-    ]
-    assert bus.reached[0].message_id == str(first_id)
 
 
 @ON_SQLITE

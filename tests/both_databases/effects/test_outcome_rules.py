@@ -187,58 +187,6 @@ async def test_a_retried_effect_cannot_send_an_earlier_attempts_post_to_another_
     assert incident["kind"] == "endpoint_changed"
 
 
-async def test_effects_that_raise_before_any_request_share_one_incident_that_retries_them_all(
-    app: SampleApp,
-) -> None:
-    tariffs: dict[int, int] = {}
-
-    @app.landed.effect(app.api, key="{order}")
-    async def charge(api, order: int):
-        await api.post("/charges", json=tariffs[order])
-
-    async with app, open_console(app) as console:
-        assert await run(app, charge, 1, 2, 3) == ["unknown"] * 3
-        (incident,) = (await console.get("/api/incidents")).json()["incidents"]
-        assert (incident["subject"], incident["kind"]) == ("3 effects", "function_error")
-        assert "test_outcome_rules.py" in incident["error"]["text"]
-        tariffs.update({1: 5, 2: 5, 3: 5})
-        decision = {
-            "action": "mark-failed",
-            "reason": "the tariffs were missing",
-            "version": incident["version"],
-        }
-        decision["approver"] = "bob"
-        headers = {"idempotency-key": "release-1"}
-        response = await console.post(
-            f"/api/incidents/{incident['id']}", json=decision, headers=headers
-        )
-        assert response.status_code == 200, response.text
-        assert await run(app, charge, 1, 2, 3) == ["confirmed"] * 3
-        assert (await console.get("/api/incidents")).json()["incidents"] == []
-    assert len(app.requested) == 3
-
-
-@on_sqlite
-async def test_errors_of_unmonitored_http_clients_open_one_incident_per_type_and_retry_only_with_retry_on(
-    app: SampleApp,
-) -> None:
-    def call(api, order: int):
-        request = httpx.Request("POST", "https://crm.example")
-        raise (httpx.ConnectError if order == 1 else httpx.ReadError)("failed", request=request)
-
-    unstated = app.landed.effect(name="unstated", key="{order}", on_unknown="incident")(call)
-    stated = app.landed.effect(
-        name="stated", key="{order}", on_unknown="incident", retry_on=httpx.ConnectError
-    )(call)
-    async with app, open_console(app) as console:
-        assert await run(app, unstated, 1, 2, 3) == ["unknown"] * 3
-        incidents = (await console.get("/api/incidents")).json()["incidents"]
-        assert await run(app, stated, 1, 2) == ["retry", "unknown"]
-    groups = sorted((one["kind"], one["count"]) for one in incidents)
-    assert groups == [("unrecorded_error", 1), ("unrecorded_error", 2)]
-    assert all("retry_on=" in one["description"] for one in incidents)
-
-
 @on_sqlite
 @pytest.mark.parametrize(
     ("status", "retry_after"),

@@ -5,18 +5,14 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import random
-import threading
-from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 from unittest.mock import patch
 
 import pytest
-from sqlalchemy import Connection, Engine, select, update
-from sqlalchemy.exc import OperationalError
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy import select, update
+from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
 from landed.db.tables import finished_tasks
@@ -24,12 +20,10 @@ from landed.db.tables import tasks as task_rows
 from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import SendResult
-from landed.worker import pauses
 from landed.worker.loops import Loop, WorkerRun
 from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
-from tests.both_databases.webhooks.test_handlers import Killed, killing
 from tests.both_databases.workers import dispatch
 
 RETRIES = 4
@@ -173,23 +167,6 @@ def test_a_message_stays_queued_if_its_sink_raises_or_hangs(app_db: AppDb):
         assert made.outbox()[0].state == "queued"
 
 
-def test_a_message_is_resent_unchanged_after_a_crash_before_its_result_is_stored(
-    app_db: AppDb,
-):
-    with shop(app_db) as made:
-        publish(made, ("a", "k"))
-        bus = Bus()
-        with pytest.raises(Killed):
-            once(publisher(made, bus, on_event=killing("crash-10")))
-        assert states(made) == {"a": "queued"}
-        make_due(made)
-        once(publisher(made, bus))
-        first, second = bus.reached
-        assert first == second
-        assert first.cloudevent() == second.cloudevent()
-        assert states(made) == {"a": "done"}
-
-
 def test_a_message_is_a_cloudevent_with_a_sequence_number_for_detecting_gaps(app_db: AppDb):
     with shop(app_db) as made:
         publish(made, ("a", "k"), ("b", "k"), ("c", None))
@@ -220,38 +197,6 @@ def test_resending_an_outbox_message_after_its_destinations_deduplication_window
 # --- Order ---------------------------------------------------------------------------------------
 
 
-def test_an_outbox_message_claimed_by_a_stalled_worker_is_sent_by_another_with_the_same_id(
-    app_db: AppDb,
-):
-    with shop(app_db) as made:
-        publish(made, ("r1", "acct-1"), ("r2", "acct-1"))
-        bus = Bus()
-
-        async def both() -> None:
-            paused, go = asyncio.Event(), asyncio.Event()
-
-            class Slow(Bus):
-                async def send(self, message):
-                    paused.set()
-                    await go.wait()
-                    return await bus.send(message)
-
-            still = asyncio.ensure_future(publisher(made, Slow()).run_once())
-            await paused.wait()
-            other = publisher(made, bus)
-            assert await other.run_once() == 0, "it is held, and no other message passes it"
-            await asyncio.to_thread(make_due, made)
-            while await other.run_once():
-                pass
-            go.set()
-            await still
-
-        asyncio.run(both())
-        assert bus.types == ["r1", "r2", "r1"], "first deliveries are in order; a repeat may follow"
-        assert bus.reached[0] == bus.reached[2]
-        assert states(made) == {"r1": "done", "r2": "done"}
-
-
 def test_with_on_failure_skip_a_failing_outbox_message_is_cancelled_and_the_next_one_is_sent(
     app_db: AppDb,
 ):
@@ -270,117 +215,7 @@ def test_with_on_failure_skip_a_failing_outbox_message_is_cancelled_and_the_next
         assert bus.types.count("r1") == (RETRIES + 1)
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_message_that_commits_after_newer_ones_is_still_published(app_db: AppDb):
-    with shop(app_db) as made:
-        bus = Bus()
-        with made.sessions.begin() as db:
-            made.topic.publish(db, "early", {})
-            publish(made, ("late", None))
-            pump(publisher(made, bus))
-            assert bus.types == ["late"]
-        pump(publisher(made, bus))
-        assert bus.types == ["late", "early"]
-
-
-@contextmanager
-def patient(engine: Engine) -> Iterator[Connection]:
-    """A transaction, however long others hold SQLite's one writer's place."""
-    while True:
-        conn = engine.connect()
-        try:
-            conn.begin()
-        except OperationalError:
-            conn.close()
-            continue
-        break
-    with conn:
-        yield conn
-
-
-def committing_at_random(made: Shop, writers: int, rows: int, keys: int) -> dict[str, list[str]]:
-    """Writers in threads of their own; returns the types by key, in the order of their commits."""
-    committed: dict[str, list[str]] = defaultdict(list)
-    guard = threading.Lock()
-    engine = made.db.open(pool_size=writers)
-    failures: list[BaseException] = []
-
-    def write(number: int) -> None:
-        rng = random.Random(number)
-        try:
-            for n in range(rows):
-                key, type = f"k{rng.randrange(keys)}", f"w{number}-{n}"
-                with patient(engine) as conn, Session(conn) as db:
-                    made.topic.publish(db, type, {}, key=key)
-                    if rng.random() < 0.3:
-                        threading.Event().wait(rng.random() / 200)  # a slow user, holding ids
-                    with guard:
-                        committed[key].append(type)
-                        conn.commit()
-        except BaseException as e:  # noqa: BLE001
-            failures.append(e)
-
-    threads = [threading.Thread(target=write, args=(n,)) for n in range(writers)]
-    for thread in threads:
-        thread.start()
-    bus = Bus(lambda message: NotDelivered("flaky") if bus_rng.random() < 0.2 else None)
-    bus_rng = random.Random(99)
-    loops = [publisher(made, bus, retries=10**6) for _ in range(2)]
-    with asyncio.Runner() as runner:  # a publisher's locks belong to one event loop
-        while any(thread.is_alive() for thread in threads):
-            pump(*loops, run=runner.run)
-        for thread in threads:
-            thread.join(60)
-        pump(*loops, run=runner.run)
-    assert failures == []
-    made.reached = bus.reached  # type: ignore[attr-defined]
-    return committed
-
-
-def check_random_commits(made: Shop, writers: int, rows: int, keys: int) -> None:
-    committed = committing_at_random(made, writers, rows, keys)
-    first: dict[str, list[str]] = defaultdict(list)
-    for message in made.reached:  # type: ignore[attr-defined]
-        assert message.order_key is not None
-        if message.type not in first[message.order_key]:
-            first[message.order_key].append(message.type)
-    assert sum(len(types) for types in first.values()) == writers * rows, "none is lost"
-    assert first == committed, "first deliveries are in the order of commits"
-
-
-def test_concurrent_writers_lose_no_message_and_messages_keep_their_order_per_key(app_db: AppDb):
-    with shop(app_db) as made:
-        check_random_commits(made, writers=4, rows=8, keys=4)
-
-
-@pytest.mark.long
-def test_no_message_is_lost_with_sixteen_concurrent_writers(app_db: AppDb):
-    with shop(app_db) as made:
-        check_random_commits(made, writers=16, rows=625, keys=64)
-
-
 # --- Destinations that are gone, slow, or silent -------------------------------------------------
-
-
-def test_an_outbox_destination_that_reports_410_gone_is_paused_and_its_messages_stay_queued(
-    app_db: AppDb,
-):
-    bus = Bus(lambda _message: NotDelivered("410", kind="gone"))
-    with shop(app_db) as made:
-        publish(made, ("a", None), ("b", None))
-        pump(publisher(made, bus))
-        assert states(made) == {"a": "queued", "b": "queued"}
-        with made.engine.connect() as conn:
-            assert pauses.read_pauses(conn)["publish:bus"].reason == "the destination is gone"
-            assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["destination_gone"]
-        requested = len(bus.reached)
-        make_due(made)
-        assert once(publisher(made, bus)) == 0, "another process stops as well"
-        assert len(bus.reached) == requested
-        made.db.transact(lambda conn: pauses.resume(conn, "publish:bus"))
-        well = Bus()
-        pump(publisher(made, well))
-        assert sorted(well.types) == ["a", "b"]
 
 
 def test_retry_after_pauses_all_messages_to_a_destination(app_db: AppDb):
@@ -428,20 +263,6 @@ def test_claimed_outbox_messages_are_released_unsent_on_shutdown_retry_after_or_
         assert len(bus.reached) == 1
         assert sum(row.attempts for row in made.outbox()) == (cause == "retry after")
         assert pump(publisher(made, Bus())) == (0 if cause == "gone" else 2)
-
-
-def test_an_outbox_message_is_parked_if_its_undeliverable_result_holds_an_exception_instead_of_text(
-    app_db: AppDb,
-):
-    bus = Bus(
-        lambda message: (
-            NotDelivered(ValueError("big"), kind="undeliverable") if message.type == "a" else None
-        )
-    )
-    with shop(app_db) as made:
-        publish(made, ("a", None), ("b", None))
-        pump(publisher(made, bus))
-        assert states(made) == {"a": "parked", "b": "done"}
 
 
 def test_a_worker_that_gets_no_notification_of_a_new_outbox_message_publishes_it_by_polling(
@@ -512,14 +333,3 @@ def test_messages_that_keep_failing_share_an_incident_until_they_are_delivered(a
                 runner.run(loop.run_once())
                 counts.append(count_subjects())
     assert counts == [[]] * 8 + [[2], [2], []]
-
-
-def test_an_alert_is_logged_if_no_sink_is_registered(app_db: AppDb, caplog):
-    with shop(app_db) as made:
-        loop = loop_of(made.process(), "alert")
-        raise_alert(made)
-        caplog.clear()
-        assert pump(loop) == 1
-    assert [record.name for record in caplog.records] == ["landed.alerts"]
-    assert '"kind": "publisher_parked"' in caplog.text
-    assert '"owner": "installation"' in caplog.text

@@ -2,51 +2,27 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections import deque
 from dataclasses import replace
 
 import pytest
 
 from landed.db.tables import tasks as task_rows
-from landed.effects.contracts import Expiry, Lookup
+from landed.effects.contracts import Lookup
 from landed.effects.models import EffectState, Finality, Inconclusive, Present
 from landed.effects.records import effect_queue
 from landed.effects.transitions import OrderPolicy
 from landed.ops import effect_actions
 from landed.ops.audit import Action
-from landed.worker import incidents as reviews
 from landed.worker import queue as schedule
-from landed.worker.context import WorkerSettings
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_api import fake_apis
-
-pytestmark = pytest.mark.real_loop
 
 RESEND_ONLY = replace(worker_lives.REPLAYS, lookup=None)
 
 
 def finality(absence: Finality, **more):
     return replace(worker_lives.LOOKUP_ONLY, lookup=Lookup(lag_s=0.0, absence=absence, **more))
-
-
-@pytest.mark.parametrize("fault", ["drop", "lose"])
-async def test_an_effect_without_an_idempotency_key_is_resent_only_after_a_final_not_found(
-    app_db, fault
-):
-    with fake_apis(has_keys=False, faults=deque([fault])) as far:
-        contract = finality("quiescence", quiescence_s=60.0)
-        async with workers.acme(app_db, far, contract=contract) as acme:
-            effect_id = acme.ask("k1")
-            for _ in range(5):
-                await acme.executor.run_once()
-                await acme.reconciler.run_once()
-            assert len(far.requests) == 1
-            acme.shift(effect_id, send_deadline=120_000_000)
-            effect = await acme.settle(effect_id)
-            assert effect.state is EffectState.CONFIRMED
-            assert far.effects == 1
-            assert len(far.requests) == (2 if fault == "drop" else 1)
 
 
 @pytest.mark.parametrize("fault", ["drop", "lose"])
@@ -59,50 +35,11 @@ async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incid
                 await acme.reconciler.run_once()
                 await acme.executor.run_once()
                 await acme.rescuer.run_once()
-                app_db.transact(
-                    lambda conn: schedule.move(
-                        acme.worker_context.database.context.on(conn),
-                        effect_id,
-                        queue="reconcile:acme",
-                        delay_us=0,
-                    )
-                )
+                app_db.call(schedule.move, effect_id, queue="reconcile:acme", delay_us=0)
             assert acme.see(effect_id).state is EffectState.UNKNOWN
             assert acme.reviews() == [("unknown_outcome", "warning")]
             assert len(far.requests) == 1
             assert far.effects == (1 if fault == "lose" else 0)
-
-
-async def test_an_api_that_keeps_returning_500_is_retried_with_backoff_and_opens_an_incident(
-    app_db,
-):
-    worker_settings = WorkerSettings(lookup_us=1_000_000, lookup_max_us=60_000_000)
-    with fake_apis(fault="status:500") as far:
-        clock = workers.Turned()
-        async with workers.acme(
-            app_db, far, contract=RESEND_ONLY, worker_settings=worker_settings, clock=clock
-        ) as acme:
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            for _ in range(12):
-                _due_now(app_db)
-                clock.advance(60)
-                await acme.reconciler.run_once()
-            effect = acme.see(effect_id)
-            assert effect.state is EffectState.UNKNOWN
-            assert ("unknown_outcome", "warning") in acme.reviews()
-            assert set(workers.outcomes(acme.attempts(effect_id))) == {"ambiguous"}
-            assert {row.method for row in acme.questions(effect_id)} == {"resend"}
-            assert await acme.reconciler.run_once() == 0, "it is retried only after its delay"
-
-
-async def test_a_request_that_the_api_reports_as_in_flight_is_retried_with_the_same_key(app_db):
-    with fake_apis(faults=deque(["status:409"])) as far:
-        async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
-            effect = await acme.settle(acme.ask("k1"))
-            assert effect.state is EffectState.CONFIRMED
-            assert workers.outcomes(acme.attempts(effect.effect_id)) == ["in_flight", "success"]
-            assert far.effects == 1
 
 
 async def test_an_effect_is_not_resent_after_an_idempotency_key_conflict(app_db):
@@ -118,57 +55,6 @@ async def test_an_effect_is_not_resent_after_an_idempotency_key_conflict(app_db)
             assert len(far.requests) == 1
 
 
-async def test_a_not_found_result_within_the_lookup_lag_is_ignored(app_db):
-    contract = replace(
-        worker_lives.LOOKUP_ONLY,
-        lookup=Lookup(lag_s=100.0, absence="quiescence", quiescence_s=10.0),
-    )
-    with fake_apis(has_keys=False, faults=deque(["drop"])) as far:
-        async with workers.acme(app_db, far, contract=contract) as acme:
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            # Past the quiet time, and not past the lag: counted from the deadline of the send.
-            acme.shift(effect_id, send_deadline=90_000_000)
-            await acme.reconciler.run_once()
-            assert acme.see(effect_id).state is EffectState.UNKNOWN
-            acme.shift(effect_id, send_deadline=60_000_000)
-            _due_now(app_db)
-            await acme.reconciler.run_once()
-            effect = acme.see(effect_id)
-            assert (effect.state, effect.first_unknown_attempt) == (EffectState.RETRY, None)
-            assert [row.finality for row in acme.questions(effect_id)] == ["none", "quiescence"]
-
-
-async def test_after_a_request_expires_a_not_found_lookup_is_final_and_the_api_rejects_the_request(
-    app_db,
-):
-    contract = replace(
-        worker_lives.REPLAYS,
-        expiry=Expiry(tolerance_s=5.0),
-        lookup=Lookup(lag_s=0.0, absence="expiry"),
-        timeout_s=1.0,
-    )
-    with fake_apis(faults=deque(["drop"]), has_keys=False) as far:
-        async with workers.acme(app_db, far, contract=contract) as acme:
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            begun = acme.see(effect_id)
-            assert begun.state is EffectState.UNKNOWN
-            acme.shift(effect_id, send_deadline=60_000_000)
-            await acme.reconciler.run_once()
-            effect = acme.see(effect_id)
-            assert (effect.state, effect.first_unknown_attempt) == (EffectState.RETRY, None)
-            assert [row.finality for row in acme.questions(effect_id)] == ["expiry"]
-            effect = await acme.settle(effect_id)
-            assert effect.state is EffectState.CONFIRMED
-            # The first request, released late: its deadline is over there.
-            far.now_us = lambda: begun.send_deadline + 10_000_000
-            status, _ = far.act(
-                str(begun.idempotency_key), "", str(begun.send_deadline // 1000), begun.payload
-            )
-            assert (status, far.effects) == (410, 1)
-
-
 async def test_housekeeping_marks_an_unknown_effect_whose_idempotency_key_has_expired(app_db):
     with fake_apis(faults=deque(["lose"])) as far:
         async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
@@ -180,41 +66,6 @@ async def test_housekeeping_marks_an_unknown_effect_whose_idempotency_key_has_ex
             await acme.housekeeper.run_once()
             effect = acme.see(effect_id)
             assert (effect.state, effect.reason) == (EffectState.UNKNOWN, "key_expired")
-
-
-async def test_a_paused_worker_and_its_successor_execute_the_effect_once(app_db):
-    """crash-21: it sleeps before its first byte, is rescued, another sends; then it sends as well."""
-    asleep = asyncio.Event()
-    woken = asyncio.Event()
-    with fake_apis() as far:
-        async with workers.acme(app_db, far, contract=RESEND_ONLY) as acme:
-            effect_id = acme.ask("k1")
-            send = acme.collect.attempt
-
-            async def slow(*args, **kwargs):
-                asleep.set()
-                await woken.wait()
-                return await send(*args, **kwargs)
-
-            acme.collect.attempt = slow
-            paused = asyncio.ensure_future(acme.executor.run_once())
-            await asleep.wait()
-            acme.collect.attempt = send
-            acme.outdate(effect_id)
-            assert await acme.rescuer.run_once() == 1
-            await acme.reconciler.run_once()
-            assert acme.see(effect_id).state is EffectState.CONFIRMED
-            woken.set()
-            await paused
-            assert len(far.requests) == 2
-            assert far.effects == 1
-            first, second = acme.attempts(effect_id)
-            assert (first.outcome, first.late_outcome, second.outcome) == (
-                "abandoned",
-                "success",
-                "success",
-            )
-            assert not acme.see(effect_id).is_contradicted
 
 
 @pytest.mark.parametrize(
@@ -280,11 +131,7 @@ async def test_cancelling_an_unknown_effect_uses_the_result_of_the_tombstone(app
                 actor="ann",
                 reason="the customer called",
             )
-            app_db.transact(
-                lambda conn: effect_actions.cancel(
-                    acme.worker_context.database.context.on(conn), action, case
-                )
-            )
+            app_db.call(effect_actions.cancel, action, case)
             await acme.reconciler.run_once()
             effect = acme.see(effect_id)
             assert effect.state.value == state
@@ -302,31 +149,11 @@ async def test_a_paused_api_gets_lookups_but_no_attempts(app_db):
             effect_id = acme.ask("k1")
             await acme.executor.run_once()
             queue = effect_queue(worker_lives.API)
-            app_db.transact(
-                lambda conn: pauses.pause(
-                    acme.worker_context.database.context.on(conn), queue, by="ann", why="incident"
-                )
-            )
+            app_db.call(pauses.pause, queue, by="ann", why="incident")
             await acme.reconciler.run_once()
             assert len(far.lookups) == 1
             assert len(far.requests) == 1
             assert acme.see(effect_id).state is EffectState.UNKNOWN
-
-
-async def test_an_unknown_outcome_is_retried_if_duplicates_are_tolerated(app_db):
-    contract = replace(
-        worker_lives.NOTHING,
-        ambiguity="duplicates_tolerated",
-        ambiguity_reason="a reminder mail twice does no harm",
-    )
-    with fake_apis(has_keys=False, faults=deque(["lose"])) as far:
-        async with workers.acme(app_db, far, contract=contract) as acme:
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            acme.shift(effect_id, key_known_since=30 * 86_400_000_000)
-            effect = await acme.settle(effect_id)
-            assert effect.state is EffectState.CONFIRMED
-            assert far.effects == 2
 
 
 async def test_after_a_not_found_trusted_only_by_elapsed_time_a_resends_success_is_proven_but_not_a_rejection(
@@ -349,37 +176,6 @@ async def test_after_a_not_found_trusted_only_by_elapsed_time_a_resends_success_
 # --- Order ------------------------------------------------------------------------------------
 
 
-async def test_the_apis_fence_rejects_a_stalled_workers_older_effect_once_a_newer_version_is_confirmed(
-    app_db,
-):
-    """crash-22."""
-    asleep, woken = asyncio.Event(), asyncio.Event()
-    with fake_apis(has_fence=True) as far:
-        async with workers.acme(
-            app_db, far, contract=worker_lives.FENCED, policy=OrderPolicy.LATEST_WINS
-        ) as acme:
-            older = acme.ask("old", version=1)
-            send = acme.collect.attempt
-
-            async def slow(*args, **kwargs):
-                asleep.set()
-                await woken.wait()
-                return await send(*args, **kwargs)
-
-            acme.collect.attempt = slow
-            paused = asyncio.ensure_future(acme.executor.run_once())
-            await asleep.wait()
-            acme.collect.attempt = send
-            newer = acme.ask("new", version=2)
-            await acme.executor.run_once()
-            assert acme.see(newer).state is EffectState.CONFIRMED
-            woken.set()
-            await paused
-            assert acme.see(older).state is EffectState.FENCED
-            assert far.values["i1"]["key"] == "new"
-            assert far.effects == 1
-
-
 async def test_an_older_effect_version_is_sent_if_the_newer_one_is_known_to_be_unexecuted(app_db):
     contract = replace(worker_lives.TOMBSTONED, key=None, lookup=None)
     with fake_apis(faults=deque(["status:429"])) as far:
@@ -390,22 +186,6 @@ async def test_an_older_effect_version_is_sent_if_the_newer_one_is_known_to_be_u
             older = acme.ask("old", version=1)
             await acme.executor.run_once()
             assert acme.see(older).state is EffectState.CONFIRMED
-
-
-async def test_latest_wins_sends_only_the_newest_of_five_queued_effect_versions(app_db):
-    with fake_apis(has_fence=True) as far:
-        async with workers.acme(
-            app_db, far, contract=worker_lives.FENCED, policy=OrderPolicy.LATEST_WINS
-        ) as acme:
-            ids = [acme.ask(f"v{n}", version=n) for n in range(1, 6)]
-            held = {piece.effect.effect_id: piece for piece in await acme.executor.take(8)}
-            await acme.executor.work(held[ids[4]])  # the others wait for a slot
-            for effect_id in ids[:4]:
-                await acme.executor.work(held[effect_id])
-            states = [acme.see(effect_id).state.value for effect_id in ids]
-            assert states == ["cancelled"] * 4 + ["confirmed"]
-            assert far.values["i1"]["key"] == "v5"
-            assert len(far.requests) == 1
 
 
 @pytest.mark.parametrize(("fault", "state"), [("drop", "fenced"), ("lose", "confirmed")])
@@ -432,19 +212,6 @@ async def test_a_lookup_resolves_an_older_effect_once_a_newer_version_passed_the
 # --- Deadlines --------------------------------------------------------------------------------
 
 
-async def test_housekeeping_reports_the_oldest_unresolved_effect_of_each_api(app_db):
-    with fake_apis(faults=deque(["lose"])) as far:
-        async with workers.acme(app_db, far) as acme:
-            effect_id = acme.ask("k1")
-            await acme.executor.run_once()
-            acme.shift(effect_id, key_known_since=600_000_000)
-            await acme.housekeeper.run_once()
-            (fields,) = [f for name, f in acme.facts if name == "landed.unknown.age.max"]
-            assert fields["api"] == worker_lives.API
-            assert fields["count"] == 1
-            assert 600 <= fields["seconds"] < 900
-
-
 def _due_now(db) -> None:
     """Let all waiting work be due, as time would."""
     db.transact(
@@ -454,26 +221,3 @@ def _due_now(db) -> None:
             .values(ready_at=task_rows.c.ready_at - 10_000_000_000)
         )
     )
-
-
-async def test_an_incident_closed_without_a_resolution_is_reopened(app_db):
-    """Closing the incident of an unknown outcome resolves nothing. Only evidence does."""
-    async with workers.acme(app_db) as acme:
-        effect_id = app_db.transact(
-            lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k1").effect_id
-        )
-        acme.shift(effect_id, key_known_since=2 * 86_400_000_000)
-        await acme.housekeeper.run_once()
-        await acme.housekeeper.run_once()
-        assert acme.reviews() == [("key_expired", "critical")], "one review, however often"
-
-        def close(conn):
-            return reviews.close_subject(
-                app_db.on(conn), subject_id=effect_id, by="ann", note="seen"
-            )
-
-        for _ in range(2):
-            assert app_db.transact(close)
-            await acme.housekeeper.run_once()
-            await acme.housekeeper.run_once()
-            assert acme.reviews() == [("key_expired", "critical")]

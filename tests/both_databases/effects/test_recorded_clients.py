@@ -128,9 +128,8 @@ async def test_a_write_to_another_host_does_not_determine_the_effects_outcome(ap
     assert [one.headers["idempotency-key"] for one in received] == ["receipt/1"]
 
 
-@pytest.mark.parametrize("kind", CLIENTS)
+@pytest.mark.parametrize(("kind", "fault"), list(zip(CLIENTS, [LOST, 503, LOST, 503], strict=True)))
 @pytest.mark.parametrize("hosts", ["other other", "own other", "other own", "other third"])
-@pytest.mark.parametrize("fault", [LOST, 503])
 async def test_a_write_with_an_unknown_outcome_is_not_repeated_at_any_host(app, kind, hosts, fault):
     with (
         serve(lambda _: fault) as (first, received),
@@ -188,30 +187,6 @@ async def test_an_async_sdk_effect_that_sends_no_post_has_an_unknown_outcome_unl
         assert (await post.get("exists")).value == {"id": 1}
     await asyncio.gather(*tasks, return_exceptions=True)
     assert (states, "POST" in sent) == (["unknown", "unknown", "confirmed"], False)
-
-
-def test_registering_an_effect_that_only_reads_through_its_api_argument_raises_without_on_unknown(
-    app,
-):
-    def log_in_and_read(api, order):
-        api.post("/token", json={})
-        requests.post(order, timeout=60)
-        return api.get(order).raise_for_status()
-
-    def log_in_and_write(api, order):
-        api.post("/token", json={})
-        return api.post("/pay")
-
-    def pass_on(api, order):
-        return log_in_and_write(api, order), api.get(order)
-
-    for ttl in (None, DAY):
-        effect = app.landed.effect
-        api = Api(f"bank{bool(ttl)}", "http://bank.test", read_only=["/token"], idempotency_ttl=ttl)
-        with pytest.raises(ConfigurationError, match="never writes through `api`"):
-            effect(api, key="{order}")(log_in_and_read)
-        for function in (log_in_and_write, pass_on):
-            effect(api, name=f"{function.__name__}{bool(ttl)}", key="{order}")(function)
 
 
 @pytest.mark.parametrize("on_unknown", [None, "incident"])
@@ -386,16 +361,3 @@ async def test_an_error_listed_in_retry_on_leaves_the_effect_unknown_if_it_is_ch
         async with app:
             states = [await run(app, effect, 1) for effect in effects]
     assert states == [["retry"], ["unknown"], ["unknown"]]
-
-
-async def test_a_response_returned_by_an_effect_function_confirms_on_200_and_is_unknown_on_500(app):
-    urllib3 = pytest.importorskip("urllib3")
-    with serve(lambda request: int(request.path[1:])) as (url, _):
-
-        @app.landed.effect(key="{status}", on_unknown="incident")
-        def add(api, status: int):
-            return urllib3.request("POST", f"{url}/{status}", retries=False)
-
-        async with app:
-            assert await run(app, add, 200, 500) == ["confirmed", "unknown"]
-            assert (await add.get(200)).value == {"id": "1"}

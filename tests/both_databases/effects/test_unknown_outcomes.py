@@ -9,11 +9,12 @@ import pytest
 from sqlalchemy import select, update
 
 from landed._internal.task_errors import ActionRejectedError
-from landed.db.tables import attempts as attempt_rows
 from landed.db.tables import effects as effect_rows
 from landed.db.tables import incidents, reconciliations
 from landed.db.tables import tasks as task_rows
+from landed.effects import attempts as beginning
 from landed.effects import attempts as ending
+from landed.effects import attempts as late_responses
 from landed.effects import evidence as reconcile
 from landed.effects import records as effects
 from landed.effects.models import (
@@ -30,12 +31,11 @@ from landed.effects.models import (
     RejectedByApi,
     Success,
 )
+from landed.effects.records import view
 from landed.ops import audit as actions
 from landed.ops import effect_actions, invariants
-from landed.worker import queue as schedule
 from landed.worker.tasks import all_tasks
-from tests.both_databases import worker_lives
-from tests.support.transactions import transact
+from tests.both_databases import worker_lives, workers
 
 QUEUE = effects.effect_queue(worker_lives.API)
 ASK = effects.reconcile_queue(worker_lives.API)
@@ -57,22 +57,16 @@ def case(effect, contract=worker_lives.REPLAYS):
 
 
 def enqueue(db, key="k", contract=worker_lives.REPLAYS, **more):
-    return db.transact(
-        lambda conn: effects.request(
-            db.on(conn), worker_lives.intent(key, contract=contract, **more)
-        )
-    )
+    return db.call(effects.request, worker_lives.intent(key, contract=contract, **more))
 
 
 def begin(db, requested, contract=worker_lives.REPLAYS):
-    return db.transact(lambda conn: worker_lives.begun(db.on(conn), requested.effect_id, contract))
+    return db.call(worker_lives.begun, requested.effect_id, contract)
 
 
 def end(db, begun, result, contract=worker_lives.REPLAYS, number=None, delays=worker_lives.DELAYS):
-    return db.transact(
-        lambda conn: worker_lives.end_attempt(
-            db.on(conn), begun.effect, contract, result, delays=delays, attempt_no=number
-        )
+    return db.call(
+        worker_lives.end_attempt, begun.effect, contract, result, delays=delays, attempt_no=number
     )
 
 
@@ -111,7 +105,7 @@ def queues(db):
 
 
 def test_an_effect_stays_unknown_after_repeated_inconclusive_lookups(app_db):
-    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
+    effect = app_db.call(worker_lives.unknown_effect, "k")
     for result in [Absent(), InProgress(), Inconclusive("503")] * 8:
         assert lookup(app_db, effect, result).state is EffectState.UNKNOWN
     with app_db.engine.connect() as conn:
@@ -124,22 +118,11 @@ def test_an_effect_stays_unknown_after_repeated_inconclusive_lookups(app_db):
 
 
 def test_lookup_results_are_final_once_a_newer_version_passed_the_fence(app_db):
-    lost = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "lost"))
-    found = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "found"))
+    lost = app_db.call(worker_lives.unknown_effect, "lost")
+    found = app_db.call(worker_lives.unknown_effect, "found")
     assert lookup(app_db, lost, Absent("fence")).state is EffectState.FENCED
     assert now(app_db, lost).certainty == "proven"
     assert lookup(app_db, found, Present(b"")).state is EffectState.CONFIRMED
-
-
-def test_a_success_after_its_attempt_was_abandoned_confirms_the_effect_and_is_marked_late(app_db):
-    begun = begin(app_db, enqueue(app_db))
-    assert abandon(app_db, begun)
-    assert now(app_db, begun.effect).reason == "abandoned"
-    ended = end(app_db, begun, Success(b"ok", "ref", "200"))
-    assert (ended.state, ended.was_late) == (EffectState.CONFIRMED, True)
-    with app_db.engine.connect() as conn:
-        row = conn.execute(select(attempt_rows)).one()
-    assert (row.outcome, row.late_outcome) == ("abandoned", "success")
 
 
 def test_a_late_success_is_applied_when_the_newer_attempt_ends(app_db):
@@ -168,7 +151,7 @@ def test_a_late_success_wins_over_a_failed_retry_however_their_commits_are_batch
         }
         for names in commits.split(", "):
             group = [finished[name] for name in names.split("+")]
-            app_db.transact(lambda conn, group=group: ending.end_all(app_db.on(conn), group))
+            app_db.call(ending.end_all, group)
         effect = now(app_db, first.effect)
         if is_final and commits == "retry+late":  # the failure was stored first
             assert effect.is_contradicted
@@ -212,10 +195,12 @@ def test_a_late_outcome_other_than_success_leaves_the_effect_unknown(app_db, res
 def test_a_late_success_after_mark_failed_is_an_incident(app_db):
     begun = begin(app_db, enqueue(app_db))
     abandon(app_db, begun)
-    app_db.transact(
-        lambda conn: effect_actions.resolve_manually(
-            app_db.on(conn), action(), case(begun.effect), has_acted=False, evidence="statement"
-        )
+    app_db.call(
+        effect_actions.resolve_manually,
+        action(),
+        case(begun.effect),
+        has_acted=False,
+        evidence="statement",
     )
     parked = now(app_db, begun.effect)
     assert (parked.state, parked.reason, parked.first_unknown_attempt) == (
@@ -236,12 +221,8 @@ def test_a_late_success_after_mark_failed_is_an_incident(app_db):
         ("marked_failed", "warning"),
     ]
     with pytest.raises(ActionRejectedError, match="proof that it was executed"):
-        app_db.transact(
-            lambda conn: effect_actions.requeue(app_db.on(conn), action(), case(begun.effect))
-        )
-    app_db.transact(
-        lambda conn: effect_actions.reconcile(app_db.on(conn), action(), case(begun.effect))
-    )
+        app_db.call(effect_actions.requeue, action(), case(begun.effect))
+    app_db.call(effect_actions.reconcile, action(), case(begun.effect))
     assert lookup(app_db, begun.effect, Present(b"ok")).state is EffectState.CONFIRMED
 
 
@@ -260,9 +241,9 @@ def test_a_success_reported_for_a_rejected_effect_opens_an_incident_and_keeps_it
 def test_cancelling_an_unknown_effect_whose_api_has_no_tombstones_raises_and_suggests_manual_resolution(
     app_db,
 ):
-    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
+    effect = app_db.call(worker_lives.unknown_effect, "k")
     with pytest.raises(ActionRejectedError, match="resolve the effect manually"):
-        app_db.transact(lambda conn: effect_actions.cancel(app_db.on(conn), action(), case(effect)))
+        app_db.call(effect_actions.cancel, action(), case(effect))
 
 
 @pytest.mark.parametrize(
@@ -276,9 +257,7 @@ def test_an_effect_cancelled_during_an_attempt_gets_its_state_from_that_attempts
     app_db, result, state
 ):
     begun = begin(app_db, enqueue(app_db))
-    app_db.transact(
-        lambda conn: effect_actions.cancel(app_db.on(conn), action(), case(begun.effect))
-    )
+    app_db.call(effect_actions.cancel, action(), case(begun.effect))
     assert now(app_db, begun.effect).state is EffectState.SENDING
     end(app_db, begun, result)
     assert now(app_db, begun.effect).state is state
@@ -294,9 +273,7 @@ def test_exhausted_retries_park_the_effect_and_an_operator_resets_them(app_db):
     end(app_db, begin(app_db, requested, contract), NotExecuted(None, "401"), contract)
     parked = now(app_db, requested)
     assert (parked.state, parked.reason) == (EffectState.PARKED, "retries_exhausted")
-    app_db.transact(
-        lambda conn: effect_actions.requeue(app_db.on(conn), action(), case(requested, contract))
-    )
+    app_db.call(effect_actions.requeue, action(), case(requested, contract))
     assert queues(app_db) == [QUEUE]
     end(app_db, begin(app_db, requested, contract), NotSent("refused"), contract)
     assert now(app_db, requested).state is EffectState.RETRY
@@ -305,28 +282,26 @@ def test_exhausted_retries_park_the_effect_and_an_operator_resets_them(app_db):
 def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_recorded_as_manual(
     app_db,
 ):
-    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
+    effect = app_db.call(worker_lives.unknown_effect, "k")
     with pytest.raises(ActionRejectedError, match="other than the actor"):
-        app_db.transact(
-            lambda conn: effect_actions.resolve_manually(
-                app_db.on(conn),
-                action(),
-                case(effect),
-                has_acted=True,
-                evidence="x",
-                approved_by="ann",
-            )
+        app_db.call(
+            effect_actions.resolve_manually,
+            action(),
+            case(effect),
+            has_acted=True,
+            evidence="x",
+            approved_by="ann",
         )
     with pytest.raises(ActionRejectedError, match="needs evidence"):
-        app_db.transact(
-            lambda conn: effect_actions.resolve_manually(
-                app_db.on(conn), action(), case(effect), has_acted=True, evidence=" "
-            )
+        app_db.call(
+            effect_actions.resolve_manually, action(), case(effect), has_acted=True, evidence=" "
         )
-    app_db.transact(
-        lambda conn: effect_actions.resolve_manually(
-            app_db.on(conn), action(), case(effect), has_acted=True, evidence="statement 12"
-        )
+    app_db.call(
+        effect_actions.resolve_manually,
+        action(),
+        case(effect),
+        has_acted=True,
+        evidence="statement 12",
     )
     after = now(app_db, effect)
     assert (after.state, after.certainty) == (EffectState.CONFIRMED, "manual")
@@ -334,11 +309,9 @@ def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_reco
 
 @pytest.mark.parametrize("verb", ["requeue", "cancel", "reconcile"])
 def test_operator_actions_are_rejected_for_a_terminal_effect(app_db, verb):
-    effect = app_db.transact(lambda conn: worker_lives.confirmed(app_db.on(conn), "k"))
+    effect = app_db.call(worker_lives.confirmed, "k")
     with pytest.raises(ActionRejectedError, match="it is confirmed"):
-        app_db.transact(
-            lambda conn: getattr(effect_actions, verb)(app_db.on(conn), action(), case(effect))
-        )
+        app_db.call(getattr(effect_actions, verb), action(), case(effect))
 
 
 def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app_db):
@@ -346,105 +319,83 @@ def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app
     stale = now(app_db, begun.effect)
     end(app_db, begun, Success(b"ok", None, "200"))
     before = now(app_db, begun.effect)
-    assert not app_db.transact(
-        lambda conn: ending.abandon(
-            app_db.on(conn), stale, worker_lives.REPLAYS, delays=worker_lives.DELAYS
-        )
-    )
+    assert not app_db.call(ending.abandon, stale, worker_lives.REPLAYS, delays=worker_lives.DELAYS)
     assert now(app_db, begun.effect) == before
 
 
 def test_a_lookup_result_after_the_effect_ended_changes_nothing(app_db):
-    effect = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
+    effect = app_db.call(worker_lives.unknown_effect, "k")
     lookup(app_db, effect, Present(b"ok"))
     before = now(app_db, effect)
-    app_db.transact(
-        lambda conn: reconcile.record_lookup(
-            app_db.on(conn),
-            effect,
-            worker_lives.REPLAYS,
-            Absent("expiry"),
-            evidence=reconcile.Evidence(method=Method.LOOKUP),
-            delays=worker_lives.DELAYS,
-        )
+    app_db.call(
+        reconcile.record_lookup,
+        effect,
+        worker_lives.REPLAYS,
+        Absent("expiry"),
+        evidence=reconcile.Evidence(method=Method.LOOKUP),
+        delays=worker_lives.DELAYS,
     )
     assert now(app_db, effect) == before
 
 
-def test_a_task_with_an_expired_lease_is_taken_over_and_its_old_worker_cannot_renew_or_finish_it(
-    app_db,
-):
-    app_context = app_db.app_context
-    enqueue(app_db)
-
-    def claim(owner, lease_us):
-        return app_db.transact(
-            lambda conn: worker_lives.claim(
-                app_context.on(conn), queue=QUEUE, owner=owner, limit=5, lease_us=lease_us
-            )
-        )
-
-    (old,) = claim("old", -1)
-    (new,) = claim("new", 60_000_000)
-    assert claim("third", 60_000_000) == []
-    assert not app_db.transact(lambda conn: schedule.renew(app_context.on(conn), [old]))
-    assert not app_db.transact(lambda conn: schedule.requeue(app_context.on(conn), old, delay_us=0))
-    assert app_db.transact(lambda conn: schedule.finish(conn, [old])) == 0
-    assert queues(app_db) == [QUEUE]
-    assert app_db.transact(lambda conn: schedule.finish(conn, [new])) == 1
-    app_db.transact(
-        lambda conn: schedule.move(app_context.on(conn), new.task_id, queue=QUEUE, delay_us=0)
-    )
-
-
-def test_concurrent_task_claims_never_overlap_and_respect_their_limit(app_db):
-    app_context = app_db.app_context
-    for n in range(40):
-        enqueue(app_db, f"k{n}")
-    engines = [app_db.open() for _ in range(4)]
-    results = worker_lives.together(
-        *(
-            lambda engine=engine: transact(
-                engine,
-                lambda conn: worker_lives.claim(
-                    app_context.on(conn), queue=QUEUE, owner="w", limit=7
-                ),
-            )
-            for engine in engines
-        )
-    )
-    claimed = [claim.task_id for claims in results for claim in claims]
-    assert len(claimed) == len(set(claimed))
-    assert {len(claims) for claims in results} <= set(range(8))
-    assert sum(len(claims) for claims in results) >= 7
-
-
 def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db):
     """Same state, other attempt: an absence found before the resend proves nothing after it."""
-    stale = app_db.transact(lambda conn: worker_lives.unknown_effect(app_db.on(conn), "k"))
+    stale = app_db.call(worker_lives.unknown_effect, "k")
     end(app_db, begin(app_db, stale), Ambiguous("reset again"))
     before = now(app_db, stale)
     assert (before.state, before.attempt_no) == (stale.state, 2)
-    app_db.transact(
-        lambda conn: reconcile.record_lookup(
-            app_db.on(conn),
-            stale,
-            worker_lives.REPLAYS,
-            Absent("expiry"),
-            evidence=reconcile.Evidence(method=Method.LOOKUP),
-            delays=worker_lives.DELAYS,
-        )
+    app_db.call(
+        reconcile.record_lookup,
+        stale,
+        worker_lives.REPLAYS,
+        Absent("expiry"),
+        evidence=reconcile.Evidence(method=Method.LOOKUP),
+        delays=worker_lives.DELAYS,
     )
     assert now(app_db, stale) == before
 
 
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_a_task_claim_does_not_wait_for_another_workers_uncommitted_claim(app_db):
-    app_context = app_db.app_context
-    for n in range(6):
-        enqueue(app_db, f"k{n}")
-    with app_db.engine.begin() as slow, app_db.engine.begin() as quick:
-        quick.exec_driver_sql("SET LOCAL statement_timeout = '5s'")
-        first = worker_lives.claim(app_context.on(slow), queue=QUEUE, owner="slow", limit=3)
-        second = worker_lives.claim(app_context.on(quick), queue=QUEUE, owner="quick", limit=3)
-    assert len({claim.task_id for claim in [*first, *second]}) == 6
+async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, monkeypatch):
+    async with workers.acme(app_db) as acme:
+        app_context, contract = acme.worker_context.database.context, acme.contract
+        effect_id = acme.ask("k")
+
+        def begin(worker):
+            return app_db.transact(
+                lambda c: beginning.begin(
+                    app_context.on(c), view(c, effect_id), contract, worker=worker
+                )
+            )
+
+        def end(effect, response, **which):
+            return app_db.call(
+                worker_lives.end_attempt,
+                effect,
+                contract,
+                response,
+                delays=worker_lives.DELAYS,
+                **which,
+            )
+
+        first = begin("w1")
+        acme.outdate(effect_id)
+        assert app_db.transact(
+            lambda c: ending.abandon(
+                app_context.on(c), view(c, effect_id), contract, delays=worker_lives.DELAYS
+            )
+        )
+        assert acme.see(effect_id).state is EffectState.UNKNOWN
+        begun = []
+
+        def view_and_then(conn, wanted):
+            found = view(conn, wanted)
+            if not begun:  # another worker, on another connection, right after the look
+                begun.append(begin("w2"))
+            return found
+
+        monkeypatch.setattr(late_responses, "view", view_and_then)
+        end(first.effect, Success(b"ok"), attempt_no=1)
+        assert acme.see(effect_id).has_late_success
+        end(begun[0].effect, Ambiguous("no answer"))
+        assert acme.see(effect_id).state is EffectState.CONFIRMED

@@ -9,8 +9,6 @@ import pytest
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Key, Landed, Result
-from landed.effects import waiting as waiting_module
-from landed.worker import waiters
 from tests.both_databases.idempotency.shop import (  # noqa: F401
     ON_SQLITE,
     make_shop,
@@ -64,36 +62,6 @@ async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):
         gates.done.set()
         result = await asyncio.to_thread(charge.wait_sync, 1, timeout=30)
         assert (result.succeeded, result.value, shop.notes()) == (True, 1, ["charged 1"])
-
-
-@pytest.mark.parametrize(
-    ("app_db", "is_remote"), [("sqlite", False), ("postgres", True)], indirect=["app_db"]
-)
-async def test_concurrent_waits_for_effects_share_one_database_query_and_return_without_polling(
-    shop, monkeypatch, is_remote
-):
-    monkeypatch.setattr(waiters, "POLL_S", 3600)
-    async with charging(shop, [1, 2], is_remote=is_remote) as (charge, gates):
-        loop, queried, query = (
-            asyncio.get_running_loop(),
-            asyncio.Event(),
-            waiting_module._unfinished,
-        )
-
-        def record(subjects, db):
-            found = query(subjects, db)
-            if len(subjects) == 3:
-                loop.call_soon_threadsafe(queried.set)
-            return found
-
-        monkeypatch.setattr(waiting_module, "_unfinished", record)
-        waiting = [asyncio.ensure_future(charge.wait(n, timeout=3600)) for n in (1, 2, 2)]
-        await asyncio.wait_for(queried.wait(), 30)
-        waiting[0].cancel()  # the others must not depend on the oldest
-        gates.effect.set()
-        gates.done.set()
-        results = await asyncio.wait_for(asyncio.gather(*waiting[1:]), 30)
-    assert [each.value for each in results] == [2, 2]
 
 
 @ON_SQLITE

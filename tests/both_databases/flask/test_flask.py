@@ -1,12 +1,10 @@
 """Landed in a Flask application with Flask-SQLAlchemy: what the differential test does not cover."""
 
 import base64
-import io
 import json
 import re
 import sys
 import threading
-import tracemalloc
 from contextlib import ExitStack
 from datetime import timedelta
 from itertools import count
@@ -17,7 +15,7 @@ from unittest.mock import Mock
 import flask
 import flask_migrate
 import pytest
-from flask import Flask, abort, current_app, g, redirect, render_template_string, request
+from flask import Flask, abort, current_app, g, request
 from flask_login import LoginManager, UserMixin, current_user
 from flask_sqlalchemy import SQLAlchemy
 from jinja2 import DictLoader
@@ -28,7 +26,6 @@ from landed import ConfigurationError, Landed, Operator
 from landed._internal.keys import PayloadKeys
 from landed.flask import init_app
 from landed.providers import Stripe
-from landed.testing import harness
 
 SECRET = "whsec_" + "0123456789abcdef" * 2
 KEY = {"Idempotency-Key": "1"}
@@ -138,31 +135,6 @@ def sign(id="evt_1"):
 # --- Views --------------------------------------------------------------------------------------
 
 
-def test_a_form_gets_a_new_key_each_time_that_it_is_rendered_and_a_double_click_gets_one_redirect(
-    shop,
-):
-    @shop.blueprint.route("/", methods=["GET", "POST"])
-    @shop.landed.once
-    def checkout():
-        if not request.form.get("item"):
-            return render_template_string("{{ idempotency_key() }}"), 422 if request.form else 200
-        row = shop.add(request.form["item"])
-        shop.db.session.commit()
-        return redirect(f"/orders/{row.id}")
-
-    client = shop.create_app().test_client()
-    field = dict(re.findall(r'name="(.+?)" value="(.+?)"', client.get("/").text))
-    assert field
-    assert next(iter(field.values())) not in client.get("/").text
-    invalid = client.post("/", data={**field, "item": ""})
-    field = dict(re.findall(r'name="(.+?)" value="(.+?)"', invalid.text))
-    clicks = [client.post("/", data={**field, "item": "tea"}) for _ in range(2)]
-    assert [(click.status_code, click.location) for click in clicks] == [(302, "/orders/1")] * 2
-    with client:  # Flask then closes the request twice
-        assert client.post("/", data={"item": "tea"}).status_code == 400
-    assert shop.rows() == ["tea"]
-
-
 def test_a_rejected_form_submission_gets_an_html_error_page(small_shop):
     small_shop.add_route_with_job()
     app = small_shop.create_app()
@@ -227,42 +199,6 @@ def test_secrets_and_settings_are_read_from_the_flask_config(small_shop, monkeyp
     assert b'"in_1"' not in stored
 
 
-def test_development_mode_follows_each_applications_configuration(small_shop):
-    small_shop.add_route_with_job()
-    for is_dev, status in ((True, 200), (False, 403)):
-        client = small_shop.create_app(LANDED_DEV=is_dev).test_client()
-        assert client.get("/landed/").status_code == 403
-        assert client.get("/landed/?token=development").status_code == status
-        assert client.get("/landed/api/incidents").status_code == status
-
-
-def test_the_flask_cli_help_lists_the_worker_command_but_not_dev(small_shop):
-    small_shop.create_app()
-    commands = re.findall(r"^  (\w+) ", small_shop.run("--help"), re.MULTILINE)
-    assert "worker" in commands
-    assert "dev" not in commands
-
-
-def test_an_upload_is_hashed_without_loading_it_into_memory(small_shop, tmp_path):
-    @small_shop.blueprint.post("/")
-    @small_shop.landed.once
-    def upload():
-        return {"size": request.files["file"].seek(0, io.SEEK_END)}
-
-    client, size = small_shop.create_app().test_client(), 16 * 2**20
-    (path := tmp_path / "upload").write_bytes(b"a" * size)
-    client.post("/", data={"file": (io.BytesIO(), "a")}, headers={"Idempotency-Key": "warm-up"})
-    tracemalloc.start()
-    try:
-        with client.post("/", data={"file": (path.open("rb"), "a")}, headers=KEY) as response:
-            _, peak = tracemalloc.get_traced_memory()
-            response.request.input_stream.close()
-    finally:
-        tracemalloc.stop()
-    assert response.json == {"size": size}
-    assert peak < size / 2
-
-
 @pytest.mark.parametrize("caller", [current_user, lambda: ("acme", current_user)], ids=["a", "b"])
 def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop, caller):
     class Member(UserMixin):
@@ -283,25 +219,6 @@ def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop, caller):
     assert [client.post("/", headers={**KEY, "User": u}).text for u in users] == ["0", "1", "0"]
     if caller is current_user:
         assert client.post("/", headers=KEY).status_code == 401
-
-
-def test_a_view_joins_a_tests_outer_transaction_and_is_rolled_back_with_it(shop):
-    shop.add_route_with_job()
-    app = shop.create_app()
-    shop.landed.runtime.prepare()
-    shop.db.session.session_factory.configure(join_transaction_mode="create_savepoint")
-    with app.app_context():
-        engines, engine = shop.db.engines, shop.db.engine
-    with engine.connect() as conn, conn.begin() as transaction:
-        if conn.dialect.name == "sqlite":
-            conn.exec_driver_sql("BEGIN")
-        engines[None] = conn
-        responses = [app.test_client().post("/orders/a", headers=KEY) for _ in range(2)]
-        assert [r.headers.get("Idempotent-Replayed") for r in responses] == [None, "true"]
-        assert shop.rows() == ["a"]
-        transaction.rollback()
-    engines[None] = engine
-    assert shop.rows() == []
 
 
 def test_a_view_is_replayed_correctly_behind_wsgi_middleware_that_is_a_generator(small_shop):
@@ -374,16 +291,6 @@ def test_a_webhook_a_job_and_an_effect_run_with_db_session_in_an_application_con
     assert shop.rows() == ["paid at shop", "shipped 1", "notified ['shop', 2]"]
 
 
-def test_the_worker_erases_expired_responses(new_shop):
-    shop = new_shop("sqlite://", response_ttl=timedelta(microseconds=1))
-    shop.add_route_with_job()
-    client = shop.create_app().test_client()
-    assert client.post("/orders/a", headers=KEY).text == "placed"
-    shop.run("worker --once")
-    assert client.post("/orders/a", headers=KEY).text == ""
-    assert shop.rows() == ["a", "thanked a"]
-
-
 def test_the_flask_dashboard_and_cli_both_list_an_incident(small_shop):
     small_shop.landed.webhooks(Stripe())
     client, staff = small_shop.create_app().test_client(), {"Staff": "ada"}
@@ -399,22 +306,6 @@ def test_the_flask_dashboard_and_cli_both_list_an_incident(small_shop):
     listed = json.loads(small_shop.run("incidents list --json", exit_code=1))["incidents"]
     assert [each["id"] for each in listed] == [incident["id"]]
     assert "incidents" in small_shop.run("--help")
-
-
-def test_a_rollback_discards_a_job_in_an_ordinary_view(shop):
-    thank = shop.add_route_with_job()
-
-    @shop.blueprint.post("/plain/<order>")
-    def plain(order):
-        shop.add(order)
-        thank.later(shop.db.session, order)
-        (shop.db.session.commit if order == "kept" else shop.db.session.rollback)()
-        return ""
-
-    client = shop.create_app().test_client()
-    assert [client.post(f"/plain/{o}").status_code for o in ("dropped", "kept")] == [200, 200]
-    shop.run("worker --once")
-    assert shop.rows() == ["kept", "thanked kept"]
 
 
 def test_a_job_can_be_enqueued_after_a_sql_write_in_a_flask_app_context_without_a_request(shop):
@@ -447,33 +338,7 @@ def test_a_query_in_the_app_factory_does_not_prevent_registering_jobs_or_forking
     assert shop.rows() == ["late"]
 
 
-async def test_the_test_harness_runs_flask_views_and_jobs_in_the_tests_transaction(shop):
-    shop.add_route_with_job()
-    app = shop.create_app()
-    with app.app_context():
-        engine = shop.db.engine
-    with engine.connect() as conn, conn.begin() as transaction:
-        async with harness(shop.landed, conn) as world:
-            app.test_client().post("/orders/a", headers=KEY)
-            await world.settle()
-            assert shop.rows() == ["a", "thanked a"]
-        transaction.rollback()
-    assert shop.rows() == []
-
-
 # --- Application factories and migrations -------------------------------------------------------
-
-
-def test_each_flask_app_created_by_one_app_factory_has_its_own_idempotency_keys_and_jobs(
-    small_shop,
-):
-    shop = small_shop
-    shop.add_route_with_job()
-    apps = [shop.create_app() for _ in range(2)]
-    for app in apps:
-        assert app.test_client().post("/orders/a", headers=KEY).text == "placed"
-    shop.run("worker --once", apps[0])
-    assert [shop.rows(app) for app in apps] == [["a", "thanked a"], ["a"]]
 
 
 def test_a_request_gets_500_while_another_flask_app_uses_the_same_landed_object_with_another_database(
@@ -539,3 +404,37 @@ def test_alembic_without_plugins_leaves_landeds_tables_alone(monkeypatch):
     comparator(SimpleNamespace(table_key_to_table={}), found, {None})
     dropped = [one.table_name for one in found.ops]
     assert dropped == ["obsolete"]
+
+
+@pytest.mark.parametrize(("is_atomic", "rows"), [(True, []), (False, ["a"])])
+def test_a_commit_in_a_nested_application_context_is_real_only_without_landeds_transaction(
+    small_shop, is_atomic, rows
+):
+    shop, calls = small_shop, []
+
+    @shop.landed.job(atomic=is_atomic, backoff=0, retries=1)
+    def job():
+        calls.append(1)
+        with current_app.app_context():
+            shop.add("a")
+            shop.db.session.commit()
+
+    with shop.create_app().app_context():
+        job.later(shop.db.session)
+        shop.db.session.commit()
+    shop.run("worker --once")
+    assert (shop.rows(), calls) == (rows, [1])
+
+
+def post_twice(app):
+    replies = [app.test_client().post("/orders", headers=KEY) for _ in range(2)]
+    return [(each.status_code, each.headers.get("Idempotent-Replayed")) for each in replies]
+
+
+def test_a_decorator_above_the_route_raises_at_the_first_request(small_shop):
+    @small_shop.landed.once
+    @small_shop.blueprint.post("/orders")
+    def place(): ...
+
+    with pytest.raises(ConfigurationError, match="below the route's own decorator"):
+        post_twice(small_shop.create_app(TESTING=True))

@@ -3,7 +3,6 @@
 import asyncio
 import os
 import threading
-import unittest
 from contextlib import ExitStack
 from unittest.mock import patch
 
@@ -11,9 +10,8 @@ import pytest
 from django.conf import settings
 from django.core import checks
 from django.db import connection, transaction
-from django.http import HttpResponse, StreamingHttpResponse
-from django.test import AsyncClient, Client, RequestFactory, TestCase, override_settings
-from django.utils import translation
+from django.http import HttpResponse
+from django.test import RequestFactory, override_settings
 from django.views import View
 from sqlalchemy import make_url
 
@@ -79,14 +77,6 @@ def test_run_commits_with_the_outermost_atomic_block_and_works_under_once(site):
     assert site.notes() == ["plan 1"]
 
 
-def test_a_fence_rejects_an_older_version(site):
-    set_plan.site = site
-    assert site.landed.run_sync(set_plan, Key.shared(f"{site.name}/2"), 2) == 2
-    with pytest.raises(Rejected, match="fenced"):
-        site.landed.run_sync(set_plan, Key.shared(f"{site.name}/1"), 1)
-    assert site.notes() == ["plan 2"]
-
-
 def test_a_function_that_returns_after_marking_its_block_for_rollback_raises(site):
     request = RequestFactory().post("/", headers={"Idempotency-Key": "k", "User": site.name})
     key = site.landed.idempotency_key(request)
@@ -95,37 +85,6 @@ def test_a_function_that_returns_after_marking_its_block_for_rollback_raises(sit
     assert site.landed.run_sync(lambda: 7, key) == 7
     with pytest.raises(ConfigurationError, match="one operation"):
         site.landed.run_sync(lambda: 8, site.landed.idempotency_key(request))
-
-
-def test_the_keys_of_a_test_case_end_with_it(site):
-    starts = []
-    site.add_route("/in-test", lambda _: starts.append("once") or Reply(), site.landed.once)
-    site.add_run("/run-in-test", lambda _: starts.append("run"))
-
-    class Case(TestCase):
-        def test(self):
-            for path in ("/in-test", "/run-in-test") * 2:
-                self.client.post(path, headers={"Idempotency-Key": path, "User": site.name})
-
-    assert unittest.TestSuite([Case("test")]).run(unittest.TestResult()).wasSuccessful()
-    assert unittest.TestSuite([Case("test")]).run(unittest.TestResult()).wasSuccessful()
-    assert starts == ["once", "run"] * 2
-
-
-def test_an_outer_once_covers_an_inner_one(site):
-    class Checkout(View):
-        @site.landed.once
-        def dispatch(self, request):
-            return super().dispatch(request)
-
-        @site.landed.once
-        def post(self, request):
-            site.write(None, "order")
-            return HttpResponse()
-
-    site.add_view(path := f"/{site.name}", Checkout.as_view())
-    sent = [Client().post(path, headers={"Idempotency-Key": "k", "User": site.name}) for _ in "ab"]
-    assert ([each.status_code for each in sent], site.notes()) == ([200, 200], ["order"])
 
 
 def test_a_missing_middleware_or_a_misplaced_decorator_is_reported(site):
@@ -144,25 +103,6 @@ def test_a_missing_middleware_or_a_misplaced_decorator_is_reported(site):
 
     with pytest.raises(ConfigurationError, match="below the route's"):
         site.landed.once(Router().post("/")(lambda request: None))
-
-
-def test_a_request_without_an_optional_key_needs_no_middleware_and_keeps_its_body(site):
-    view = site.landed.once(key="optional")(lambda request: HttpResponse(request.body))
-    assert view(RequestFactory().get("/")).status_code == 200
-    assert b"blue" in view(RequestFactory().post("/", {"color": "blue"})).content
-
-
-async def test_under_asgi_a_streamed_body_sees_the_context_of_its_view(site):
-    async def rows():
-        yield translation.get_language()
-
-    async def export(request):
-        translation.activate("de")
-        return StreamingHttpResponse(rows())
-
-    site.add_view(path := f"/{site.name}", export)
-    response = await AsyncClient().post(path)
-    assert [row async for row in response.streaming_content] == [b"de"]
 
 
 def sync_only(get_response):

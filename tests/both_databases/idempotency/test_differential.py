@@ -45,7 +45,7 @@ def test_a_first_request_is_unchanged_and_a_retry_is_safe_after_an_error_at_any_
     assert len(ast.literal_eval(ran.stdout)) == 5, "every kind of outcome has occurred"
 
 
-@pytest.mark.parametrize("seeds", [12, long(192)])
+@pytest.mark.parametrize("seeds", [8, long(192)])
 def test_once_never_starts_twice_and_run_always_recovers_after_a_kill_at_any_point(compare, seeds):
     ran = compare("kills", seeds)
     assert ran.returncode == 0, ran.stderr

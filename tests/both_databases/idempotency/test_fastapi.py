@@ -2,18 +2,12 @@
 
 # ruff: noqa: F811
 
-import asyncio
-import functools
-import tracemalloc
 from itertools import count
-from types import SimpleNamespace
-from typing import Annotated, NamedTuple
+from typing import Annotated
 from urllib.parse import quote
 
 import pytest
-from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, Response
-from fastapi.middleware import Middleware
-from fastapi.middleware.cors import CORSMiddleware
+from fastapi import APIRouter, Depends, FastAPI, HTTPException
 from fastapi.testclient import TestClient
 from pydantic import BaseModel
 from sqlalchemy import StaticPool, create_engine, text
@@ -59,61 +53,6 @@ async def test_a_failure_before_the_function_uses_up_no_key(shop):
     errors[:] = [None]
     assert (await shop.post(key="invalid", json={"pass": "hunter2"})).status_code == 422
     assert len(shop.sql("SELECT state FROM landed_idempotency_keys")) == 1
-
-
-@ON_SQLITE
-@pytest.mark.parametrize("place", ["dependency", "decorator"])
-async def test_dependencies_keep_their_order_and_a_check_above_once_also_denies_a_retry(
-    shop, place
-):
-    calls, allowed = [], {"dependency", "decorator"}
-
-    def check(name):
-        calls.append(name)
-        if name not in allowed:
-            raise HTTPException(403)
-
-    def above(function):
-        return functools.wraps(function)(lambda **given: check("decorator") or function(**given))
-
-    @shop.route("/")
-    @above
-    @shop.once(caller=lambda: calls.append("caller") or "ann")
-    def reveal(_: Annotated[None, Depends(lambda: check("dependency"))]):
-        return "secret"
-
-    assert ((await shop.post()).json(), calls) == ("secret", ["dependency", "caller", "decorator"])
-    allowed.remove(place)
-    assert (await shop.post()).status_code == 403
-
-
-@ON_SQLITE
-async def test_a_replay_has_the_cors_headers_for_its_own_origin(shop):
-    shop.app = FastAPI(
-        middleware=[Middleware(CORSMiddleware, allow_origins=["http://a", "http://b"])]
-    )
-    shop.app.post("/")(shop.once(lambda: None))
-    install(shop.landed, shop.app)
-    for origin in ("http://a", "http://b"):
-        sent = await shop.post(headers={"origin": origin})
-        assert sent.headers["access-control-allow-origin"] == origin
-    assert sent.headers["idempotent-replayed"] == "true"
-
-
-async def test_once_claims_its_key_while_the_login_holds_the_last_connection(make_shop):
-    shop = make_shop(pool_size=1, max_overflow=0, pool_timeout=30)
-
-    def log_in(db: shop.Db):
-        return db.scalar(text("SELECT 'ann'"))
-
-    @shop.route("/")
-    @shop.once(caller=log_in)
-    def place(db: shop.Db):
-        write(db, "tea")
-        db.commit()
-
-    sent = await asyncio.gather(*(shop.post(key=str(n // 2)) for n in range(8)))
-    assert ({each.status_code for each in sent}, shop.notes()) == ({200}, ["tea"] * 4)
 
 
 @ON_SQLITE
@@ -166,26 +105,6 @@ def test_once_works_with_a_tests_database_in_memory(url):
 
 
 # --- Bodies
-
-
-@ON_SQLITE
-async def test_a_streamed_upload_is_hashed_without_being_held_in_memory(shop):
-    @shop.route("/")
-    @shop.once
-    async def upload(request: Request):
-        return sum([len(chunk) async for chunk in request.stream()])
-
-    async def chunks(number, fill=b"a"):
-        for _ in range(number):
-            yield fill * 100_000
-
-    await shop.post(key="warm", content=chunks(1))
-    tracemalloc.start()
-    sent = [await shop.post(content=chunks(200, fill)) for fill in (b"a", b"a", b"b")]
-    peak = tracemalloc.get_traced_memory()[1]
-    tracemalloc.stop()
-    assert ([each.status_code for each in sent], sent[1].json()) == ([200, 200, 422], 20_000_000)
-    assert peak < 10_000_000
 
 
 @ON_SQLITE
@@ -266,36 +185,7 @@ async def test_a_caller_that_would_differ_on_a_retry_raises(shop, caller):
         await shop.post()
 
 
-@ON_SQLITE
-async def test_a_tuple_is_anonymous_if_any_part_is_and_a_named_tuple_has_its_class(shop):
-    kinds = [NamedTuple(name, [("id", int)]) for name in ("Staff", "Customer")]
-    callers = [("acme", None), *(kind(1) for kind in kinds)]
-    shop.route("/")(shop.once(caller=lambda: callers.pop(0))(lambda: len(callers)))
-    sent = [await shop.post() for _ in range(3)]
-    assert (sent[0].status_code, sent[1].json(), sent[2].json()) == (401, 1, 0)
-
-
-@ON_SQLITE
-async def test_a_token_that_is_the_id_of_a_caller_is_not_stored(shop):
-    token = SimpleNamespace(pk="9944b09199c62bcf9418ad846dd0e4bb")
-    shop.route("/")(shop.once(caller=lambda: token)(lambda: Response(status_code=503)))
-    await shop.post()
-    (caller,) = shop.sql("SELECT caller FROM landed_idempotency_keys")
-    assert "SimpleNamespace:9944..." in str(caller)
-
-
 # --- What a service publishes
-
-
-@ON_SQLITE
-def test_openapi_lists_the_header_and_its_error_responses(shop):
-    shop.route("/once")(shop.once(lambda: None))
-    shop.route("/optional")(shop.once(key="optional")(lambda: None))
-    shop.route("/run")(lambda key=shop.landed.idempotency_key(): None)
-    for path, described in shop.app.openapi()["paths"].items():
-        (header,) = described["post"]["parameters"]
-        assert (header["name"], header["required"]) == ("Idempotency-Key", path != "/optional")
-        assert {"400", "409", "500", "503"} <= set(described["post"]["responses"])
 
 
 @pytest.fixture

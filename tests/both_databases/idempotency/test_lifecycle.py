@@ -3,7 +3,6 @@
 # ruff: noqa: F811
 
 import itertools
-import sys
 
 import httpx
 import pytest
@@ -22,7 +21,6 @@ from tests.both_databases.idempotency.shop import (  # noqa: F401
     make_shop,
     shop,
 )
-from tests.support import forked
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 
@@ -130,43 +128,3 @@ async def test_landed_logs_every_enqueued_job_that_is_lost_because_its_session_c
         is_lost = not all(remind.get_sync(number) for number in wanted + pending)
         assert (f"{__file__}:" in caplog.text) == is_lost, program
     await engine.dispose()
-
-
-SHOP = """
-import contextlib
-from fastapi import FastAPI
-from sqlalchemy import create_engine
-from sqlalchemy.orm import Session, sessionmaker
-from landed import Landed
-from landed.fastapi import install
-
-sessions = sessionmaker(create_engine("sqlite:///shop.sqlite"))
-landed = Landed("shop", sessions)
-
-@landed.job
-def refresh(db: Session) -> None:
-    print("job")
-
-@contextlib.asynccontextmanager
-async def lifespan(app):
-    print("startup")
-    with sessions.begin() as db:
-        refresh.later(db)
-    yield
-    print("shutdown")
-
-app, api = FastAPI(lifespan=lifespan), FastAPI()
-app.mount("/api", api)
-install(landed, app)
-install(landed, api)
-"""
-
-
-@pytest.mark.parametrize("arguments", ["shop:app", "shop:landed", "shop:app --no-lifespan"])
-def test_a_separate_worker_runs_the_applications_lifespan(tmp_path, arguments):
-    (tmp_path / "shop.py").write_text(SHOP)
-    command = [sys.executable, "-m", "landed", "worker", *arguments.split(), "--once"]
-    done = forked.run(command, cwd=tmp_path, timeout=120)
-    printed = [line for line in done.stdout.splitlines() if not line.startswith("landed")]
-    expected = [] if "--no-lifespan" in arguments else ["startup", "job", "shutdown"]
-    assert (done.returncode, printed) == (0, expected), done.stderr

@@ -1,19 +1,22 @@
-"""An operator finds the requests with an unknown outcome, and releases or resolves their keys."""
+"""An operator resolves requests with an unknown outcome, and erases the data of a caller."""
 
 import asyncio
 import base64
 import json
+import sys
 from collections import Counter
-from datetime import timedelta
+from dataclasses import replace
+from types import SimpleNamespace
 from typing import Annotated
 
 import httpx
 import pytest
 from fastapi import FastAPI, Header, Response
-from sqlalchemy import create_engine, make_url, text
+from sqlalchemy import create_engine, make_url
 from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import Session
 
-from landed import Landed, Operator
+from landed import Key, Landed, Operator
 from landed._internal import keys as payload_keys
 from landed.cli.app import run
 from landed.fastapi import install
@@ -112,52 +115,6 @@ def open_shop(app_db, engine_kind):
 sync_only = pytest.mark.parametrize("engine_kind", ["sync"])
 
 
-async def test_unknown_requests_form_one_incident_for_each_route_without_a_worker(open_shop):
-    async with open_shop() as shop:
-        assert await shop.incidents() == []
-        await shop.post("a")
-        shop.failure = 502
-        await shop.post("b")
-        await shop.post("c", "refunds")
-        shop.failure = 404
-        await shop.post("d")
-        found = {one["function"]: one for one in await shop.incidents()}
-        counts = {route: one["count"] for route, one in found.items()}
-        assert counts == {"POST /orders/{name}": 2, "POST /refunds/{name}": 1}
-        group = found["POST /orders/{name}"]
-        assert f"({CALLER} at 20" in dict(group["details"])["Affected"]
-        assert [one["action"] for one in group["actions"]] == ["release-key"]
-        items = (await shop.get(f"incidents/{group['id']}/items"))["items"]
-        details = {
-            one["Path"]: one for one in (dict(item["incident"]["details"]) for item in items)
-        }
-        assert details["/orders/a"].keys() == {"Caller", "Path", "Began"}
-        assert details["/orders/b"]["Responded with"] == "502"
-        request_id = (await shop.post("a")).json()["request_id"]
-        (match,) = (await shop.get(f"find?q={request_id}"))["found"]
-        assert dict(match["incident"]["details"])["Path"] == "/orders/a"
-        assert not shop.find("alerts"), "no worker would send an alert"
-
-
-async def test_releasing_a_group_lets_retries_run_but_spares_a_request_that_joined_later(open_shop):
-    async with open_shop() as shop:
-        await shop.post("a")
-        await shop.post("b")
-        (seen,) = await shop.incidents()
-        await shop.post("late")
-        await shop.incidents()
-        assert (await shop.act(seen, "release-key", reason="")).status_code == 422
-        assert (await shop.act(seen, "release-key")).status_code == 200
-        shop.failure = 201
-        statuses = [(await shop.post(name)).status_code for name in ("a", "b", "late")]
-        assert statuses == [201, 201, 500]
-        assert shop.starts == {"a": 2, "b": 2, "late": 1}
-        document = await shop.get("incidents")
-        assert [one["count"] for one in document["incidents"]] == [1]
-        (decision,) = document["ended"]
-        assert (decision["by"], decision["reason"]) == ("bo", REVIEWED["reason"])
-
-
 async def test_retries_get_the_response_that_an_operator_has_stored(open_shop):
     async with open_shop() as shop:
         await shop.post("a")
@@ -168,22 +125,6 @@ async def test_retries_get_the_response_that_an_operator_has_stored(open_shop):
         retry = await shop.post("a")
         assert (retry.status_code, retry.json(), shop.starts) == (201, {"id": 77}, {"a": 1})
         assert await shop.incidents() == []
-
-
-async def test_a_slow_request_that_responds_cannot_be_released_and_its_incident_closes(open_shop):
-    async with open_shop(unknown_after=0.001, duplicate_wait=0) as shop:
-        shop.failure = 201
-        shop.may_end.clear()
-        slow = asyncio.create_task(shop.post("a"))
-        await shop.started.wait()
-        while (await shop.post("a")).status_code == 409:
-            pass
-        (incident,) = await shop.incidents()
-        shop.may_end.set()
-        await slow
-        assert (await shop.act(incident, "release-key")).status_code == 409
-        assert await shop.incidents() == []
-        assert ((await shop.post("a")).status_code, shop.starts) == (201, {"a": 1})
 
 
 @sync_only
@@ -210,21 +151,6 @@ async def test_the_command_line_resolves_one_request_and_releases_the_group(open
         assert shop.find(request_id) >= {"landed_audit_log.after"}
 
 
-@sync_only
-async def test_a_connection_that_cannot_write_still_lists_incidents(open_shop, app_db, capsys):
-    if not app_db.is_postgres:
-        pytest.skip("only PostgreSQL has read-only sessions")
-    async with open_shop() as shop:
-        await shop.post("a")
-        await shop.incidents()
-        await shop.post("b")
-        with shop.engine.begin() as conn:
-            name = shop.engine.url.database
-            conn.execute(text(f'ALTER DATABASE "{name}" SET default_transaction_read_only = on'))
-        _, output = await shop.cli(capsys, "incidents", "list")
-        assert "has an unknown outcome" in output
-
-
 async def test_a_worker_alerts_without_the_caller_and_the_path(open_shop):
     opened, alerts = open_shop(), []
     opened.shop.landed.on_incident(alerts.append)
@@ -234,29 +160,6 @@ async def test_a_worker_alerts_without_the_caller_and_the_path(open_shop):
         assert [one["function"] for one in alerts] == ["POST /orders/{name}"]
         assert CALLER not in str(alerts)
         assert SECRET not in str(alerts)
-
-
-async def test_a_scrape_counts_the_incident(open_shop, monkeypatch):
-    monkeypatch.setenv("LANDED_METRICS_TOKEN", "token")
-    async with open_shop() as shop:
-        await shop.post("a")
-        scrape = await shop.http.get("/landed/metrics", headers={"authorization": "Bearer token"})
-        (line,) = (one for one in scrape.text.splitlines() if one.startswith("landed_open_inc"))
-        assert line.endswith(" 1.0")
-
-
-@pytest.mark.parametrize("status", [201, None])
-async def test_erasing_a_caller_covers_a_request_in_progress(open_shop, capsys, status):
-    async with open_shop() as shop:
-        shop.failure = status
-        shop.may_end.clear()
-        slow = asyncio.create_task(shop.post(SECRET))
-        await shop.started.wait()
-        assert (await shop.cli(capsys, "erase", "--caller", CALLER, "--yes"))[0] == 0
-        shop.may_end.set()
-        await slow
-        assert shop.find(CALLER) == shop.find(SECRET) == set()
-        assert ((await shop.post(SECRET)).status_code, shop.starts) == (status or 500, {SECRET: 1})
 
 
 @sync_only
@@ -290,16 +193,67 @@ async def test_admin_encrypt_covers_the_caller_and_the_path(open_shop, capsys, m
         assert dict(incident["details"])["Path"] == f"/orders/{SECRET}"
 
 
-async def test_retention_keeps_an_unresolved_key(open_shop):
-    async with open_shop() as shop:
-        await shop.post("crashed")
-        shop.failure = 502
-        await shop.post("failed")
-        shop.failure = 201
-        await shop.post("done")
-        assert await shop.landed.purge_responses(timedelta(0)) == 1
-        await shop.landed.worker().run_until_idle()
-        (group,) = await shop.incidents()
-        assert dict(group["details"])["Affected"].count(CALLER) == 2
-        assert (await shop.post("failed")).text == "failed"
-        assert (await shop.post("crashed")).json()["code"] == "outcome_unknown"
+# --- ``landed erase --caller``
+
+
+EMAIL = "ann@example.com"
+
+
+@pytest.fixture
+def engine(app_db):
+    engine = create_engine(app_db.url)
+    yield engine
+    engine.dispose()
+
+
+@pytest.fixture
+def empty_db(app_db, request, tmp_path):
+    url = f"sqlite:///{tmp_path}/empty.db"
+    if app_db.is_postgres:
+        url = request.getfixturevalue("empty_postgres")
+    db = replace(app_db, url=url, engine=create_engine(url))
+    yield db
+    db.engine.dispose()
+
+
+async def cli(*words):
+    return await asyncio.to_thread(run, list(words))
+
+
+async def store_result(landed, engine):
+    app = FastAPI()
+
+    def read_email(db: Session) -> str:
+        return EMAIL
+
+    @app.post("/me")
+    def me(key: Annotated[Key, landed.idempotency_key()]):
+        with Session(engine) as db:
+            return landed.run_sync(read_email, key, db)
+
+    install(landed, app, worker=False)
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(app)) as http:
+        response = await http.post("http://shop/me", headers={"idempotency-key": "k"})
+    assert response.json() == EMAIL
+
+
+def is_stored(db):
+    return any(EMAIL.encode() in one for values in stored(db).values() for one in values)
+
+
+@pytest.mark.parametrize("is_migrated", [False, True])
+async def test_an_application_that_uses_only_run_erases_a_caller_with_app(
+    empty_db, is_migrated, monkeypatch, capsys
+):
+    if is_migrated:
+        assert await cli("migrate", "--database", empty_db.url) == 0
+    landed = Landed("tests", empty_db.engine, caller=lambda: ("acme", 481))
+    monkeypatch.setitem(sys.modules, "run_only", SimpleNamespace(landed=landed))
+    await store_result(landed, empty_db.engine)
+    erase = "erase", "--caller", "acme,481"
+    assert await cli(*erase, "--yes", "--database", empty_db.url) == 2
+    assert "--caller NAME --app" in capsys.readouterr().err
+    assert await cli(*erase, "--app", "run_only:landed") == 0
+    assert is_stored(empty_db)
+    assert await cli(*erase, "--yes", "--app", "run_only:landed") == 0
+    assert not is_stored(empty_db)

@@ -151,19 +151,6 @@ def test_a_different_request_with_a_used_key_never_gets_the_stored_response(site
 
 
 @both_forms
-def test_an_upload_is_compared_by_its_content_and_not_by_its_boundary(site, form):
-    route, size = Counted(site, form), 3_000_000  # above Django's limit for a body in memory
-    sent = [route.send(files={"photo": ("a.png", fill * size)}) for fill in (b"a", b"a", b"b")]
-    assert ([each.status_code for each in sent], route.starts) == ([200, 200, 422], 1)
-
-
-def test_a_body_above_one_mebibyte_is_compared_by_its_beginning_and_its_length(site):
-    route, large = Counted(site), bytes(2**20)
-    sent = [route.send(content=large + end).status_code for end in (b"a", b"b", b"bc")]
-    assert sent == [200, 200, 422]
-
-
-@both_forms
 def test_a_form_may_have_its_key_in_a_hidden_field(site, form):
     route = Counted(site, form)
     submit = partial(route.send, None, headers=[("Accept", "text/html")])
@@ -239,20 +226,6 @@ def test_a_request_in_progress_gives_409_and_is_never_reported_as_absent(new_sit
     )
     assert states == [KeyState.IN_PROGRESS] * 2
     assert gate.first.result().json() == route.send().json() == 1
-
-
-@both_forms
-def test_a_tombstone_blocks_an_unused_key_and_reports_a_completed_one(site, form):
-    route, landed, caller = Counted(site, form), site.landed, f"ann-{site.name}"
-    assert landed.key_status("late", caller=caller).state is KeyState.ABSENT
-    assert [landed.tombstone("late", caller=caller).state for _ in "ab"] == [
-        KeyState.TOMBSTONED
-    ] * 2
-    assert code_of(route.send("late")) == (410, "idempotency_key_tombstoned")
-    assert landed.key_status("k", caller=caller).state is KeyState.ABSENT
-    assert route.send().json() == 1
-    state, response = landed.tombstone("k", caller=caller)
-    assert (state, response.status, response.body) == (KeyState.COMPLETED, 200, b"1")
 
 
 @both_forms

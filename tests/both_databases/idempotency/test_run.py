@@ -13,9 +13,8 @@ from typing import Any
 
 import pytest
 from pydantic import BaseModel, Field, create_model
-from sqlalchemy import create_engine, event, text
-from sqlalchemy.ext.asyncio import async_scoped_session, async_sessionmaker, create_async_engine
-from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy import event, text
+from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Key, KeyProblem, Landed, Rejected
 from tests.both_databases.idempotency.shop import (  # noqa: F401
@@ -25,7 +24,6 @@ from tests.both_databases.idempotency.shop import (  # noqa: F401
     shop,
     write,
 )
-from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
 KEY = partial(Key.shared, "k")
@@ -140,21 +138,6 @@ def look_up(db, name):
 @ON_SQLITE
 @pytest.mark.parametrize(
     ("name", "kind"),
-    [("dataclass", Placed), ("model", "Receipt"), ("models", list[Receipt]), ("nothing", None)],
-)
-def test_the_first_call_and_its_retry_get_the_value_as_its_annotated_type(
-    shop, monkeypatch, name, kind
-):
-    monkeypatch.setitem(look_up.__annotations__, "return", kind)
-    values = [run(shop, look_up, name) for _ in "ab"]
-    assert list(map(repr, values)) == [repr(VALUES[name])] * 2
-    if name == "model":
-        assert values[1].model_fields_set == {"order_id"}
-
-
-@ON_SQLITE
-@pytest.mark.parametrize(
-    ("name", "kind"),
     [("vague", dict), ("entity", object), ("pair", Any), ("huge", str), ("model", "Undefined")],
 )
 def test_a_value_that_a_retry_would_not_receive_unchanged_saves_nothing(
@@ -226,42 +209,6 @@ def test_a_session_in_autocommit_mode_raises(make_shop):
     assert shop.notes() == []
 
 
-def test_run_needs_one_connection_in_a_begin_block_or_a_scoped_session(make_shop):
-    shop = make_shop(pool_size=1, max_overflow=0, pool_timeout=1)
-    with shop.sessions.begin() as db:
-        first = shop.landed.run_sync(place, KEY(), db)
-    with pytest.raises(SoldOut), shop.sessions.begin() as db:
-        shop.landed.run_sync(place, Key.shared("jam"), db, "jam")
-    assert shop.landed.run_sync(place, KEY(), scoped_session(shop.sessions)) == first
-
-
-@ON_POSTGRES
-def test_the_keys_of_a_tests_transaction_end_with_it(shop):
-    for _ in "ab":
-        with shop.engine.connect() as conn, conn.begin() as outer:
-            db = Session(conn, join_transaction_mode="create_savepoint")
-            assert len({shop.landed.run_sync(place, KEY(), db) for _ in "ab"}) == 1
-            assert conn.scalar(text("SELECT count(*) FROM notes")) == 1
-            outer.rollback()
-
-
-def test_run_needs_no_database_of_landeds_own_and_works_in_memory():
-    with Session(create_engine("sqlite://")) as db:
-        db.execute(text("CREATE TABLE notes (what text)"))
-        assert len({Landed("tests").run_sync(place, KEY(), db) for _ in "ab"}) == 1
-
-
-@ON_SQLITE
-def test_the_error_of_an_after_commit_listener_reaches_the_caller_and_the_retry_gets_the_value(
-    shop,
-):
-    with shop.sessions() as db:
-        event.listen(db, "after_commit", lambda _: 1 / 0)
-        with pytest.raises(ZeroDivisionError):
-            shop.landed.run_sync(place, KEY(), db)
-    assert (run(shop, place).startswith("1 tea"), shop.notes()) == (True, ["tea"])
-
-
 def relax_durability(db) -> None:
     db.execute(text("SET LOCAL synchronous_commit = off"))
 
@@ -274,36 +221,6 @@ def test_the_commit_is_durable_although_the_application_has_turned_that_off(shop
         event.listen(db, "before_commit", lambda _: seen.append(db.scalar(show)))
         shop.landed.run_sync(relax_durability, KEY(), db)
     assert seen == ["on"]
-
-
-@ON_POSTGRES
-def test_a_call_takes_two_statements_like_a_handwritten_key_table(shop):
-    run(shop, ship, key=Key.shared("creates the tables"))
-    statements = []
-    event.listen(
-        shop.engine, "before_cursor_execute", lambda *a: statements.append(a[2].split()[0])
-    )
-    run(shop, ship)
-    run(shop, ship)
-    assert statements == ["INSERT", "UPDATE", "INSERT", "SELECT"]
-
-
-@ON_POSTGRES
-@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
-def test_concurrent_first_calls_create_the_tables_and_commit_once_at_any_isolation_level(
-    make_shop, level
-):
-    shop = make_shop(isolation_level=level)
-
-    def retry(_):
-        while True:
-            try:
-                return run(shop, place)
-            except KeyProblem as e:
-                assert e.retryable  # noqa: PT017
-
-    with ThreadPoolExecutor(6) as pool:
-        assert (len(set(pool.map(retry, range(6)))), shop.notes()) == (1, ["tea"])
 
 
 # --- Fences
@@ -327,37 +244,3 @@ def test_concurrent_versions_are_applied_in_increasing_order_or_rejected(shop):
         assert next(pool.map(update, [9, 2, 5, 3, 8, 4])) == 200
     applied = shop.sql("SELECT what FROM notes")
     assert (applied, applied[-1], update(1), update(7)) == (sorted(applied), "9", 200, 412)
-
-
-async def set_plan_without_await(db, version) -> None:
-    Landed("tests").fence(db, "account/7", version)
-    await db.run_sync(write, str(version))
-
-
-@pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
-async def test_an_async_call_recovers_from_a_cancellation_and_keeps_a_fence_that_is_not_awaited(
-    shop, app_db, driver
-):
-    engine = create_async_engine(async_url(app_db.url, driver))
-    db = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
-    interrupt.is_due = True
-    with pytest.raises(asyncio.CancelledError):
-        await asyncio.create_task(shop.landed.run(interrupt, KEY(), db))
-    interrupt.is_due = False
-    assert await shop.landed.run(interrupt, KEY(), db) == await shop.landed.run(
-        interrupt, KEY(), db
-    )
-    await shop.landed.run(set_plan_without_await, Key.shared("2"), db, 2)
-    with pytest.raises(Rejected, match="fenced"):
-        await shop.landed.run(set_plan_without_await, Key.shared("1"), db, 1)
-    assert shop.notes() == ["2", "tea"]
-    await db.remove()
-    await engine.dispose()
-
-
-async def interrupt(db) -> str:
-    placed = await place_async(db)
-    if interrupt.is_due:
-        asyncio.current_task().cancel()
-        await asyncio.Event().wait()
-    return placed

@@ -1,23 +1,28 @@
-"""Crash points that need more than one invoice and one life; see docs/development/crash-points.md."""
+"""Crashes that need several processes or a pooler; see docs/development/crash-points.md."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from sqlalchemy import event, select, update
+from sqlalchemy import create_engine, event, select, update
 
 from landed.db.tables import attempts, effects
 from landed.testing import FaultyApi
+from landed.testing.boundaries import Crash
 from tests.both_databases.conftest import AppDb
+from tests.both_databases.stories import test_essential as essential
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.mortal import asleep, killed
 from tests.both_databases.stories.test_essential import SQLITE_FIRST, bank, bus, is_done_once
+from tests.support.crash_points import crash_at
+from tests.support.pooler import pooled
 
 __all__ = ["bank", "bus"]  # fixtures
 
-pytestmark = pytest.mark.real_loop
 
 ROOT = Path(__file__).parents[3]
 
@@ -175,3 +180,39 @@ def test_every_crash_point_is_documented_with_a_test_that_exists():
     assert named - defined == set()
     for point, tests in rows:
         assert "`test_" in tests or tests.startswith("not built"), point
+
+
+# --- Behind a proxy that pools transactions
+
+
+@pytest.fixture
+def behind(app_db: AppDb) -> Iterator[AppDb]:
+    """The database, reached through the proxy; named statements are off, as such a proxy needs."""
+    with pooled(app_db.url) as proxy:
+        engine = create_engine(proxy.url, connect_args={"prepare_threshold": None})
+        yield replace(app_db, given=engine)
+        engine.dispose()
+        assert proxy.hops >= 3, "connections got other servers in between"
+
+
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_message_is_published_again_after_a_worker_crash_behind_a_connection_pooler(
+    behind, bank: FaultyApi, bus: Path
+):
+    async with billing(behind, bank, bus, on_event=crash_at("crash-10", kill=False)) as service:
+        await service.invoice()
+        with pytest.raises(Crash):
+            await service.work()
+    async with billing(behind, bank, bus) as service:
+        await service.recover()
+        await is_done_once(service)
+        assert len(service.published()) == 2, "again, under the same id"
+
+
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+async def test_a_charge_whose_response_was_lost_is_resolved_by_a_lookup_behind_a_connection_pooler(
+    behind, bank: FaultyApi, bus: Path
+):
+    await essential.test_a_charge_with_an_unknown_outcome_is_resolved_by_a_lookup_and_not_resent(
+        behind, bank, bus, "lose"
+    )

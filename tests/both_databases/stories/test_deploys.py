@@ -5,10 +5,8 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-import runpy
 import sys
 from datetime import timedelta
-from types import SimpleNamespace
 from typing import Any
 
 import httpx
@@ -17,11 +15,9 @@ from sqlalchemy.orm import Session
 
 from landed import Api, ConfigurationError, ReceivedEvent, Result
 from landed.cli.app import run
-from landed.outbox import Delivered
 from landed.testing import settle
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
-from tests.both_databases.webhooks.test_dashboard import page_of
 
 pytestmark = pytest.mark.usefixtures("digest_key")
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
@@ -41,10 +37,6 @@ async def refund(api: Any, order: int, user: int = 0) -> None:
 
 
 async def refund_reordered(api: Any, user: int, order: int = 0) -> None:
-    await api.post("/refunds")
-
-
-async def refund_renamed_parameter(api: Any, id: int, user: int = 0) -> None:
     await api.post("/refunds")
 
 
@@ -127,13 +119,6 @@ async def test_the_doctor_command_and_startup_report_the_same_error_for_an_incom
 
 
 @ON_SQLITE
-async def test_removing_a_function_and_adding_another_in_a_later_release_is_not_a_rename(app_db):
-    for change in ({}, {"keyed": None}, {"keyed": {"name": "invoice"}}):
-        async with Release(app_db, **change):
-            pass
-
-
-@ON_SQLITE
 @pytest.mark.parametrize("is_withdrawn", [True, False])
 @pytest.mark.parametrize("guarantee", ["on_unknown", "idempotency_ttl"])
 async def test_an_enqueued_effect_is_not_resent_if_the_new_release_no_longer_declares_resends_safe(
@@ -155,78 +140,3 @@ async def test_an_enqueued_effect_is_not_resent_if_the_new_release_no_longer_dec
         new.responses = lose_first
         await settle(new.landed)
         assert len(new.requested) == (1 if is_withdrawn else 2)
-
-
-@ON_SQLITE
-async def test_message_that_no_running_release_can_send_is_an_incident(app_db):
-    def with_outbox() -> tuple[Release, Any]:
-        release = Release(app_db)
-        return release, release.landed.outbox("bus", SimpleNamespace(send=lambda _: Delivered()))
-
-    async def errors(release: Release) -> list[str]:
-        await settle(release.landed)
-        listed = (await page_of(release).get("/api/incidents")).json()["incidents"]
-        return [incident["error"]["text"] for incident in listed]
-
-    new, bus = with_outbox()
-    async with Release(app_db) as old, new:
-        with new.sessions.begin() as db:
-            bus.publish(db, "sold", {})
-        (error,) = await errors(old)
-        assert error.startswith("No running worker has bus")
-        assert await errors(new) == []
-
-
-@ON_SQLITE
-async def test_startup_fails_if_renaming_a_parameter_changes_an_effects_order_key(app_db):
-    def release(order_by: str) -> Release:
-        options = {"function": refund_renamed_parameter, "key": "{id}", "order_by": order_by}
-        return Release(app_db, effect=options)
-
-    async with Release(app_db, effect={"order_by": "{order}"}):
-        pass
-    with pytest.raises(ConfigurationError, match=re.escape('order_by="order/{id}"')):
-        await release("{id}").landed.start()
-    async with release("order/{id}"):
-        pass
-
-
-BILLING = """
-from sqlalchemy.orm import Session
-
-bus = landed.outbox("bus", sink)
-
-@landed.job(key="{order}")
-def NAME(db: Session, order: int): ...
-"""
-
-
-@ON_SQLITE
-async def test_a_process_that_imports_only_some_modules_starts_and_renames_are_still_detected(
-    app_db, tmp_path, monkeypatch
-):
-    monkeypatch.syspath_prepend(tmp_path)
-    file, sink = tmp_path / "billing_app/tasks.py", SimpleNamespace(send=lambda _: Delivered())
-    file.parent.mkdir()
-
-    def complete(name: str) -> tuple[Release, dict[str, Any]]:
-        release = Release(app_db)
-        file.write_text(BILLING.replace("NAME", name))
-        return release, runpy.run_path(
-            str(file), {"landed": release.landed, "sink": sink}, "billing_app.tasks"
-        )
-
-    old, billing = complete("bill")
-    async with old:
-        with old.sessions.begin() as db:
-            billing["bill"].later(db, 7)
-            billing["bus"].publish(db, "billed", 7)
-    async with Release(app_db, plain={"key": "{order}"}):  # it does not import the module
-        pass
-    with monkeypatch.context() as patch:
-        patch.setitem(sys.modules, "billing_app.tasks", SimpleNamespace())
-        with pytest.raises(ConfigurationError, match=re.escape('aliases=["bill"]')):
-            await complete("invoice")[0].landed.start()
-    file.unlink()
-    with pytest.raises(ConfigurationError, match="no longer has outbox bus"):
-        await Release(app_db).landed.start()

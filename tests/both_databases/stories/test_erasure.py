@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import json
-from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any
 
 import httpx
 import pytest
 from sqlalchemy import select
-from sqlalchemy.event import listen
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent, Result
@@ -113,87 +111,3 @@ async def test_erase_with_the_names_option_removes_an_email_address_from_every_c
             shop.users.publish(db, "left", {}, key=ANN)
         await shop.work()
         assert (shop.runs, len(shop.requested), shop.sequences) == ([ANN, BOB], 2, [1, 1, 2])
-
-
-async def test_erase_also_clears_the_jobs_and_effects_descended_from_a_matching_event(
-    app_db: AppDb, capsys
-):
-    """Only the event has the address. Each later step has a street, and the last one is unfinished."""
-    shop = Shop(app_db)
-    landed = shop.landed
-    shop.responses = lambda _request: httpx.Response(200)
-
-    @shop.source.on("ordered")
-    def ordered(event: ReceivedEvent, db: Session) -> None:
-        pack.later(db, event.object["street"])
-
-    @landed.job
-    def pack(db: Session, street: str) -> None:
-        label.later(db, street)
-        shop.users.publish(db, "packed", {"street": street})
-
-    @landed.job(key="{street}")
-    def label(db: Session, street: str) -> None:
-        ship.later(db, street)
-
-    @landed.effect(shop.api, key="{street}")
-    async def ship(api: Any, street: str) -> None:
-        await api.post("/parcels", json=street)
-
-    @ship.done
-    def shipped(result: Result, db: Session) -> None:
-        shop.users.publish(db, "shipped", {"street": result.key})
-        survey.options(after=timedelta(days=30)).later(db, result.key)
-
-    @landed.job(key="{street}")
-    def survey(db: Session, street: str) -> None: ...
-
-    async def erase(*words: str) -> int:
-        return await asyncio.to_thread(run, ["erase", *words, "--yes", "--database", app_db.url])
-
-    async with shop:
-        for email, street in ((ANN, "Elm Street"), (BOB, "Oak Street")):
-            order = {"id": email, "street": street}
-            await shop.source.receive(*shop.source.provider.sign("ordered", order, email[:3]))
-        await shop.work()
-        others = shop.columns_with("Oak Street")
-        assert {"landed_finished_tasks.body", "landed_effects.payload"} < others
-
-        assert await erase(ANN, "--names") == 1, "the survey is unfinished"
-        assert shop.columns_with(ANN) == set()
-        with shop.sessions.begin() as db:
-            assert survey.cancel(db, "Elm Street")
-        assert await erase(ANN, "--names") == 0
-        assert (shop.columns_with("Elm Street"), shop.columns_with("Oak Street")) == (set(), others)
-
-
-async def test_erase_finds_a_job_by_its_key_and_the_work_that_it_caused(app_db: AppDb):
-    async with Shop(app_db) as shop:
-        shop.responses = lambda _request: httpx.Response(200)
-        with shop.sessions.begin() as db:
-            shop.welcome.later(db, ANN)
-        await shop.work()
-        words = ["erase", ANN, "--names", "--yes", "--database", app_db.url]
-        assert await asyncio.to_thread(run, words) == 0
-        assert shop.columns_with(ANN) == set()
-
-
-async def test_erase_finds_the_work_that_a_handler_enqueues_after_its_commit(app_db: AppDb):
-    app, handles = SampleApp(app_db), []
-    mail = app.landed.effect(app.api, name="mail", key=None)(lambda api, to: api.post("/"))
-
-    def send(_: Session) -> None:
-        with app.sessions.begin() as db:
-            handles.append(mail.later(db, ANN))
-
-    @app.stripe.on("paid")
-    def paid(event: ReceivedEvent, db: Session) -> None:
-        listen(db, "after_commit", send)
-
-    async with app:
-        await app.deliver("paid", {}, "evt_1")
-        await app.work()
-        assert (await mail.get(handles[0])).arguments == {"to": ANN}
-        words = ["erase", "evt_1", "--yes", "--database", app_db.url]
-        assert await asyncio.to_thread(run, words) == 0
-        assert (await mail.get(handles[0])).arguments == {}

@@ -27,8 +27,6 @@ from tests.both_databases.stories.billing import MAX_EVENT_AGE, Billing, billing
 from tests.both_databases.stories.mortal import killed
 from tests.both_databases.webhooks.test_retention import aged
 
-pytestmark = pytest.mark.real_loop
-
 SQLITE_FIRST = pytest.mark.parametrize(
     "app_db", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)], indirect=True
 )

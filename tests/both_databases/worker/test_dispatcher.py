@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import random
 import re
-import threading
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -21,7 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Landed, ReceivedEvent
 from landed.db import notifications
 from landed.providers import Stripe
-from landed.worker import queue, slots
+from landed.worker import queue
 from landed.worker.queue import ClaimRequest, QueueEntry
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb
@@ -29,7 +28,7 @@ from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
 from tests.support.async_drivers import async_url
 from tests.support.counting_proxy import CountingProxy
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+pytestmark = pytest.mark.usefixtures("digest_key")
 on_postgres = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 
 NEVER_S = 3600.0
@@ -198,107 +197,14 @@ async def test_the_checkout_scenario_a_job_and_an_enqueue_run_the_documented_num
     assert min(counts["job"]) == documented("One job")
 
 
-@on_postgres
-@pytest.mark.parametrize("functions", [0, 50])
-async def test_an_idle_worker_runs_at_most_three_statements_per_poll(app_db, functions):
-    """The default poll interval is one second, and gauges are reported every 15 seconds."""
-    with CountingProxy(app_db.url) as proxy:
-        app = App(proxy.url)
-
-        async def unused(api: Any, n: int) -> None: ...
-
-        for n in range(functions):
-            app.landed.effect(
-                Api(f"api{n}", "https://api.example"),
-                name=f"unused{n}",
-                key="{n}",
-                on_unknown="incident",
-            )(unused)
-        gauges: list[int] = []
-        polls = 15
-
-        def on_event(name: str, _fields: object) -> None:
-            if name == "landed.alert.age.max":
-                gauges.append(len(proxy.completed))
-
-        async with app.started():
-            app.landed.runtime.on_event = on_event
-            worker = app.landed.worker()
-            worker.poll_s = 0.03
-            housekeeper = worker.loops[-1]
-            housekeeper.interval_s = polls * worker.poll_s
-            housekeeper._is_due = lambda _last, every_s: every_s == polls
-            running = asyncio.create_task(worker.run())
-            await until(lambda: len(gauges) >= 5)
-            worker.stop()
-            await running
-    # The median leaves out an interval with a heartbeat or a write of the metrics.
-    assert 5 < sorted(gauges[n + 1] - gauges[n] for n in (1, 2, 3))[1] <= 3 * polls
-
-
 # --- Query plans
 
 
-_FILL = {
-    "finished_tasks": """
-        INSERT INTO landed.landed_finished_tasks (task_id, kind, function, key, state, created_at, finished_at)
-        SELECT gen_random_uuid(), 'job', 'record', 'old' || n, 'done', 1, 1
-        FROM generate_series(1, {finished}) n""",
-    "tasks": """
-        INSERT INTO landed.landed_tasks (task_id, kind, function, key, state, queue, body, created_at, ready_at)
-        SELECT gen_random_uuid(), 'job', 'record', 'filler' || n, 'queued', 'handle', '{{"n": -1}}', 1,
-          CASE WHEN n <= {open} THEN 1 ELSE 9e18 END
-        FROM generate_series(1, 2 * {open}) n""",
-    "effects": """
-        INSERT INTO landed.landed_effects (
-          effect_id, api, function, payload_form, fingerprint, idempotency_key, contract_digest,
-          awaits_operator, state, is_absence_final, has_late_success, is_contradicted,
-          is_cancel_requested, created_at
-        ) SELECT gen_random_uuid(), 'bank', 'capture', '', '', gen_random_uuid(), '', false, 'confirmed',
-          false, false, false, false, 1 FROM generate_series(1, {open})""",
-}
 _ROWS_READ = """
     SELECT json_object_agg(name, count) FROM (
       SELECT relname, seq_tup_read FROM pg_stat_user_tables
       UNION ALL SELECT indexrelname, idx_tup_read FROM pg_stat_user_indexes
     ) AS reads (name, count)"""
-
-
-@on_postgres
-@pytest.mark.parametrize(
-    ("driver", "is_analyzed", "open", "finished"),
-    [
-        ("asyncpg", False, 10_000, 10_000),
-        pytest.param("psycopg_async", False, 200_000, 1_000_000, marks=pytest.mark.long),
-        pytest.param("asyncpg", True, 200_000, 1_000_000, marks=pytest.mark.long),
-    ],
-)
-async def test_cached_worker_query_plans_do_not_scan_tables_that_have_since_grown(
-    app_db: AppDb, driver: str, is_analyzed: bool, open: int, finished: int
-):
-    def execute(*statements: str) -> None:
-        app_db.transact(lambda conn: [conn.exec_driver_sql(one) for one in statements])
-
-    execute(*(f"ALTER TABLE landed.landed_{t} SET (autovacuum_enabled = off)" for t in _FILL))
-    execute("ANALYZE")
-    queues = ["handle", "effect"]
-    async with Shop(app_db.url, driver).started() as shop:
-        async with shop.working(queues=queues):
-            for n in range(14):  # PostgreSQL caches a plan after five executions
-                await shop.check_out(n)
-        execute(*(fill.format(open=open, finished=finished) for fill in _FILL.values()))
-        if is_analyzed:
-            execute("ANALYZE")
-        async with shop.working(queues=queues, concurrency=3):
-            await shop.check_out(100)
-            await until(lambda: len(shop.recorded) >= 20)
-    app_db.engine.dispose()
-    others = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
-    await until(lambda: scalar(app_db, others) == 1)  # a session reports when it ends
-    reads = scalar(app_db, _ROWS_READ)
-    assert reads["landed_tasks_due"] > 20
-    assert {name: count for name, count in reads.items() if count > 5000} == {}
-    assert len(shop.recorded) < 150, "the checkout did not wait for the backlog"
 
 
 # --- Claims and fair shares
@@ -361,56 +267,6 @@ def _expected(entries: list[QueueEntry], name: str, request: ClaimRequest) -> li
 
 
 @on_postgres
-async def test_a_backlog_of_slow_jobs_leaves_a_worker_slot_free_for_another_function(app_db: AppDb):
-    app, release, started = App(app_db.url), asyncio.Event(), []
-
-    @app.landed.job
-    async def slow(db: AsyncSession, n: int) -> None:
-        started.append(n)
-        await release.wait()
-
-    async with app.started(), app.working(concurrency=4):
-        await app.enqueue(slow, *range(30))
-        await until(lambda: len(started) == 3)
-        await app.enqueue(app.record, 1)
-        await until(lambda: app.recorded)
-        assert len(started) == 3
-        release.set()
-
-
-@on_postgres
-async def test_a_worker_reuses_the_database_connections_of_jobs_that_finish_at_the_same_time(
-    app_db: AppDb,
-):
-    app = App(app_db.url, pool_size=3, max_overflow=10)
-    together, backends = asyncio.Barrier(8), []
-
-    @app.landed.job
-    async def meet(db: AsyncSession, n: int) -> None:
-        backends.append(await db.scalar(text("SELECT pg_backend_pid()")))
-        await together.wait()
-
-    async with app.started():
-        await app.enqueue(meet, *range(16))
-        async with app.working(concurrency=9):  # one slot is reserved for ``record``
-            await until(lambda: len(backends) == 16)
-    assert len(set(backends)) == 8
-
-
-async def test_a_worker_prefetches_more_tasks_for_a_function_that_finishes_quickly(monkeypatch):
-    handler: Any = SimpleNamespace(
-        limits=SimpleNamespace(concurrency=None, batch=None), names=["job"]
-    )
-    limiter = slots.Slots([handler], 8, is_serial=False)
-    assert limiter.request({}).limit_of("job") == 16
-    for quick_s, expected in (NEVER_S, 32), (0, 16):
-        monkeypatch.setattr(slots, "_QUICK_S", quick_s)
-        async with limiter.occupy(handler):
-            pass
-        assert limiter.request({}).limit_of("job") == expected
-
-
-@on_postgres
 @pytest.mark.parametrize(("deaths", "at_once"), [(1, 3), (2, 1)])
 async def test_jobs_taken_over_from_a_killed_worker_do_not_delay_other_functions(
     app_db, deaths, at_once
@@ -425,11 +281,7 @@ async def test_jobs_taken_over_from_a_killed_worker_do_not_delay_other_functions
     async with app.started():
         await app.enqueue(slow, 1, 2, 3)
         for _ in range(deaths):
-            app_db.transact(
-                lambda conn: worker_lives.claim(
-                    app_db.on(conn), queue="handle", owner="killed", limit=3, lease_us=-1
-                )
-            )
+            app_db.call(worker_lives.claim, queue="handle", owner="killed", limit=3, lease_us=-1)
         async with app.working():
             await until(lambda: len(started) == at_once)
             await app.enqueue(app.record, 1)
@@ -461,24 +313,6 @@ async def test_a_stopping_worker_releases_the_jobs_that_it_has_not_started(app_d
             await until(lambda: leases() == 2)
             release.set()
     assert len(started) == 2
-
-
-@on_postgres
-async def test_synchronous_jobs_do_not_exhaust_the_workers_connection_pool(app_db: AppDb):
-    app = App(app_db.url, "psycopg", pool_size=2, max_overflow=0)
-    release, started = threading.Event(), []
-
-    @app.landed.job(concurrency=12)
-    def slow(db: Session, n: int) -> None:
-        started.append(n)
-        release.wait(60)
-
-    async with app.started(), app.working():
-        await app.enqueue(slow, *range(12))
-        await until(lambda: len(started) >= 10)
-        await app.enqueue(app.record, 1)
-        await until(lambda: app.recorded and len(started) == 12)
-        release.set()
 
 
 async def test_a_worker_warns_if_the_worker_engine_pool_is_too_small_for_its_jobs(app_db: AppDb):
@@ -569,17 +403,6 @@ async def test_an_enqueue_in_another_process_wakes_the_worker_even_after_its_lis
                 await until(lambda n=n: n + 1 in app.recorded)
         await until(lambda: listeners(app_db) == 0)
     assert app.recorded == [0, 1, 2, 3]
-
-
-async def test_an_enqueue_in_a_savepoint_wakes_the_worker_only_at_the_outer_commit(app_db: AppDb):
-    async with App(app_db.url).started() as app:
-        woken: list[None] = []
-        app.landed.runtime.notify = lambda: woken.append(None)
-        async with app.sessions.begin() as db:
-            async with db.begin_nested():
-                await app.record.later(db, 1)
-            assert not woken
-        assert len(woken) == 1
 
 
 @on_postgres

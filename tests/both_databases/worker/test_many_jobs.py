@@ -10,20 +10,17 @@ from inspect import isawaitable
 from typing import Any
 
 import pytest
-from sqlalchemy import select, text
-from sqlalchemy.exc import OperationalError
+from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError
 from landed._internal.task_errors import PayloadMismatchError
-from landed.db.tables import order_heads
 from landed.worker import jobs
 from tests.both_databases.conftest import AppDb
-from tests.both_databases.sample_app import SampleApp
 from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+pytestmark = pytest.mark.usefixtures("digest_key")
 
 HOUR = timedelta(hours=1)
 
@@ -149,17 +146,6 @@ async def test_an_immediate_debounced_enqueue_is_not_postponed_by_a_concurrent_d
         assert (app.recorded, states) == ([1], ["cancelled", "pending"])
 
 
-async def test_enqueuing_a_debounced_job_leaves_no_row_in_the_order_key_table(app_db: AppDb):
-    app = App(app_db.url)
-
-    @app.landed.job(debounce=True)
-    async def reindex(db: AsyncSession, n: int) -> None: ...
-
-    async with app.started():
-        await app.enqueue(reindex, 1, 2)
-    assert app_db.transact(lambda conn: conn.execute(select(order_heads)).all()) == []
-
-
 @on_postgres
 async def test_a_debounced_job_sees_every_concurrent_commit_and_never_overlaps_itself(
     app_db: AppDb,
@@ -187,40 +173,3 @@ async def test_a_debounced_job_sees_every_concurrent_commit_and_never_overlaps_i
         await asyncio.gather(*(change(n // 3, random.Random(n)) for n in range(18)))
         await until(lambda: seen == dict.fromkeys(range(6), 9))
     assert overlaps == []
-
-
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_enqueuing_an_already_pending_debounced_job_takes_the_sqlite_write_lock(
-    app_db: AppDb,
-):
-    """Otherwise the job could run before the caller's unflushed changes are written."""
-    app = SampleApp(app_db)
-
-    @app.landed.job(debounce=True)
-    def reindex(db: Session, n: int) -> None: ...
-
-    async with app:
-        with app.sessions.begin() as db:
-            reindex.later(db, 1)
-        with app.sessions.begin() as db, app.sessions() as other:
-            assert not reindex.later(db, 1).created
-            other.execute(text("PRAGMA busy_timeout = 0"))
-            with pytest.raises(OperationalError, match="locked"):
-                other.execute(text("BEGIN IMMEDIATE"))
-
-
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_a_job_parameter_may_be_named_session(app_db: AppDb):
-    app, expired = App(app_db.url, "asyncpg"), []
-
-    @app.landed.job
-    async def expire(db: AsyncSession, session: str) -> None:
-        expired.append(session)
-
-    async with app.started():
-        db = app.sessions()
-        await result_of(expire.later(db, "cs_1"))
-        await result_of(db.commit())
-        await result_of(db.close())
-        await app.landed.worker().run_until_idle()
-    assert expired == ["cs_1"]

@@ -19,7 +19,7 @@ from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp
 from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 async def request(app: App | SampleApp, path: str, **body: str) -> httpx.Response:

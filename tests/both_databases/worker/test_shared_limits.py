@@ -84,17 +84,6 @@ def test_four_workers_reach_but_do_not_exceed_a_rate_limit(monkeypatch, slow_ste
     assert 150 / (times[-1] - times[0]) >= 0.8 * 50
 
 
-def test_under_a_rate_limit_an_effect_resend_goes_before_the_backlog_of_new_effects():
-    async def steps(deployment: Deployment) -> None:
-        deployment.world.faults["bank"].append("drop")
-        await deployment.flow(8)
-
-    api = {"rate_limit": 2, "concurrency": 1, "idempotency_ttl": 3600}
-    sent = simulate(api, steps, items=30).find("sent")
-    assert [fact.work for fact in sent].count(sent[0].work) == 2
-    assert most_within([fact.at_s for fact in sent], 1) == 2
-
-
 @pytest.mark.parametrize("workers", [1, 4])
 def test_under_a_rate_limit_one_functions_backlog_does_not_delay_another(workers):
     async def steps(deployment: Deployment) -> None:
@@ -109,8 +98,8 @@ def test_under_a_rate_limit_one_functions_backlog_does_not_delay_another(workers
     assert "e2" in [fact.work.function for fact in sent]
 
 
-@pytest.mark.real_loop
 @pytest.mark.usefixtures("digest_key")
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 async def test_a_call_leaves_the_line_at_once_if_its_permit_would_come_after_the_deadline(app_db):
     app = App(app_db.url)
     async with app.started():
@@ -186,7 +175,6 @@ def test_a_worker_that_loses_its_lease_after_taking_a_concurrency_slot_sends_no_
 
 
 @on_postgres
-@pytest.mark.real_loop
 @pytest.mark.usefixtures("digest_key")
 async def test_competing_workers_never_exceed_a_concurrency_limit(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch

@@ -18,7 +18,7 @@ from landed.worker import turns
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.worker.test_dispatcher import _ROWS_READ, on_postgres, scalar, until
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+pytestmark = pytest.mark.usefixtures("digest_key")
 
 tenant: ContextVar[str] = ContextVar("tenant")
 

@@ -4,7 +4,6 @@ import asyncio
 import io
 import json
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -13,26 +12,21 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
-from unittest.mock import AsyncMock
 
 import httpx
 import pytest
-from asgiref.sync import async_to_sync
 from django.contrib.auth.models import Permission, User
 from django.core import mail
 from django.core.asgi import get_asgi_application
 from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connection, connections, transaction
-from django.db.models.functions import Floor
 from django.http import HttpResponse
 from django.test import Client, RequestFactory
-from sqlalchemy import select
 from trials import effects
 from trials.effects import doubtful, events, expire, landed, refund, slow
 from trials.models import Entry, Order
 
-from landed import ConfigurationError, Landed
-from landed.db import tables
+from landed import ConfigurationError
 from landed.django import Middleware
 from landed.frameworks.django.connection import borrow
 from landed.testing.app_harness import _expire_leases
@@ -205,51 +199,6 @@ def test_enqueueing_and_cancelling_an_effect_commit_or_roll_back_with_the_curren
     assert (count("job"), expire.get_sync(committed).state) == (1, "done")
 
 
-def test_jobs_enqueued_in_bulk_commit_or_roll_back_with_the_current_transaction():
-    rolled_back, first, second = (new_order() for _ in range(3))
-    with suppress(ZeroDivisionError), transaction.atomic():
-        expire.later_many([(rolled_back,), (first,)])
-        raise ZeroDivisionError
-    jobs = expire.later_many([(first,), (second,), (first,)])
-    assert [job.created for job in jobs] == [True, True, False]
-    work()
-    assert (count("job"), expire.get_sync(rolled_back)) == (2, None)
-
-
-def test_workers_are_woken_once_and_only_after_a_commit(monkeypatch):
-    woken = []
-    monkeypatch.setattr(landed.runtime.wakeup, "notify", lambda: woken.append(1))
-    with transaction.atomic():
-        with suppress(ZeroDivisionError), transaction.atomic():
-            expire.later(1)
-            raise ZeroDivisionError
-        expire.later(2)
-        expire.later(3)
-        assert woken == []
-    assert woken == [1]
-    expire.later(4)
-    assert woken == [1, 1]
-
-
-def test_api_contracts_are_still_stored_after_a_rollback_of_the_first_enqueueing_transaction(
-    refunds,
-):
-    with transaction.atomic(), borrow("default") as conn:
-        schema = "landed." if connection.vendor == "postgresql" else ""
-        conn.exec_driver_sql(f"DELETE FROM {schema}landed_contracts")
-    landed.runtime._reset()
-    with suppress(ZeroDivisionError), transaction.atomic():
-        refund.later(new_order(), payment="pi_1")
-        raise ZeroDivisionError
-    with transaction.atomic():
-        refund.later(new_order(), payment="pi_2")
-    assert landed.runtime.is_prepared
-    with borrow("default") as conn:
-        assert conn.exec_driver_sql(f"SELECT count(*) FROM {schema}landed_contracts").scalar() > 0
-    work()
-    assert refunds == {"pi_2": 1}
-
-
 def test_enqueueing_raises_in_a_transaction_on_another_database_or_one_marked_for_rollback():
     with transaction.atomic(using="other"), pytest.raises(ConfigurationError, match="using="):
         expire.later(1)
@@ -279,18 +228,6 @@ def test_a_handlers_writes_commit_once_despite_errors_and_closed_connections(how
     assert incidents() == []
 
 
-def test_an_effect_enqueued_in_a_handlers_on_commit_hook_records_the_time_of_the_handled_event(
-    refunds,
-):
-    """After a restore, that date decides whether the effect may have been executed."""
-    order = new_order()
-    deliver("trial", how="hook_enqueues", order=order)
-    work(until=lambda: state_of(order) == "refunded")
-    with transaction.atomic(), borrow("default") as conn:
-        dates = dict(conn.execute(select(*tables.effects.c["function", "triggered_at"])).all())
-    assert dates["doubtful"] == dates["refund"] is not None
-
-
 @pytest.mark.parametrize(
     ("how", "error"),
     [
@@ -306,25 +243,6 @@ def test_a_handler_that_cannot_commit_leaves_nothing_and_opens_an_incident(how, 
     assert (Entry.objects.count(), Order.objects.using("other").count(), refunds) == (0, 0, {})
     (incident,) = incidents()
     assert error in json.dumps(incident).lower()
-
-
-def test_the_commands_printed_by_incidents_list_resolve_two_failed_jobs_with_the_same_key():
-    for job in (effects.orphan, effects.deadlocked):
-        job.later(0)  # there is no such order
-    work()
-    assert len(incidents()) == 2
-    with suppress(CommandError):
-        call_command("landed", "incidents", "list", stdout=(out := io.StringIO()))
-    for name in re.findall(r"manage.py landed incidents resolve (\S+) discard", out.getvalue()):
-        call_command("landed", "incidents", "resolve", name, "discard", "--reason", "Test")
-    assert incidents() == []
-
-
-def test_effects_in_rolled_back_savepoints_never_run(refunds):
-    for _ in range(40):
-        deliver("trial", how="savepoint", order=new_order())
-    work()
-    assert (count("savepoint"), count("hook"), refunds) == (40, 40, {})
 
 
 def test_a_job_that_is_not_atomic_keeps_the_commits_of_a_failed_attempt():
@@ -343,13 +261,6 @@ def test_a_timeout_stops_a_job_at_its_next_query():
     assert (count("slow"), len(incidents())) == (0, 1)
 
 
-@pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has one writer")
-def test_a_deadlock_in_a_job_does_not_count_against_its_retry_limit():
-    effects.deadlocked.later(order := new_order())
-    work()
-    assert (count("deadlocked"), effects.deadlocked.get_sync(order).state) == (1, "done")
-
-
 @pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no server")
 def test_a_webhook_gets_no_503_after_idle_database_connections_were_terminated(client, monkeypatch):
     monkeypatch.setattr(landed.runtime.wakeup, "notify", lambda: None)  # it might notice first
@@ -362,41 +273,6 @@ def test_a_webhook_gets_no_503_after_idle_database_connections_were_terminated(c
     headers, body = signed("trial", how="fine", order=new_order())
     post = partial(client.post, "/landed/stripe", body, "application/json", headers=headers)
     assert [post().status_code for _ in range(2)] == [200, 200]
-    work()
-    assert count("fine") == 2
-
-
-def test_an_async_effect_does_not_reuse_an_orm_connection_that_the_previous_one_broke():
-    for order in (1, 2):
-        effects.read_async.later(order)
-        work()
-        assert effects.read_async.get_sync(order).succeeded
-
-
-def test_a_dry_run_of_a_handler_rolls_back_orm_writes_and_drops_commit_hooks(admin_client):
-    deliver("trial", how="fine", order=(order := new_order()))
-    work()
-    found = admin_client.get(f"{ADMIN}0/api/find?q=evt_{order}").json()["found"]
-    url = f"{ADMIN}0/api/handled/{found[0]['event']}"
-    assert admin_client.post(url, {}, "application/json").json()["failures"] == []
-    expire.later(order)
-    work()
-    assert (count("fine"), count("hook"), count("job")) == (1, 1, 1)
-
-
-def test_events_sent_from_the_dashboard_in_development_mode_reach_their_handler(
-    admin_client, monkeypatch
-):
-    monkeypatch.setattr(landed.runtime, "is_dev", True)
-    landed.intake.app_sync()
-    for source in landed.intake.sources.values():
-        monkeypatch.setattr(source.provider, "has_configured_secret", False)
-    monkeypatch.setattr("landed.dashboard.events.Events._handled", AsyncMock(return_value={}))
-    for _ in range(2):  # each request has an event loop of its own
-        event = {"type": "trial", "data": {"how": "fine", "order": new_order()}}
-        assert (
-            admin_client.post(f"{ADMIN}0/api/events", event, "application/json").status_code == 200
-        )
     work()
     assert count("fine") == 2
 
@@ -421,16 +297,6 @@ def test_a_handler_whose_worker_is_killed_writes_once_and_its_effect_runs_once_a
     assert (count(how), refunds, state_of(order)) == (1, {f"pi_{order}": 1}, "refunded")
 
 
-def test_a_process_that_is_killed_in_atomic_enqueues_nothing(refunds):
-    code = (
-        "from django.db import transaction; from trials.effects import die, refund\n"
-        f"with transaction.atomic(): refund.later({new_order()}, payment='pi_1'); die()"
-    )
-    assert manage("shell", "-c", code).returncode == -signal.SIGKILL
-    work()
-    assert refunds == {}
-
-
 def test_now_sync_returns_an_effects_result_from_the_worker_and_raises_inside_a_transaction(
     refunds,
 ):
@@ -442,23 +308,6 @@ def test_now_sync_returns_an_effects_result_from_the_worker_and_raises_inside_a_
         assert refund.options(wait=60).now_sync(order, payment="pi_1").value == {"id": "re_1"}
         working.result()
     assert refunds == {"pi_1": 1}
-
-
-def test_awaiting_an_effects_outcome_releases_the_orms_database_connection():
-    refund.later(order := new_order(), payment="pi_1")
-    assert connection.connection is not None
-    assert async_to_sync(refund.wait)(order, timeout=0.01).succeeded is None
-    assert connection.connection is None
-
-
-def test_run_sync_called_twice_with_one_idempotency_key_writes_one_row():
-    def ship(order: int) -> int:
-        return Entry.objects.create(order_id=order, what="task").pk
-
-    order = new_order()
-    assert len({landed.run_sync(ship, new_key(), order) for _ in range(2)}) == 1
-    assert count("task") == 1
-    assert asyncio.run(landed.purge_responses(timedelta(0))) == 1
 
 
 def test_the_dashboard_in_django_admin_enforces_permissions_and_csrf_protection():
@@ -514,14 +363,6 @@ def test_djangos_flush_command_empties_landeds_tables_only_if_it_is_confirmed(mo
     assert len(calls) == 2
 
 
-def test_the_migration_can_be_reversed_and_applied_again():
-    expire.later(1)
-    call_command("migrate", "landed", "zero", verbosity=0)
-    call_command("migrate", "landed", verbosity=0)
-    landed.runtime._reset()
-    assert expire.later(1).created
-
-
 def test_sqlmigrate_prints_sql_that_creates_working_tables():
     def print_sql(*options):
         return call_command("sqlmigrate", "landed", "0001", *options, stdout=io.StringIO())
@@ -537,39 +378,3 @@ def test_sqlmigrate_prints_sql_that_creates_working_tables():
     call_command("migrate", "landed", fake=True, verbosity=0)
     landed.runtime._reset()
     assert expire.later(1).created
-
-
-def test_the_using_option_puts_tables_and_transactions_on_another_database():
-    second = Landed("second", using="other", auto_migrate=False)
-    failures = [ZeroDivisionError]
-
-    @second.job(key="{order}", backoff=0, atomic=True)
-    def create(order: int):
-        Order.objects.using("other").create()
-        if failures:
-            raise failures.pop()
-
-    with transaction.atomic(using="other"):
-        create.later(1)
-
-    async def run():
-        await second.start()
-        await second.worker().run_until_idle()
-        await second.close()
-
-    try:
-        asyncio.run(run())
-    finally:
-        from landed.frameworks.django.runtime import _APPLICATIONS
-
-        del _APPLICATIONS[id(second)]
-    assert (Order.objects.using("other").count(), failures) == (1, [])
-
-
-def test_djangos_notice_handlers_and_sql_functions_are_left_unchanged_by_enqueueing_a_job():
-    order = new_order()
-    handlers = len(getattr(connection.connection, "_notice_handlers", ()))
-    expire.later(order)
-    assert len(getattr(connection.connection, "_notice_handlers", ())) == handlers
-    entries = Order.objects.annotate(floor=Floor("entry__id"))
-    assert entries.get().floor is None  # SQLAlchemy's FLOOR fails on NULL

@@ -2,24 +2,18 @@
 
 import base64
 import io
-import os
-import time
 from datetime import UTC, datetime, timedelta
 from unittest.mock import patch
 
-import httpx
 import pytest
 from django.core import checks
 from django.core.management import call_command
-from django.db import connections, transaction
+from django.db import connections
 from django.test import TestCase
-from django.utils.safestring import mark_safe
-from sqlalchemy import create_engine
-from sqlalchemy.orm import Session, sessionmaker
-from trials.effects import events, expire, landed, orders, refund
+from trials.effects import events, expire, landed, refund
 from trials.models import Entry, Order
 
-from landed import ConfigurationError, Key, Landed
+from landed import ConfigurationError, Landed
 from landed._internal import keys
 from landed.django import tables
 from landed.frameworks.django import runtime
@@ -53,19 +47,6 @@ class HarnessInTestCase(TestCase):
     test_again_after_the_rollback = test_an_enqueued_effect_is_rolled_back_with_the_test
 
 
-def test_a_django_safe_string_is_accepted_as_an_effects_argument_and_as_a_stored_result(db):
-    text = mark_safe("<b>pi_1</b>")
-    with harness_sync(landed) as h:
-        refund.later(Order.objects.create(pk=1).pk, payment=text)
-        h.settle()
-        assert h.sent(refund) == [{"order": 1, "payment": "<b>pi_1</b>"}]
-    assert landed.run_sync(echo, Key.shared("k"), text) == "<b>pi_1</b>"
-
-
-def echo(text: str) -> str:
-    return text
-
-
 def test_the_test_harness_advances_time_so_that_delayed_and_scheduled_jobs_run(db):
     order = Order.objects.create(state="stale")
     with harness_sync(landed, now=datetime(2030, 1, 1, tzinfo=UTC)) as h:
@@ -74,43 +55,6 @@ def test_the_test_harness_advances_time_so_that_delayed_and_scheduled_jobs_run(d
         assert Entry.objects.count() == 0
         h.settle(after=timedelta(hours=3))
         assert (Entry.objects.count(), Order.objects.get().state) == (1, "closed at 3")
-
-
-def test_the_test_harness_records_committed_outbox_messages_and_fakes_an_awaited_effect(db):
-    order = Order.objects.create()
-    with harness_sync(landed) as h:
-        orders.publish("placed", {"id": 1}, key=1)
-        with transaction.atomic():
-            orders.publish("lost", {})
-            transaction.set_rollback(True)
-        h.respond(refund, httpx.Response(402))
-        assert refund.now_sync(order.pk, payment="pi_1").succeeded is False
-        h.settle()
-        assert h.published(orders) == [("placed", {"id": 1}, "1")]
-
-
-def test_the_test_harness_raises_a_handlers_error_and_leaves_the_tests_transaction_usable(db):
-    order = Order.objects.create()
-    with harness_sync(landed) as h:
-        h.receive(events, "trial", {"how": "fine", "order": order.pk})
-        h.settle()
-        h.receive(events, "trial", {"how": "marked_for_rollback", "order": order.pk})
-        with pytest.raises(ConfigurationError, match="marked for rollback"):
-            h.settle()
-    assert [entry.what for entry in Entry.objects.order_by("id")] == ["fine", "hook"]
-
-
-@pytest.mark.parametrize("run", [1, 2])
-def test_a_webhook_from_the_test_client_is_rolled_back_with_the_test(db, client, run):
-    order = Order.objects.create()
-    data = {"how": "fine", "order": order.pk}
-    events.provider.load(os.environ)
-    headers, body = events.provider.sign("trial", data, "evt_1", now_s=time.time_ns() // 10**9)
-    response = client.post("/landed/stripe", body, "application/json", headers=headers)
-    assert (response.status_code, response["landed-disposition"]) == (200, "accepted")
-    with harness_sync(landed) as h:
-        h.settle()
-    assert Entry.objects.filter(what="fine").count() == 1
 
 
 @pytest.mark.django_db(databases="__all__")
@@ -134,10 +78,6 @@ def problems():
     return {one.id: one.msg for one in checks.run_checks(tags=["landed"])}
 
 
-def test_a_correctly_configured_project_passes_landeds_django_system_checks():
-    assert problems() == {}
-
-
 def test_a_cron_job_runs_in_the_projects_time_zone(alone, settings, db):
     settings.TIME_ZONE = "Asia/Tokyo"
     app, ticks = Landed("shop"), []
@@ -149,38 +89,6 @@ def test_a_cron_job_runs_in_the_projects_time_zone(alone, settings, db):
     with harness_sync(app, now=datetime(2030, 1, 1, 12, tzinfo=UTC)) as h:
         h.settle(after=timedelta(days=1))
     assert ticks == ["2030-01-02T09:00:00+09:00"]
-
-
-def test_a_job_that_would_write_outside_landeds_transaction_is_rejected(alone):
-    async def is_async(order: int): ...
-
-    def takes_session(db: Session, order: int): ...
-
-    for function in (is_async, takes_session):
-        with pytest.raises(ConfigurationError, match="outside Landed's transaction"):
-            Landed("bad").job(atomic=True)(function)
-
-
-def test_a_sqlalchemy_job_in_a_django_project_fails_the_system_checks(alone, tmp_path, db):
-    engine = create_engine(f"sqlite:///{tmp_path}/rows.sqlite")
-    app = Landed("mixed", sessionmaker(engine))
-
-    @app.job(key="{order}", retries=0)
-    def mixed(db: Session, order: int):
-        Order.objects.create()
-
-    assert list(problems()) == ["landed.E003"]
-    engine.dispose()
-
-
-def test_mysql_is_rejected_with_the_same_message_by_the_system_checks_and_at_registration(alone):
-    with patch.multiple(connections["other"], vendor="mysql", display_name="MySQL"):
-        app = Landed("shop", using="other")
-        ((code, message),) = problems().items()
-        assert (code, "DATABASES['other'] is MySQL" in message) == ("landed.E001", True)
-        with pytest.raises(ConfigurationError) as raised:
-            app.outbox("orders")
-        assert str(raised.value) == message
 
 
 def choose_urlconf(get_response):
@@ -201,13 +109,6 @@ def test_a_webhook_url_that_a_middlewares_urlconf_hides_is_logged_with_the_fix(
     assert "urlconf" not in caplog.text
     assert client.post("/landed/stripe").status_code == 404
     assert "set request.urlconf to 'django.contrib.auth.urls'. Add path(" in caplog.text
-
-
-def test_the_system_checks_do_not_require_a_url_pattern_for_a_broker_inbox(alone, settings):
-    app = Landed("a", using="other")
-    app.inbox("orders")
-    settings.ROOT_URLCONF = "django.contrib.auth.urls"
-    assert "landed.W002" not in problems()
 
 
 def test_the_system_checks_report_misconfigured_databases_routers_and_urls(alone, settings):

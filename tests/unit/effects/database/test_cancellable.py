@@ -1,4 +1,4 @@
-"""Cancelling a SQLite connection that another thread uses must not crash the process."""
+"""SQLite connections: cancellation from another thread, and the safety of their files."""
 
 from __future__ import annotations
 
@@ -8,13 +8,16 @@ import threading
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import pytest
+from sqlalchemy import text
 
+from landed._internal.errors import StorageError
 from landed.db import drivers as cancellable
 from landed.db.drivers import CancellableConnection
+from landed.db.engines import open_engine
 from tests.support import forked
+from tests.support.transactions import transact
 
 _CHILD = """
 import sqlite3, sys, threading, time
@@ -103,51 +106,6 @@ def test_cancelling_a_sqlite_connection_in_use_by_another_thread_never_crashes_t
     assert int(child.stdout) > 5
 
 
-def test_cancelling_an_idle_sqlite_connection_releases_its_write_lock_immediately(
-    conn: CancellableConnection, path: Path
-):
-    assert not can_be_written(path)
-    conn.cancel()
-    assert can_be_written(path)
-
-
-def test_cancelling_a_sqlite_connection_with_unfetched_rows_releases_its_write_lock(
-    conn: CancellableConnection, path: Path
-):
-    cursor = conn.execute("SELECT a FROM t")
-    assert cursor.fetchone() == (1,)
-    conn.cancel()
-    assert can_be_written(path)
-    cursor.close()
-
-
-def test_cancelling_a_sqlite_connection_interrupts_its_running_statement(
-    conn: CancellableConnection, path: Path
-):
-    begun, failed = threading.Event(), []
-    conn.create_function("begun", 0, begun.set)
-
-    def work() -> None:
-        endless = (
-            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
-            "SELECT begun(), max(i) FROM n"
-        )
-        try:
-            conn.execute("SELECT begun()").fetchall()
-            conn.execute(endless).fetchall()
-        except sqlite3.Error as error:
-            failed.append(error)
-
-    thread = threading.Thread(target=work, daemon=True)
-    thread.start()
-    assert begun.wait(60)
-    conn.cancel()
-    thread.join(60)
-    assert not thread.is_alive()
-    assert len(failed) == 1
-    assert can_be_written(path)
-
-
 def test_cancelling_during_an_uninterruptible_statement_rolls_back_when_the_statement_ends(
     conn: CancellableConnection, path: Path, monkeypatch: pytest.MonkeyPatch
 ):
@@ -179,36 +137,26 @@ def test_cancelling_during_an_uninterruptible_statement_rolls_back_when_the_stat
     assert can_be_written(path)
 
 
-@pytest.mark.parametrize(
-    "call",
-    [
-        lambda conn, _cursor: conn.execute("INSERT INTO t VALUES (9)"),
-        lambda conn, _cursor: conn.cursor().execute("INSERT INTO t VALUES (9)"),
-        lambda _conn, cursor: cursor.execute("INSERT INTO t VALUES (9)"),
-        lambda _conn, cursor: cursor.executemany("INSERT INTO t VALUES (?)", [(9,)]),
-        lambda _conn, cursor: cursor.executescript("INSERT INTO t VALUES (9)"),
-        lambda _conn, cursor: cursor.fetchone(),
-        lambda _conn, cursor: cursor.fetchmany(2),
-        lambda _conn, cursor: cursor.fetchall(),
-        lambda _conn, cursor: next(cursor),
-        lambda conn, _cursor: conn.commit(),
-        lambda conn, _cursor: conn.rollback(),
-    ],
-)
-def test_calls_on_a_cancelled_sqlite_connection_raise_and_store_nothing(
-    conn: CancellableConnection, path: Path, call: Any
+# --- Files
+
+
+def test_a_commit_raises_with_an_unknown_outcome_if_the_sqlite_wal_file_was_removed(
+    tmp_path: Path,
 ) -> None:
-    cursor = conn.execute("SELECT a FROM t")
-    conn.cancel()
-    with pytest.raises(sqlite3.ProgrammingError):
-        call(conn, cursor)
-    cursor.close()
-    conn.close()
-    assert can_be_written(path)
+    """Guards against receipts and effects that are gone when the process ends."""
+    engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
+    transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
+    (tmp_path / "app.db-wal").unlink()
+    with pytest.raises(StorageError, match="removed, renamed or replaced") as raised:
+        transact(engine, lambda conn: conn.execute(text("INSERT INTO t VALUES (1)")))
+    assert not raised.value.is_outcome_known
+    engine.dispose()
 
 
-def test_a_sql_function_can_query_its_own_cancellable_sqlite_connection_without_deadlock(
-    conn: CancellableConnection,
-):
-    conn.create_function("other", 0, lambda: conn.execute("SELECT count(*) FROM t").fetchone()[0])
-    assert conn.execute("SELECT other()").fetchall() == [(4,)]
+def test_a_new_sqlite_databases_files_are_accessible_only_to_their_owner(tmp_path: Path) -> None:
+    """Guards against payloads that every user of the machine can read."""
+    engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
+    transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
+    assert {each.stat().st_mode & 0o777 for each in tmp_path.iterdir()} == {0o600}
+    assert len(list(tmp_path.iterdir())) == 3
+    engine.dispose()

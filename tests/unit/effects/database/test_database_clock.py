@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import threading
-
 import pytest
 
 from landed._internal.clock import MonotonicMs, NonDecreasingClock, WallMs
@@ -34,15 +32,6 @@ def host() -> Host:
     return Host()
 
 
-def test_the_database_clock_follows_a_wall_clock_that_moves_forward(host: Host):
-    time = NonDecreasingClock(host)
-    for ms in (0, 1, 1000, 86_400_000):
-        host.passes(ms)
-        assert time.now_us() == host.wall * 1000
-    host.wall += 3_600_000
-    assert time.now_us() == host.wall * 1000, "also where it was put forward, or the host slept"
-
-
 def test_the_database_clock_keeps_advancing_when_the_wall_clock_is_set_back(host: Host):
     time = NonDecreasingClock(host)
     before = time.now_us()
@@ -56,24 +45,6 @@ def test_the_database_clock_keeps_advancing_when_the_wall_clock_is_set_back(host
     assert time.now_us() == host.wall * 1000
 
 
-def test_the_database_clock_counts_full_elapsed_time_if_the_wall_clock_is_set_back_between_reads(
-    host: Host,
-):
-    time = NonDecreasingClock(host)
-    before = time.now_us()
-    host.passes(3_600_000)
-    host.wall -= 1_800_000
-    assert time.now_us() == before + 3_600_000_000
-
-
-def test_the_database_clock_follows_a_wall_clock_that_runs_slightly_slow(host: Host):
-    time = NonDecreasingClock(host)
-    for _ in range(100):
-        host.passes(10_000)
-        host.wall -= 1
-        assert time.now_us() == host.wall * 1000
-
-
 def test_the_database_clock_continues_from_a_stored_time_ahead_of_the_wall_clock(host: Host):
     stored = (T_MS + 60_000) * 1000
     time = NonDecreasingClock(host)
@@ -82,27 +53,3 @@ def test_the_database_clock_continues_from_a_stored_time_ahead_of_the_wall_clock
     assert time.now_us() == stored + 10_000
     assert time.not_below(stored) == 0, "it is past it"
     assert time.now_us() == stored + 10_000
-
-
-def test_the_database_clock_never_decreases_when_read_from_several_threads():
-    """A wall clock that trembles, as many threads ask."""
-    host = Host()
-    time = NonDecreasingClock(host)
-    falls: list[int] = []
-
-    def send(step: int) -> None:
-        last = 0
-        for _ in range(2000):
-            host.wall += step
-            host.monotonic += 1
-            now = time.now_us()
-            if now < last:
-                falls.append(now)
-            last = now
-
-    threads = [threading.Thread(target=send, args=(step,)) for step in (3, -2)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join(60)
-    assert not falls

@@ -1,10 +1,9 @@
-"""Contracts: validation, worst-case defaults and serialization."""
+"""Contracts: validation, worst-case defaults, and the derived idempotency key."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
-from typing import get_args
 
 import pytest
 from hypothesis import given
@@ -14,20 +13,15 @@ from landed import Api
 from landed._internal.errors import ConfigurationError
 from landed.effects import models as results
 from landed.effects.contracts import (
-    Ambiguity,
     Contract,
-    Expiry,
     Fence,
     KeySupport,
     Lookup,
-    SameKey,
     StatusMap,
-    StoredErrors,
-    Tombstone,
     check_contract,
     contract_of,
+    idempotency_key,
 )
-from landed.effects.models import Finality
 
 SAFE = Contract(key=KeySupport(same_key="replays_first_result", retention_s=7 * 86_400.0))
 FINE = Contract(
@@ -43,10 +37,6 @@ FINE = Contract(
 
 def check(contract):
     return check_contract(contract, api="acme")
-
-
-def test_a_contract_with_strong_guarantees_has_no_warning():
-    assert check(FINE) == ()
 
 
 @pytest.mark.parametrize(
@@ -68,18 +58,6 @@ def test_an_inconsistent_contract_is_rejected_with_an_explanation(contract, sent
     with pytest.raises(ConfigurationError, match=sentence) as raised:
         check(contract)
     assert str(raised.value).startswith("The contract of acme is invalid: ")
-
-
-@pytest.mark.parametrize(
-    "contract",
-    [
-        Contract(lookup=Lookup()),
-        Contract(ambiguity_reason="an operator checks"),
-        replace(FINE, retry_window_s=8 * 86_400.0, lookup=Lookup()),
-    ],
-)
-def test_a_consistent_contract_is_accepted(contract):
-    check(contract)
 
 
 def test_a_contract_with_weak_guarantees_produces_warnings():
@@ -160,35 +138,6 @@ def test_a_contract_classifies_each_http_status_as_its_status_map_specifies(code
         assert type(weak.classify_status(code)) is results.Accepted
 
 
-CODES = st.lists(st.sampled_from(["200", "409", "x"]), max_size=2).map(tuple)
-SECONDS = st.sampled_from([0.0, 1.5, 86_400.0])
-CONTRACTS = st.builds(
-    Contract,
-    key=st.none()
-    | st.builds(
-        KeySupport, same_key=st.sampled_from(get_args(SameKey)), retention_s=st.none() | SECONDS
-    ),
-    statuses=st.builds(
-        StatusMap, success=CODES, rejections=CODES, is_success_durable=st.booleans()
-    ),
-    stores_errors=st.none() | st.sampled_from(get_args(StoredErrors)),
-    lookup=st.none()
-    | st.builds(Lookup, lag_s=st.none() | SECONDS, absence=st.sampled_from(get_args(Finality))),
-    fence=st.none() | st.builds(Fence, rejected_by=st.just((412, 409))),
-    tombstone=st.none() | st.builds(Tombstone, retention_s=st.none() | SECONDS),
-    expiry=st.none() | st.builds(Expiry),
-    ambiguity=st.sampled_from(get_args(Ambiguity)),
-    source=st.text(max_size=8).filter(str.isprintable),
-)
-
-
-@given(CONTRACTS)
-def test_an_api_contract_is_unchanged_after_it_is_serialized_and_parsed(contract):
-    again = contract_of(contract.declaration())
-    assert again == contract
-    assert again.digest() == contract.digest()
-
-
 def test_parsing_a_stored_contract_with_an_unknown_field_raises():
     with pytest.raises(ValueError, match="unsupported field"):
         contract_of(FINE.declaration().replace(b'"source"', b'"sauce"'))
@@ -201,3 +150,9 @@ def test_parsing_a_stored_contract_with_an_unknown_field_raises():
 def test_a_misspelled_guarantee_is_rejected(part, option, word):
     with pytest.raises(ConfigurationError, match=f"{option} must be one of"):
         part(**{option: word})
+
+
+def test_a_derived_idempotency_key_matches_its_pinned_value():
+    assert str(idempotency_key("tests", "acme", "collect", "invoice/1")) == (
+        "47d0116d-7efc-8fe6-8bab-9d49ea802413"
+    )

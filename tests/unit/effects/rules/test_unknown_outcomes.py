@@ -33,12 +33,14 @@ from landed.effects.models import (
 )
 from landed.effects.transitions import (
     AttemptHistory,
+    EffectSituation,
+    LateMove,
     TransitionKind,
-    certainty_of,
+    Trigger,
     decide,
     final_absence,
     first_unknown_after,
-    is_unknown_outcome,
+    late,
     may_resend,
     resend_limit_us,
     situation_of,
@@ -65,7 +67,6 @@ OUTCOMES = [
     Ambiguous(),
     Abandoned(),
 ]
-UNKNOWN_OUTCOMES = (InFlight, KeyConflict, Ambiguous, Abandoned)
 
 
 def sending(attempt_no=2, first_unknown_attempt=1):
@@ -75,14 +76,6 @@ def sending(attempt_no=2, first_unknown_attempt=1):
         first_unknown_attempt=first_unknown_attempt,
         key_known_since_us=0,
     )
-
-
-@pytest.mark.parametrize("result", OUTCOMES)
-def test_only_outcomes_without_a_definite_response_count_as_unknown(result):
-    first = sending(attempt_no=1, first_unknown_attempt=None)
-    expected = 1 if isinstance(result, UNKNOWN_OUTCOMES) else None
-    assert is_unknown_outcome(result) is isinstance(result, UNKNOWN_OUTCOMES)
-    assert first_unknown_after(first, WORST, result, 1) == expected
 
 
 @pytest.mark.parametrize(
@@ -192,22 +185,79 @@ def test_a_not_found_lookup_is_final_only_given_request_expiry_a_fence_or_a_decl
     assert absence(eventual, checked_s=10**9) == "none"
 
 
-def test_a_not_found_lookup_is_final_only_after_the_last_possible_execution_plus_the_apis_lookup_lag():
-    lagging = Lookup(lag_s=20.0)
-    fenced = Contract(fence=Fence(), lookup=lagging)
-    assert absence(fenced, checked_s=226.9, newer_s=207) == "none", (
-        "it may have been executed at 206"
+# --- The transition table
+
+
+STANDINGS = st.builds(
+    EffectSituation,
+    state=st.sampled_from(EffectState),
+    has_unknown_attempt=st.booleans(),
+    may_resend=st.booleans(),
+    is_response_final_for_all=st.booleans(),
+    is_key_consulted_first=st.booleans(),
+    is_cancelling=st.booleans(),
+)
+HAPPENINGS = st.sampled_from(Trigger)
+
+# What resolves an unknown outcome: a success, a final absence, a tombstone, or an operator.
+EVIDENCE = {
+    Trigger.SUCCESS,
+    Trigger.PRESENT,
+    Trigger.ALREADY_COMPLETED,
+    Trigger.ABSENT_FENCED,
+    Trigger.TOMBSTONED,
+    Trigger.DECIDED_SUCCEEDED,
+    Trigger.GIVEN_UP,
+}
+
+
+@given(HAPPENINGS, STANDINGS)
+def test_an_effect_never_leaves_a_terminal_state(
+    happening: Trigger, situation: EffectSituation
+) -> None:
+    if situation.state in TERMINAL:
+        assert decide(happening, situation).to is situation.state
+
+
+@given(HAPPENINGS, STANDINGS)
+def test_an_effect_with_an_unknown_outcome_finishes_only_on_conclusive_evidence_or_a_decision(
+    happening: Trigger, situation: EffectSituation
+) -> None:
+    if situation.state is EffectState.UNKNOWN and decide(happening, situation).to in TERMINAL:
+        speaks = happening in (Trigger.REJECTED, Trigger.FENCED) and (
+            not situation.has_unknown_attempt
+            or situation.is_response_final_for_all
+            or situation.is_key_consulted_first
+        )
+        assert happening in EVIDENCE or speaks
+
+
+@pytest.mark.parametrize("happening", [Trigger.NOT_SENT, Trigger.NOT_EXECUTED])
+def test_an_effect_with_an_earlier_unknown_attempt_stays_unknown_if_a_later_one_was_not_executed(
+    happening: Trigger,
+) -> None:
+    sending = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=True)
+    assert EffectState.UNKNOWN is decide(happening, sending).to
+    sure = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=False)
+    assert EffectState.RETRY is decide(happening, sure).to
+
+
+@given(HAPPENINGS, st.sampled_from(EffectState), st.booleans(), st.booleans())
+def test_a_late_outcome_of_an_attempt_never_changes_an_effects_terminal_state(
+    happening: Trigger, state: EffectState, is_newest: bool, is_same_result: bool
+) -> None:
+    move = late(happening, state, is_newest=is_newest, is_same_result=is_same_result)
+    if state in TERMINAL:
+        assert move in (LateMove.RECORD, LateMove.CONTRADICT)
+
+
+def test_a_late_success_confirms_an_unknown_effect_and_is_flagged_as_a_conflict_on_a_rejected_one() -> (
+    None
+):
+    assert LateMove.CONFIRM is late(
+        Trigger.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
     )
-    assert absence(fenced, checked_s=227.0, newer_s=207) == "fence"
-    unstated = replace(fenced, lookup=Lookup(lag_s=None))
-    assert absence(unstated, checked_s=10**9, newer_s=207) == "none"
-    last_s = 100.0 + 50.0  # a request may arrive until then, and be executed
-    quiet = replace(lagging, absence="quiescence", quiescence_s=50.0)
-    assert absence(Contract(lookup=quiet), checked_s=last_s + 19.9) == "none"
-    assert absence(Contract(lookup=quiet), checked_s=last_s + 20.0) == "quiescence"
-
-
-def test_a_not_found_lookup_after_a_quiet_period_counts_as_contractual_and_not_as_proven():
-    assert certainty_of("quiescence", so_far=None) is Certainty.CONTRACTUAL
-    assert certainty_of("expiry", so_far=None) is Certainty.PROVEN
-    assert certainty_of("expiry", so_far=Certainty.CONTRACTUAL) is Certainty.CONTRACTUAL
+    for state in (EffectState.REJECTED, EffectState.FENCED, EffectState.CANCELLED):
+        assert LateMove.CONTRADICT is late(
+            Trigger.SUCCESS, state, is_newest=True, is_same_result=True
+        )

@@ -7,7 +7,6 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
-from asgiref.sync import sync_to_async
 from django.db import IntegrityError, connection, transaction
 
 from landed import Batch, Landed
@@ -17,7 +16,6 @@ from trials.models import Entry, Order
 
 landed = Landed("shop", caller="anonymous")
 events = landed.webhooks(Stripe(), max_body_bytes=3_000_000)
-orders = landed.outbox("orders", "http://127.0.0.1:9/", secret="whsec_" + "a" * 44)
 released = threading.Event()
 stopped = threading.Event()
 
@@ -44,24 +42,6 @@ def doubtful(api, order: int):
     raise TimeoutError
 
 
-@landed.effect(key="{order}", on_unknown="incident")
-async def read_async(api, order: int):
-    def break_connection():
-        connection.connection.close()
-
-    found = await Order.objects.acount()
-    await sync_to_async(break_connection)()
-    return found
-
-
-@landed.job(key="{order}", retries=0, atomic=True)
-def deadlocked(order: int):
-    Entry.objects.create(order_id=order, what="deadlocked")
-    if is_first_time("deadlocked"):
-        with connection.cursor() as cursor:
-            cursor.execute("DO $$ BEGIN RAISE deadlock_detected; END $$")
-
-
 @landed.job(key="{order}", atomic=True)
 def expire(order: int):
     Entry.objects.create(order_id=order, what="job")
@@ -73,11 +53,6 @@ def review(orders: Batch[int]):
         Entry.objects.create(order=Order.objects.get(pk=order), what=f"one of {len(orders)}")
         with orders.cause(order):
             expire.later(order)
-
-
-@landed.job(key="{order}", retries=0, atomic=True)
-def orphan(order: int):
-    Order.objects.get(pk=order)
 
 
 @landed.job(cron="0 3 * * *", timezone="UTC", atomic=True)
@@ -119,10 +94,7 @@ def archive(order: int):
 def trial(event):
     how, order = event.object["how"], event.object["order"]
     Entry.objects.create(order_id=order, what=how)
-    with suppress(ZeroDivisionError), transaction.atomic():
-        refund.later(order, payment=f"pi_{order}")
-        if how == "savepoint":
-            raise ZeroDivisionError
+    refund.later(order, payment=f"pi_{order}")
     transaction.on_commit(lambda: Entry.objects.create(order_id=order, what="hook"))
     match how:
         case "raises_once" if is_first_time(how):
@@ -131,8 +103,6 @@ def trial(event):
             connection.close()
         case "hook_raises":
             transaction.on_commit(lambda: 1 / 0)
-        case "hook_enqueues":
-            transaction.on_commit(lambda: doubtful.later(order))
         case "hook_closes":
             transaction.on_commit(connection.close)
         case "bad_foreign_key":
