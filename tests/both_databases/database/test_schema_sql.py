@@ -305,7 +305,10 @@ def test_a_sql_dump_of_each_schema_version_with_rows_in_every_state_migrates_to_
     url = load_frozen(databases, version, ".synthetic")
     assert databases.catalog(url) == databases.catalog(migrated(databases)), CHANGED
     if version == CORE.newest:  # later versions may add tables and states
-        with create_engine(url, poolclass=NullPool).connect() as conn:
+        engine = create_engine(url, poolclass=NullPool)
+        if databases.cluster is None:
+            engine = engine.execution_options(schema_translate_map={"landed": None})
+        with engine.connect() as conn:
             for table in [table for one in TABLE_SETS for table in one.metadata.tables.values()]:
                 rows = conn.execute(select(table)).mappings().all()
                 assert rows, table.name
