@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from dataclasses import dataclass
 from typing import Any
 
 import httpx
@@ -21,8 +22,15 @@ from tests.both_databases.sample_app import SampleApp
 from tests.support.keyed import run_keyed
 
 pytestmark = pytest.mark.usefixtures("digest_key")
+OLD_SECRET = "whsec_" + "b2xkZXIh" * 4
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+
+
+@dataclass
+class Line:
+    sku: str
+    id: int
 
 
 @ON_SQLITE
