@@ -1,7 +1,8 @@
 """Databases for the tests of webhooks, jobs and effects: every test runs on SQLite and on PostgreSQL.
 
 ``app_db`` is a fresh, migrated database. To test only one database, use:
-``@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)``.
+``@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)``. A module whose subject does not
+depend on the SQL sets its own default, such as ``DATABASES = ["postgres"]``.
 """
 
 from __future__ import annotations
@@ -32,7 +33,8 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         "app_db" in str(mark.args[0]) for mark in metafunc.definition.iter_markers("parametrize")
     )
     if "app_db" in metafunc.fixturenames and not is_named:
-        metafunc.parametrize("app_db", ["sqlite", "postgres"], indirect=True)
+        databases = getattr(metafunc.module, "DATABASES", ["sqlite", "postgres"])
+        metafunc.parametrize("app_db", databases, indirect=True)
 
 
 @dataclass

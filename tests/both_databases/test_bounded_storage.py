@@ -476,4 +476,4 @@ def test_the_retention_guides_example_sets_one_period_for_work_and_stored_respon
     page = Page("docs/operations/data.md", Landed=Landed, sessions=sessions, timedelta=timedelta)
     page.run_sync("retention=timedelta")
     assert retention.policy_of(page["landed"].runtime.registry).age_us == 30 * DAY
-    assert page["landed"]._key_store.response_ttl == timedelta(days=30)
+    assert page["landed"]._resources.keys.response_ttl == timedelta(days=30)

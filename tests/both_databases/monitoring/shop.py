@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from typing import Any
 
 import httpx
@@ -59,8 +58,8 @@ class Shop:
         self.charge, self.pack = charge, pack
 
 
-def create_app(url: str | None = None) -> Flask:
-    shop = Shop(sessionmaker(create_engine(url or os.environ["SHOP_DATABASE"])))
+def create_app(url: str) -> Flask:
+    shop = Shop(sessionmaker(create_engine(url)))
     app = Flask(__name__)
     app.config["shop"] = shop
 
@@ -72,16 +71,4 @@ def create_app(url: str | None = None) -> Flask:
         return {"order": order}
 
     init_app(shop.landed, app)
-    serve = app.wsgi_app
-
-    def add_pid(environ: Any, start: Any) -> Any:
-        """Not an ``after_request`` function, because those do not run for a scrape."""
-        pid = ("pid", str(os.getpid()))
-        return serve(environ, lambda status, headers, *rest: start(status, [*headers, pid], *rest))
-
-    app.wsgi_app = add_pid
     return app
-
-
-def create_landed() -> Landed:
-    return create_app().config["shop"].landed

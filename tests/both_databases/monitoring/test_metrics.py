@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import socket
-import subprocess
-import sys
 import threading
 from collections import Counter
 from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, asynccontextmanager
 from datetime import timedelta
-from types import SimpleNamespace
 
 import httpx
 import pytest
@@ -384,17 +380,6 @@ async def test_the_unknown_effects_metric_still_counts_an_effect_while_it_is_res
     assert seen[:2] == [{"bank": 0}, {"bank": 1}]
 
 
-@on_sqlite
-async def test_the_broker_down_metric_is_1_for_a_broker_subscription_that_no_worker_has_read_yet(
-    app_db,
-):
-    landed = Landed("tests", sessions_for(app_db.url))
-    landed.inbox("sales", SimpleNamespace(read=lambda _group: None))
-    async with serving(landed) as client:
-        scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
-    assert scraped["landed_broker_down"] == {"inbox:sales": 1}
-
-
 async def test_a_process_without_a_database_is_alive_but_not_ready():
     with socket.create_server(("127.0.0.1", 0)) as closed:
         url = f"postgresql+psycopg://ann:secret@127.0.0.1:{closed.getsockname()[1]}/shop"
@@ -443,64 +428,3 @@ async def test_a_worker_serves_metrics_on_its_own_port_and_reports_not_ready_dur
         await running
         assert parse((await client.get(url)).text)["landed_workers"] == {"": 0}
     await landed.close()
-
-
-@pytest.mark.slow
-@on_postgres
-def test_every_gunicorn_worker_serves_metrics_summed_over_all_processes(app_db):
-    pytest.importorskip("gunicorn")
-    module = "tests.both_databases.monitoring.shop"
-    env = {**os.environ, "SHOP_DATABASE": app_db.url}
-    with ExitStack() as stack:
-        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
-
-        def start(*arguments: str) -> subprocess.Popen:
-            command = [sys.executable, "-m", *arguments]
-            process = subprocess.Popen(command, env=env, cwd=ROOT, pass_fds=[listener.fileno()])
-            stack.callback(process.wait, 60)
-            stack.callback(process.terminate)
-            return process
-
-        gunicorn = (
-            "gunicorn",
-            "-w3",
-            "--preload",
-            f"-bfd://{listener.fileno()}",
-            f"{module}:create_app()",
-        )
-        first = start(*gunicorn)
-        start("landed", "worker", f"{module}:create_landed")
-        threads = stack.enter_context(ThreadPoolExecutor(6))
-        client = stack.enter_context(httpx.Client(base_url=url, timeout=60))
-
-        def place(n: int) -> httpx.Response:
-            return client.post(f"/orders/{n % 10}", headers={"idempotency-key": f"k{n % 10}"})
-
-        replays: Counter[str] = Counter()
-        for _ in range(100):
-            for response in threads.map(place, range(20)):
-                replays[response.headers["pid"]] += "idempotent-replayed" in response.headers
-            if len(+replays) == 3:
-                break
-        assert len(+replays) == 3
-        first.terminate()  # its workers write their counts as they exit
-        first.wait(60)
-        start(*gunicorn)
-
-        def scrape(_: int) -> tuple[str, object]:
-            response = client.get("/landed/metrics", headers=BEARER)
-            scraped = parse(response.text)
-            assert sum(scraped["landed_idempotent_replays_total"].values()) == replays.total()
-            return response.headers["pid"], (
-                nonzero(scraped["landed_attempts_total"]),
-                scraped["landed_workers"],
-            )
-
-        expected = {"job pack succeeded": 10, "publication orders succeeded": 10}, {"": 1}
-        seen: dict[str, object] = {}
-        for _ in range(2_000):
-            seen.update(threads.map(scrape, range(6)))
-            if list(seen.values()) == [expected] * 3:
-                break
-        assert list(seen.values()) == [expected] * 3

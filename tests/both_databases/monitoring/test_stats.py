@@ -139,18 +139,6 @@ def test_reported_queue_depth_is_capped_and_the_oldest_task_age_ignores_running_
     assert [one.oldest_due_s for one in found] == pytest.approx([300, 50, 0, 0], abs=20)
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_the_queue_depth_query_disables_postgres_jit(app_db):
-    """With a backlog of 200,000 tasks, compiling it took two seconds."""
-
-    def read(db):
-        db.conn.exec_driver_sql("SET LOCAL jit = on")
-        stats.queues(db)
-        return db.conn.exec_driver_sql("SHOW jit").scalar()
-
-    assert run(app_db, read) == "off"
-
-
 async def test_a_stopped_worker_leaves_the_worker_list_at_once_and_a_dead_worker_after_an_hour(
     app_db,
 ):

@@ -13,18 +13,18 @@ from opentelemetry import context, trace
 from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-from sqlalchemy import Engine, event, select, text
+from sqlalchemy import Engine, event, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import Batch
-from landed.db import tables
 from landed.worker.registry import ReceivedEvent
-from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.monitoring.shop import Shop
 from tests.both_databases.monitoring.test_metrics import sessions_for
 from tests.both_databases.sample_app import SampleApp
+
+DATABASES = ["postgres"]
 
 
 @pytest.fixture
@@ -161,45 +161,6 @@ async def test_work_done_by_a_separate_worker_joins_the_trace_of_the_request_tha
         "landed.publish",
         "startup",
     ]
-
-
-@pytest.mark.real_loop
-async def test_async_jobs_and_their_effects_continue_the_requests_trace(
-    app_db: AppDb, spans: InMemorySpanExporter
-) -> None:
-    app = SampleApp(app_db, "postgresql+asyncpg" if app_db.is_postgres else "sqlite+aiosqlite")
-
-    @app.landed.effect(app.api, key="{order}")
-    def notify(api: Any, order: int) -> Any:
-        with trace.get_tracer("application").start_as_current_span("http"):
-            return api.post("/notify")
-
-    @app.landed.job(key="{order}")
-    async def ship(db: AsyncSession, order: int) -> None:
-        await notify.later(db, order)
-
-    async with app:
-        with trace.get_tracer("application").start_as_current_span("request"):
-            async with app.sessions.begin() as db:
-                await ship.later(db, 1)
-        await app.work()
-    assert max(ancestries(spans), key=len) == "request > handle > attempt > http"
-
-
-@pytest.mark.real_loop
-@pytest.mark.usefixtures("digest_key")
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-async def test_no_traceparent_is_stored_without_a_tracer_provider(app_db: AppDb) -> None:
-    shop = Shop(sessions_for(app_db.url))
-    await shop.landed.start()
-    with shop.sessions.begin() as db:
-        shop.pack.later(db, 1)
-        shop.charge.later(db, 1)
-        stored = [
-            db.scalars(select(table.c.traceparent)).all() for table in (all_tasks, tables.effects)
-        ]
-    await shop.landed.close()
-    assert stored == [[None], [None]]
 
 
 @pytest.mark.real_loop

@@ -21,6 +21,7 @@ from landed import Api, Landed, ReceivedEvent, Result
 from landed._internal.clock import SystemClock
 from landed.cli.app import run
 from landed.db import tables
+from landed.db.types import use_main_schema
 from landed.providers import Stripe
 from tests.support.async_drivers import async_url
 
@@ -74,6 +75,7 @@ class Shop:
     def __init__(self, url, provider, *, driver=None, hours_ago=0, **connect_args):
         self.url, self.provider, self.is_async = url, provider, driver is not None
         self.engine = create_engine(url, connect_args=connect_args)
+        use_main_schema(self.engine.dialect)
         if self.is_async:
             self.sessions = async_sessionmaker(create_async_engine(async_url(url, driver)))
         else:

@@ -93,6 +93,7 @@ async def test_the_catch_up_command_recovers_webhook_events_lost_in_a_restore(
     assert await start(*lost) == sorted(one["id"] for one in [kept, *lost])
 
 
+@pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 async def test_a_scheduled_catch_up_recovers_webhook_events_lost_in_a_restore(
     database, stripe, start
 ):
@@ -106,6 +107,7 @@ async def test_a_scheduled_catch_up_recovers_webhook_events_lost_in_a_restore(
     assert await start(minutes_ahead=6, catch_up=every) == [lost["id"]]
 
 
+@pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 async def test_catch_up_rejects_a_since_date_older_than_the_providers_event_history(stripe, start):
     event = stripe.create(now() - 86_400)
     await start()

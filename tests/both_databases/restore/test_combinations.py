@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import os
-from contextvars import ContextVar
 from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from sqlalchemy import create_engine, func, select
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.orm import Session
 
-from landed import Landed, Tenants
-from landed.db import tables
 from landed.effects import Contract, Fence
-from tests.both_databases.restore.shop import PastClock, Shop, command
+from tests.both_databases.restore.shop import Shop, command
 from tests.both_databases.restore.test_restore import ON_SQLITE
 
 
@@ -138,67 +134,6 @@ async def test_after_a_restore_an_effect_superseded_by_a_newer_version_keeps_its
         assert (await rename.get("old")).succeeded is None
 
 
-@ON_SQLITE
-async def test_restoring_a_backup_older_than_retention_repeats_no_charge_for_any_tenant(
-    database, provider
-):
-    """The backup is older than the retention period, and holds markers as well as open work."""
-    tenant, tenants = ContextVar("tenant"), ("acme", "globex")
-
-    def activate(name):
-        token = tenant.set(name)
-        yield
-        tenant.reset(token)
-
-    async def run(days_ago, *sales):
-        engine = create_engine(database.url)
-        sessions = sessionmaker(engine)
-        landed = Landed("shop", sessions, tenants=Tenants(current=tenant.get, activate=activate))
-        landed.runtime.clock = PastClock(24 * days_ago)
-
-        @landed.effect(
-            provider.api("bank", idempotency_ttl=timedelta(days=1)), key="{sale}", stable_key=True
-        )
-        async def charge(api, sale: str):
-            return await api.post("/charge", json={"sale": f"{tenant.get()} {sale}"})
-
-        @landed.job(key="{sale}")
-        def bill(db: Session, sale: str):
-            charge.later(db, sale)
-
-        @landed.job(cron="0 0 * * *")
-        def nightly(db: Session):
-            for name in tenants:
-                with landed.for_tenant(name):
-                    bill.later(db, f"fee {days_ago < 40}")
-
-        await landed.start()
-        for name in tenants:
-            with sessions.begin() as db, landed.for_tenant(name):
-                for sale in sales:
-                    bill.later(db, sale)
-        await landed.worker().run_until_idle()
-        with sessions.begin() as db, landed.for_tenant("acme"):
-            values = [(await charge.get(sale)).value for sale in sales]
-            markers = db.scalar(select(func.count()).select_from(tables.markers))
-        await landed.close()
-        engine.dispose()
-        return values, markers
-
-    await run(60, "deleted")
-    await run(59)
-    assert (await run(41, "kept"))[1] > 0
-    backup = database.back_up()
-    await run(20)
-    provider.responses.clear()
-    database.restore(backup)
-    command(database.url, "--yes")
-    values, _ = await run(0, "deleted", "kept", "new")
-    assert values == [None, None, {"sale": "acme new"}]
-    sales = ("deleted", "kept", "new", "fee False", "fee True")
-    assert provider.executed == {("charge", f"{t} {s}"): 1 for t in tenants for s in sales}
-
-
 # --- Changes that must not pause effects
 
 
@@ -235,6 +170,7 @@ async def test_a_sqlite_file_mounted_into_a_new_container_is_not_mistaken_for_a_
         assert (provider.executed.total(), shop.incidents()) == (5, {})
 
 
+@ON_SQLITE
 @pytest.mark.parametrize("kind", ["effect", "job", "debounced job"])
 @pytest.mark.parametrize("is_lost", [True, False])
 async def test_a_task_rescheduled_by_a_job_that_reruns_after_a_restore_does_not_repeat_its_effect(

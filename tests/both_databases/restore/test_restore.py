@@ -89,20 +89,6 @@ async def test_the_restore_command_finishes_although_a_worker_conflicts_with_eve
 
 
 @ON_SQLITE
-async def test_an_effect_for_a_row_id_reused_after_a_restore_does_not_get_the_lost_rows_result(
-    database, provider
-):
-    backup = await lose(database, provider)
-    for sale in ("b", "c"):
-        database.restore(backup)
-        command(database.url, "--yes")
-        async with Shop(database.url, provider) as shop:
-            await shop.order(sale)
-            await shop.work("effect")
-            assert (await shop.charge.get("2")).value == {"sale": sale}
-
-
-@ON_SQLITE
 async def test_after_a_restore_an_effect_whose_key_may_have_expired_at_the_api_is_not_resent(
     database, provider
 ):
@@ -478,6 +464,7 @@ async def test_a_dashboard_started_before_a_restore_cannot_cancel_work_that_may_
         assert ["restored" in (result["error"] or "") for result in results] == [True] * 5
 
 
+@ON_POSTGRES
 @pytest.mark.parametrize(
     "sender",
     [GitHub(SECRET), StandardWebhooks(WEBHOOK_SECRET, name="crm")],

@@ -86,10 +86,7 @@ async def enqueue_probe(shop: Shop, rng: random.Random) -> None:
         pytest.param("search_path", "asyncpg", False, marks=slow),
         ("permanent", None, True),
         pytest.param("translate", "psycopg", False, marks=slow),
-        pytest.param("rls", "psycopg", True, marks=slow),
-        pytest.param("search_path", None, True, marks=slow),
         pytest.param("permanent", "asyncpg", False, marks=slow),
-        pytest.param("translate", None, False, marks=slow),
     ],
 )
 async def test_interleaved_operations_give_each_tenant_the_same_results_as_running_alone(

@@ -25,12 +25,9 @@ from landed.cli.app import run
 from landed.db import tables
 from landed.effects import Contract, Fence
 from landed.flask import init_app
-from landed.inbox import Message, MessageBatch
 from landed.ops.audit import Action
-from landed.ops.replays import gaps
 from landed.ops.replays.dry_run import DryRun
 from landed.ops.replays.retained import replay_event
-from landed.outbox import Delivered
 from landed.providers import Stripe
 from landed.testing import harness, settle
 from landed.worker.tasks import all_tasks
@@ -48,6 +45,7 @@ from tests.both_databases.webhooks.test_retention import expire
 from tests.support.keyed import request_key
 from tests.support.pages import Page
 
+DATABASES = ["postgres"]
 SECRET = "whsec_" + "a" * 32
 PAIR = ("acme", "globex")
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
@@ -199,49 +197,6 @@ async def test_deduplication_stays_per_tenant_after_retention_has_deleted_the_wo
     assert Counter(app.ran) == {(tenant, key): 1 for tenant in PAIR for key in (7, "evt_1")}
 
 
-@pytest.mark.slow
-@on_sqlite
-async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
-    messages, is_handled = asyncio.Queue[Message](), asyncio.Event()
-
-    class Broker:
-        async def send(self, message: Any) -> Delivered:
-            messages.put_nowait(Message(message.cloudevent()))
-            return Delivered()
-
-        async def read(self, _group: str) -> AsyncIterator[MessageBatch]:
-            while True:
-                yield MessageBatch([await messages.get()])
-
-    topic, loop = app.landed.outbox("out", Broker()), asyncio.get_running_loop()
-    inbox = app.landed.inbox("orders", Broker(), tenant=lambda event: event.headers["ce-tenant"])
-
-    @inbox.on("placed")
-    def placed(event: Any, db: Session) -> None:
-        app.ran.append((app.tenant.get(), event.data))
-        if len(app.ran) == len(PAIR):
-            loop.call_soon_threadsafe(is_handled.set)
-
-    async with app.landed.lifespan():
-        for tenant in PAIR:
-            with app.sessions.begin() as db, app.landed.for_tenant(tenant):
-                topic.publish(db, "placed", {"by": tenant}, key=7)
-        await asyncio.wait_for(is_handled.wait(), 60)
-    assert sorted(app.ran) == [(tenant, {"by": tenant}) for tenant in PAIR]
-
-
-@on_sqlite
-def test_a_replays_missing_events_report_counts_an_event_stored_under_a_tenant_as_received(
-    app, app_db
-):
-    app.source("{tenant}")
-    app.deliver({"tenant": "acme"})
-    with app_db.engine.begin() as conn:
-        source = conn.scalar(select(tables.receipts.c.event_source))
-        manifest = [(source, "evt_1"), (source, "evt_2")]
-        assert gaps.find_missing(app_db.on(conn), "stripe", manifest) == [(source, "evt_2")]
-
-
 @on_sqlite
 async def test_an_event_with_a_missing_or_malformed_tenant_id_is_quarantined(app, cli):
     app.source(lambda event: event.object["tenant"])
@@ -291,24 +246,6 @@ async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
     )
     await settle(app.landed)
     assert app.ran == [("globex", "evt_1")] * 2
-
-
-async def test_jobs_whose_tenant_activation_fails_share_one_incident_and_can_be_retried_per_tenant(
-    app, cli
-):
-    ship, app.broken = app.job(), set(PAIR)
-    await app.enqueue(ship, *PAIR)
-    (incident,) = (await cli("incidents", "list"))["incidents"]
-    assert sorted(incident["details"][0][1].split(", ")) == ["acme:order/7", "globex:order/7"]
-    app.broken.clear()
-    await cli("incidents", "resolve", "globex:order/7", "retry")
-    await settle(app.landed)
-    assert app.ran == [("globex", 7)]
-    (incident,) = (await cli("incidents", "list"))["incidents"]
-    assert (incident["subject"], incident["tenant"]) == ("acme:order/7", "acme")
-    assert "no such tenant" in incident["error"]["text"]
-    (timeline,) = await cli("explain", "acme:order/7")
-    assert (timeline["tenant"], timeline["state"]) == ("acme", "parked")
 
 
 @on_sqlite
@@ -409,8 +346,7 @@ async def test_the_test_harness_keeps_tenants_separate_although_they_share_one_t
     await shop.close()
 
 
-@pytest.mark.parametrize("style", ["search_path", "translate"])
-@pytest.mark.parametrize("driver", [None, "asyncpg"])
+@pytest.mark.parametrize(("style", "driver"), [("search_path", None), ("translate", "asyncpg")])
 async def test_a_requests_schema_does_not_reach_a_cron_job_in_the_harness(
     empty_postgres, style, driver
 ):

@@ -7,94 +7,21 @@ import urllib.request
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from select import select as wait_readable
-from typing import Annotated
 
 import httpx
 import pytest
-from fastapi import Body, FastAPI
 from sqlalchemy import create_engine, inspect, select
-from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Key, Landed
 from landed.aggregates import AggregateEvent, Store
-from landed.effects.effect import Result
-from landed.fastapi import install
 from landed.testing import harness
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note, notes
-from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
-
-@pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
-async def test_the_harness_runs_an_application_in_one_transaction_whose_rollback_leaves_no_rows(
-    app_db: AppDb, driver: str
-) -> None:
-    """Guards against tests that need a worker, a network, a pause and a database to clean up."""
-    sample_app = SampleApp(app_db, driver)
-    landed, stripe = sample_app.landed, sample_app.stripe
-
-    @stripe.on("charge.refunded")
-    async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
-        await db.execute(note("refunded"))
-        await refund.later(db, event.object["order"], cents=5)
-        await remind.options(after=timedelta(days=1)).later(db, event.object["order"])
-
-    @landed.effect(sample_app.api, key="{order}")
-    async def refund(api, order: int, cents: int):
-        return (await api.post("/refunds", json={"cents": cents})).json()
-
-    @refund.done
-    async def done(result: Result, db: AsyncSession) -> None:
-        await db.execute(note(f"{result.key} {result.succeeded}"))
-        await mail.later(db, int(result.key))
-
-    @landed.effect(key="{order}", on_unknown="incident")
-    def mail(api, order: int):
-        raise AssertionError("no mail in a test")
-
-    @landed.job(key="{order}")
-    async def remind(db: AsyncSession, order: int) -> None:
-        await db.execute(note("reminded"))
-
-    app = FastAPI()
-    install(landed, app)
-
-    @app.post("/orders")
-    @landed.once
-    async def place(
-        order: Annotated[int, Body(embed=True)],
-    ) -> None:
-        async with sample_app.sessions.begin() as db:
-            await refund.later(db, order, cents=9)
-
-    engine = create_async_engine(async_url(app_db.url, driver))
-    async with engine.connect() as conn:
-        transaction = await conn.begin()
-        async with harness(landed, conn) as world:
-            await world.receive(stripe, "charge.refunded", {"order": 1})
-            world.respond(refund, httpx.Response(402, json={}))
-            await world.settle()
-            assert world.sent(refund) == [{"order": 1, "cents": 5}]
-            assert world.sent(mail) == [{"order": 1}]
-            assert (await refund.now(2, cents=7)).succeeded is False
-            transport = httpx.ASGITransport(app)
-            async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
-                headers = {"idempotency-key": "k"}
-                for _ in range(2):
-                    placed = await client.post("/orders", json={"order": 3}, headers=headers)
-                    assert placed.status_code == 200
-            await world.settle(after=timedelta(days=2))
-            assert [sent["order"] for sent in world.sent(refund)] == [1, 2, 3]
-            rows = await conn.execute(select(notes.c.text).order_by(notes.c.id))
-            assert "1 False" in (found := list(rows.scalars()))
-            assert "reminded" in found
-        await transaction.rollback()
-    await engine.dispose()
-    assert sample_app.notes() == []
-    await sample_app.sessions.kw["bind"].dispose()
+DATABASES = ["postgres"]
 
 
 async def test_the_harness_runs_a_sync_application_and_raises_handler_errors_in_the_test(

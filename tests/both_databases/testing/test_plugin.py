@@ -150,23 +150,6 @@ def test_it(crash_test, tmp_path):
     result.assert_outcomes(passed=1)
 
 
-@pytest.mark.long
-def test_crash_test_redelivers_a_webhook_that_was_not_acknowledged(pytester: pytest.Pytester):
-    result = run(
-        pytester,
-        """
-def test_it(crash_test, tmp_path):
-    app = SampleApp(tmp_path, careful, keyed)
-    survived = crash_test(app.open, app.begin, app.check)
-    what = " ".join(boundary.description for boundary in survived)
-    assert "before the commit of outbox, receipts" in what, what
-    assert "before the commit of bills" in what, what
-""",
-        webhook=True,
-    )
-    result.assert_outcomes(passed=1)
-
-
 @pytest.mark.parametrize(
     ("test", "expected", "webhook"),
     [

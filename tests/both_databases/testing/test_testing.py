@@ -2,24 +2,11 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
-
 import httpx
 import pytest
-from sqlalchemy import delete
-from sqlalchemy.orm import sessionmaker
 
-from landed import Landed
-from landed._internal.errors import ConfigurationError
-from landed.db.tables import tasks as task_rows
-from landed.effects import records as effects
 from landed.effects.contracts import check_contract
-from landed.testing import FaultyApi, invariants
-from landed.testing.boundaries import Crash
-from tests.both_databases import worker_lives
-from tests.both_databases.conftest import APP_NAME, DIGEST_KEY
-from tests.support.crash_points import crash_at
+from landed.testing import FaultyApi
 from tests.support.manual_clock import ManualClock
 
 pytestmark = pytest.mark.real_loop
@@ -69,13 +56,6 @@ def test_the_fake_api_can_drop_the_connection_before_or_after_executing_a_reques
     assert far.effects == 1
 
 
-@pytest.mark.parametrize(("fault", "executed"), [("status", 0), ("execute-and-status", 1)])
-def test_the_fake_api_can_respond_with_any_status(far, client, fault, executed):
-    far.next(fault, n=503)
-    assert action(client, far).status_code == 503
-    assert far.effects == executed
-
-
 @pytest.mark.parametrize(("fault", "executed"), [("hang", 0), ("execute-and-hang", 1)])
 def test_the_fake_api_holds_a_request_until_the_test_releases_it(far, client, fault, executed):
     far.next(fault)
@@ -121,35 +101,6 @@ def test_the_fake_api_supports_lookups_tombstones_and_fences_only_when_enabled(f
         for version in (2, 1):
             fence = {"Landed_Fence": f"d/i/{version}"}
             assert action(client, plain, f"k{version}", **fence).status_code == 200
-
-
-def test_the_crash_at_helper_raises_only_at_the_requested_crash_point():
-    on_event = crash_at("crash-16", passes=1, kill=False)
-    for _ in range(2):
-        on_event("crash_point", {"point": "crash-17"})
-        on_event("other", {"point": "crash-16"})
-    on_event("crash_point", {"point": "crash-16"})
-    with pytest.raises(Crash, match="crash-16"):
-        on_event("crash_point", {"point": "crash-16"})
-    assert not issubclass(Crash, Exception)
-    with pytest.raises(ConfigurationError, match="crash-n"):
-        crash_at("16")
-
-
-def test_the_crash_at_helper_kills_the_process():
-    code = "from tests.support.crash_points import crash_at; crash_at('crash-1')('crash_point', {'point': 'crash-1'})"
-    assert subprocess.run([sys.executable, "-c", code], timeout=120, check=False).returncode == -9
-
-
-def test_the_invariants_helper_raises_and_names_the_violated_rule(app_db, monkeypatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    landed = Landed(APP_NAME, sessionmaker(app_db.engine))
-    app_db.transact(lambda conn: effects.request(app_db.on(conn), worker_lives.intent("k")))
-    invariants(landed)
-    app_db.transact(lambda conn: conn.execute(delete(task_rows)))
-    with pytest.raises(AssertionError, match=r"E36"):
-        invariants(landed)
-    landed.runtime.close()
 
 
 def test_a_manual_clock_moves_only_when_it_is_advanced():

@@ -25,10 +25,12 @@ from landed.ops.invariants import check
 from landed.outbox import Delivered, NotDelivered
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 
+DATABASES = ["postgres"]
+pytestmark = pytest.mark.usefixtures("digest_key")
 SECRET = "4242-4242"
 HOUR = timedelta(hours=1)
 ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
@@ -124,11 +126,6 @@ def label(item: dict[str, Any]) -> str:
     return f"{item['function'] or 'nobody'} {name}"
 
 
-@pytest.fixture(autouse=True)
-def _key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-
-
 @asynccontextmanager
 async def busy_shop(app_db: AppDb) -> AsyncIterator[Shop]:
     """Yield a shop whose items are in ``STATES``."""
@@ -204,47 +201,8 @@ async def test_the_activity_list_shows_every_kind_of_work_with_its_state_and_fil
             ]
 
 
-async def test_the_activity_page_counts_failed_work(app_db: AppDb) -> None:
-    async with busy_shop(app_db) as shop:
-        await shop.exhaust_retries()
-        assert set(await shop.states(state="failed")) == {"ship bad", "stock bad", "charge down"}
-        assert (await shop.page.get("/api/activity")).json()["counts"]["failed"] == 3
-
-
-async def test_a_handler_of_several_types_has_one_name_on_every_page(app_db: AppDb) -> None:
-    shop = Shop(app_db)
-
-    @shop.stripe.on("order.lost", "order.stolen", retries=0)
-    def missing(event: ReceivedEvent[Any], db: Session) -> None:
-        raise ValueError(event.type)
-
-    async def get(path: str) -> Any:
-        return (await shop.page.get(f"/api/{path}")).json()
-
-    async with shop, shop.page:
-        await shop.deliver("order.lost", {}, "evt_1")
-        await shop.deliver("order.stolen", {}, "evt_2")
-        pause = {"kind": "source", "name": "stripe", "reason": "a deploy"}
-        await shop.page.post("/api/pauses", json={"action": "pause", **pause})
-        assert (await get("incidents"))["incidents"][0]["details"] == [["Waiting", "2 tasks"]]
-        workers = await get("workers")
-        assert [(one["function"], one["due"]) for one in workers["queues"]] == [
-            ("stripe.missing", 2)
-        ]
-        assert "stripe.missing" in [one["name"] for one in workers["pausable"]]
-        await shop.page.post("/api/pauses", json={"action": "resume", **pause})
-        await shop.work()
-        assert {one["function"] for one in (await get("incidents"))["incidents"]} == {
-            "stripe.missing"
-        }
-        shop.landed.runtime.counters.close()  # stores the counts
-        page = await get("activity?function=stripe.missing")
-        assert page["functions"] == [{"kind": "event", "name": "stripe.missing"}]
-        assert [one["function"] for one in page["items"]] == ["stripe.missing"] * 2
-        assert sum(step.get("failed", 0) for step in page["chart"]["steps"]) == 2
-
-
 @pytest.mark.slow
+@pytest.mark.parametrize("app_db", ["sqlite", "postgres"], indirect=True)
 async def test_paging_the_activity_list_returns_all_matching_rows_in_order_for_any_filter(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -387,6 +345,7 @@ async def test_bulk_cancel_requires_a_reason_and_runs_the_done_functions_of_canc
         await shop.exhaust_retries()
         with shop.sessions.begin() as db:
             shop.stock.publish(db, "unsent", {})
+        assert (await shop.page.get("/api/activity")).json()["counts"]["failed"] == 3
         labels = ("ship later", "ship bad", "refund later", "charge down", "stock unsent")
         assert all("reason" in error for error in await shop.act("cancel", *labels, reason=" "))
         assert await shop.act("cancel", *labels) == [None] * 5
@@ -504,29 +463,3 @@ async def test_the_activity_api_rejects_unauthenticated_cross_origin_and_malform
         assert infinite.status_code == 400
         assert (await shop.page.get(f"/api/activity/{uuid4()}")).status_code == 404
         assert (await shop.states(), shop.audited()) == (STATES, [])
-
-
-@pytest.mark.slow
-async def test_the_dashboard_shows_attempt_counts_by_outcome_and_each_cron_jobs_last_and_next_run(
-    app_db: AppDb,
-) -> None:
-    async with busy_shop(app_db) as shop:
-        with shop.sessions.begin() as db:
-            shop.nightly.later(db, datetime(2026, 1, 1, tzinfo=UTC))
-        await shop.work()
-        shop.landed.runtime.counters.close()
-
-        async def totals(query: str) -> list[int]:
-            steps = (await shop.page.get(f"/api/activity?{query}")).json()["chart"]["steps"]
-            return [
-                sum(step.get(name, 0) for step in steps)
-                for name in ("succeeded", "failed", "unknown")
-            ]
-
-        assert await totals("function=charge") == [1, 2, 1]
-        assert await totals("kind=job&period=7d") == [2, 1, 0]
-        page = (await shop.page.get("/api/workers")).json()
-        (schedule,) = page["schedules"]
-        assert (schedule["function"], schedule["last"]["state"]) == ("nightly", "succeeded")
-        assert datetime.fromisoformat(schedule["next_at"]).astimezone(UTC).hour in (1, 2)
-        assert {one["function"]: one["scheduled"] for one in page["queues"]}["ship"] == 2

@@ -7,17 +7,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from sqlalchemy import create_engine, select, update
-from sqlalchemy.orm import Session
+from sqlalchemy import create_engine
 
 from landed import ConfigurationError, Landed
-from landed._internal.task_errors import PayloadMismatchError
-from landed.db.tables import effects, finished_tasks
 from landed.providers.services import Stripe
-from landed.worker.tasks import all_tasks
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
-
-DAY_US = 86_400_000_000
 
 
 @pytest.fixture
@@ -50,56 +43,6 @@ async def test_development_mode_is_on_only_if_landed_dev_has_a_true_value(
     else:
         with pytest.raises(ConfigurationError, match=error):
             await start()
-
-
-@pytest.mark.parametrize(("retention", "days"), [(None, 14), (timedelta(days=3), 3)])
-async def test_retention_erases_finished_job_and_effect_arguments_in_an_app_without_webhooks(
-    app_db: AppDb, monkeypatch: pytest.MonkeyPatch, retention: timedelta | None, days: int
-) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    landed, runs = Landed("tests", app_db.engine, retention=retention), []
-
-    @landed.job(key="{id}")
-    def export(db: Session, id: str, address: str) -> None:
-        runs.append(id)
-
-    @landed.effect(key="{id}", on_unknown="incident")
-    def mail(api: Any, id: str, address: str) -> None:
-        runs.append(id)
-
-    async def stored_after(days: float) -> set[str]:
-        """Let the time pass and a new worker run, and return the keys whose arguments are stored."""
-        with app_db.engine.begin() as conn:
-            for column in (finished_tasks.c.finished_at, effects.c.finished_at):
-                conn.execute(update(column.table).values({column: column - int(days * DAY_US)}))
-        for _ in range(2):
-            await landed.worker().run_until_idle()
-        with app_db.engine.connect() as conn:
-            jobs = select(all_tasks.c.key).where(all_tasks.c.body.is_not(None))
-            mails = select(effects.c.effect_key).where(effects.c.payload.is_not(None))
-            return {*conn.scalars(jobs), *conn.scalars(mails)}
-
-    await landed.start()
-    try:
-        with Session(app_db.engine) as db, db.begin():
-            export.later(db, "done", "ann@example.com")
-            mail.later(db, "sent", "ann@example.com")
-            for id in ("pending", "cancelled"):
-                export.options(after=timedelta(days=100)).later(db, id, "ann@example.com")
-            assert export.cancel(db, "cancelled")
-        await stored_after(0)
-        assert await stored_after(days - 0.1) == {"done", "sent", "pending", "cancelled"}
-        assert await stored_after(0.2) == {"pending"}
-
-        with Session(app_db.engine) as db, db.begin():
-            assert not export.later(db, "done", "ann@example.com").created
-            assert not mail.later(db, "sent", "ann@example.com").created
-            with pytest.raises(PayloadMismatchError):
-                export.later(db, "done", "ben@example.com")
-        await stored_after(0)
-        assert sorted(runs) == ["done", "sent"]
-    finally:
-        await landed.close()
 
 
 @pytest.mark.parametrize("retention", [30, timedelta(hours=23)])

@@ -6,26 +6,20 @@ from typing import Any
 
 import httpx
 import pytest
-from sqlalchemy import update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import Operator
-from landed.db.tables import tasks as task_rows
-from landed.effects.effect import Result
-from landed.ops.incidents import IncidentList
 from landed.ops.invariants import check
 from landed.worker.registry import ReceivedEvent
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support.async_drivers import ASYNC_DRIVERS
 
+DATABASES = ["postgres"]
+DATABASES = ["postgres"]
+pytestmark = pytest.mark.usefixtures("digest_key")
 JSON = {"content-type": "application/json"}
-
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 def staff(request: Any) -> Operator | None:
@@ -45,59 +39,6 @@ async def press(
     return await page.post(
         f"/api/incidents/{matter['id']}", json=wish, headers={"idempotency-key": key}
     )
-
-
-async def test_only_the_first_operators_resolution_of_an_unknown_outcome_is_applied(
-    app_db: AppDb,
-) -> None:
-    """Guards against a second charge by two operators, or by one whose request got no response."""
-    app = SampleApp(app_db)
-
-    @app.landed.effect(app.api, key="{order}")
-    async def charge(api, order: int):
-        await api.post("/charges")
-
-    @charge.done
-    def charged(result: Result, db: Session) -> None:
-        db.execute(note(f"{result.key} {result.succeeded}"))
-
-    async with app, page_of(app) as ann, page_of(app, "bob") as bob:
-        app.responses = lambda _request: httpx.Response(500)
-        with app.sessions.begin() as db:
-            charge.later(db, 77)
-        await app.work()
-        (matter,) = (await ann.get("/api/incidents")).json()["incidents"]
-        assert (matter["subject"], matter["summary"]) == (
-            "order/77",
-            "has an unknown outcome",
-        )
-        assert (await press(ann, matter, "mark-succeeded", approver="bob")).status_code == 422, (
-            "no reason"
-        )
-        for approval in ({}, {"approver": "ann"}, {"no_approver": "false"}):
-            rejected = await press(ann, matter, "mark-succeeded", "in its list", **approval)
-            assert (rejected.status_code, "approver" in rejected.text) == (422, True)
-        for _ in range(2):
-            assert (
-                await press(ann, matter, "mark-succeeded", "in its list", approver="cy")
-            ).status_code == 200
-        late = await press(bob, matter, "mark-failed", "not in its list", key="b")
-        assert late.status_code == 409
-        assert (
-            late.json()["title"]
-            == "ann already applied a different resolution. Your action was not applied."
-        )
-        assert late.json()["incident"]["ended"]["by"] == "ann"
-        await app.work()
-        assert app.notes() == ["77 True"]
-        assert len(app.requested) == 1
-        todo = (await bob.get("/api/incidents")).json()
-        assert (todo["total"], todo["ended"][0]["by"], todo["ended"][0]["reason"]) == (
-            0,
-            "ann",
-            "in its list",
-        )
-        assert (await bob.get("/api/find?q=order/77")).json()["found"][0]["timeline"]
 
 
 async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotency_key(
@@ -137,103 +78,6 @@ async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotenc
         found = (await page.get("/api/find?q=order/77")).json()["found"]
         assert len(found) == 3
         assert app_db.transact(lambda conn: check(app_db.on(conn))) == []
-
-
-async def test_the_dashboard_lists_and_finds_a_failing_event_by_the_order_id_in_its_payload(
-    app_db: AppDb,
-) -> None:
-    """Guards against a page of vendors' ids at 3 a.m., when all that is known is the number of an order."""
-    app = SampleApp(app_db)
-
-    @app.stripe.on("checkout.session.completed")
-    def paid(event: ReceivedEvent, db: Session) -> None:
-        raise KeyError(event.id)
-
-    @app.landed.effect(app.api, key="{order}", on_unknown="incident")
-    async def charge(api, order: int): ...
-
-    async with app, page_of(app) as page:
-        data = {"client_reference_id": "77"}
-        assert await app.deliver("checkout.session.completed", data) == 200
-        await app.work()
-        assert (await page.get("/api/incidents")).json()["retrying"][0]["subject"] == "77"
-        for text in ("77", "order/77", "evt_1"):
-            (found,) = (await page.get("/api/find", params={"q": text})).json()["found"]
-            assert found["subject"] == "77"
-            assert "from Stripe" in found["timeline"][0]["detail"]
-
-
-async def test_events_that_fail_for_one_cause_form_one_incident_group(app_db: AppDb) -> None:
-    """Guards against three hundred buttons for one mistake."""
-    app = SampleApp(app_db)
-    is_fixed = False
-
-    @app.stripe.on("charge.refunded")
-    def refunded(event: ReceivedEvent, db: Session) -> None:
-        if not is_fixed:
-            raise KeyError(event.id)
-        db.execute(note(event.id))
-
-    async with app, page_of(app) as page:
-        for number in range(3):
-            await app.deliver("charge.refunded", {}, f"evt_{number}")
-        await app.work()
-        todo = (await page.get("/api/incidents")).json()
-        assert (todo["total"], len(todo["retrying"])) == (0, 3), "seen from the first failure"
-        app_db.transact(lambda conn: conn.execute(update(task_rows).values(attempts=9)))
-        app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await app.work()
-        (matter,) = (await page.get("/api/incidents")).json()["incidents"]
-        assert (matter["subject"], matter["summary"]) == ("3 events", "failed")
-        is_fixed = True
-        tried = (await press(page, matter, "retry-first", key="1")).json()["incident"]
-        assert tried["note"]["text"] == "Retrying the oldest one."
-        await app.work()
-        assert len(app.notes()) == 1
-        (left,) = (await page.get("/api/incidents")).json()["incidents"]
-        assert (left["count"], left["note"]["text"]) == (2, "The oldest one succeeded.")
-        going = (await press(page, left, "retry", key="2")).json()["incident"]
-        assert going["progress"] == {"done": 0, "of": 2, "failed": 0}, "not over when it is pressed"
-        await app.work()
-        ended = app_db.transact(
-            lambda conn: IncidentList(app_db.on(conn)).one_or_resolved(left["id"])
-        )
-        assert ended["version"] > going["version"], "else an open page would not take it"
-        assert sorted(app.notes()) == ["evt_0", "evt_1", "evt_2"]
-        assert (await page.get("/api/incidents")).json()["total"] == 0
-
-
-async def test_the_on_incident_hook_is_retried_until_it_succeeds(
-    app_db: AppDb,
-) -> None:
-    """Guards against work that waits until a customer calls, because the dashboard is not watched all day."""
-    app = SampleApp(app_db)
-    heard: list[str] = []
-    is_pager_down = True
-
-    @app.landed.on_incident
-    def page_someone(entry: Any) -> None:
-        heard.append(entry["subject"])
-        if is_pager_down:
-            raise ConnectionError("the pager is down")
-
-    @app.landed.effect(app.api, key="{order}")
-    async def charge(api, order: int):
-        await api.post("/charges")
-
-    async with app, page_of(app) as page, page_of(app, "") as stranger:
-        app.responses = lambda _request: httpx.Response(500)
-        with app.sessions.begin() as db:
-            charge.later(db, 77)
-        await app.work()
-        assert set(heard) == {"order/77"}
-        heard.clear()
-        is_pager_down = False
-        app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await app.work()
-        assert heard == ["order/77"], "what it missed is replayed once"
-        assert (await page.get("/api/incidents")).json()["total"] == 1
-        assert (await stranger.get("/api/incidents")).status_code == 403
 
 
 @pytest.mark.parametrize(

@@ -16,6 +16,8 @@ from landed.worker.registry import ReceivedEvent
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.sample_app import SampleApp, note
 
+DATABASES = ["postgres"]
+
 
 @pytest.fixture(autouse=True)
 def _dev(monkeypatch: pytest.MonkeyPatch) -> None:

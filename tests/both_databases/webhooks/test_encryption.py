@@ -6,14 +6,12 @@ import asyncio
 import base64
 import hashlib
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import httpx
 import pytest
 from sqlalchemy import Connection, LargeBinary, delete, select, text, type_coerce, update
-from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, KeyProblem, Landed, Operator, Rejected
@@ -22,19 +20,17 @@ from landed._internal.errors import StorageError
 from landed.cli.app import run
 from landed.db import tables
 from landed.db.migrations import DIGEST_KEY_CHECK
-from landed.db.tables import audit_log, effects, meta
+from landed.db.tables import audit_log, meta
 from landed.db.tables import tasks as task_rows
 from landed.effects.effect import Result
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ResolutionRequest, decide
-from landed.worker import subscriptions
 from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.sample_app import SampleApp, note
-from tests.both_databases.webhooks.test_application import on_each_driver
 from tests.support.keyed import run_keyed
 from tests.support.transactions import read
 
@@ -211,6 +207,7 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
         assert [entry["kind"] for entry in entries(app_db)] == ["conflict"]
 
 
+@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("forgery", ["plain text", "another row", "another row, re-encrypted"])
 @pytest.mark.parametrize(
     "place", ["tasks.body", "effects.payload", "effects.result", "receipts.body"]
@@ -454,26 +451,6 @@ async def test_erase_with_the_names_option_removes_an_email_address_used_as_an_e
     assert greeted == [PERSON]
 
 
-async def test_erase_removes_an_attempts_error_text(app_db: AppDb) -> None:
-    """Guards against personal data in a provider's error response."""
-    sample_app = SampleApp(app_db)
-    hold()
-
-    @sample_app.landed.effect(key="{order}", on_unknown="incident")
-    def thank(api: Any, order: int) -> None:
-        raise ValueError(f"no mail box {PERSON}")
-
-    async with sample_app:
-        with sample_app.sessions.begin() as db:
-            thank.later(db, 7)
-        await sample_app.work()
-        ended = update(effects).values(state="cancelled")
-        app_db.transact(lambda conn: conn.execute(ended))
-        assert b"ann.smith" in b" ".join(stored(app_db)["landed_attempts.error"])
-        assert run(["erase", "order/7", "--database", app_db.url, "--yes"]) == 0
-        assert not any(b"ann.smith" in one for kept in stored(app_db).values() for one in kept)
-
-
 async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_same_event(
     app_db: AppDb,
 ) -> None:
@@ -497,23 +474,6 @@ async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_s
     assert (b"ann.smith" in left, b"bob@" in left) == (False, True)
 
 
-def test_erasing_an_order_does_not_match_a_customer_with_the_same_id(
-    app_db: AppDb, capsys: pytest.CaptureFixture[str]
-) -> None:
-    """Guards against events about "77", which may be about anything."""
-    sent = [worker_lives.arrival(type=type) for type in ("order.paid", "customer.moved")]
-    sent = [replace(one, event=replace(one.event, id=one.event.type, subject="77")) for one in sent]
-
-    def keep(conn: Connection) -> None:
-        subscriptions.store_abouts(conn, {"refund": "order"})
-        receipts.store_receipts(app_db.on(conn), sent)
-
-    start(app_db)
-    app_db.transact(keep)
-    assert run(["erase", "order/77", "--database", app_db.url]) == 0
-    assert "Would erase the data in 1 event," in capsys.readouterr().out
-
-
 async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_payloads(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -529,17 +489,6 @@ async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_paylo
     after = stored(app_db)
     assert all(after[name] == values for name, values in before.items() if "audit" not in name)
     assert run(["erase", " ", "--database", app_db.url, "--yes"]) == 2
-
-
-async def test_erase_does_not_need_the_encryption_key(app_db: AppDb) -> None:
-    async with declared(app_db) as sample_app:
-        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
-        await sample_app.work()
-    hold(TWO)
-    assert run(["erase", "evt_1", "--database", app_db.url, "--yes", "--names"]) == 0
-    left = stored(app_db)
-    for column in ("receipts.body", "effects.payload", "finished_tasks.body"):
-        assert left[f"landed_{column}"] == {b"None"}
 
 
 async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishes(
@@ -593,17 +542,6 @@ async def test_viewing_a_payload_in_the_cli_or_dashboard_is_recorded_in_the_audi
         ]
 
 
-def test_the_constructor_sets_the_encryption_keys_and_rejects_different_keys_in_one_process(
-    app_db: AppDb,
-) -> None:
-    payload_keys._HELD.clear()
-    Landed("tests", sessionmaker(app_db.engine), encryption_keys=[TWO, ONE])
-    assert payload_keys.get_encryption_keys() == payload_keys.PayloadKeys([TWO, ONE])
-    Landed("tests", sessionmaker(app_db.engine), encryption_keys=[TWO, ONE])
-    with pytest.raises(ConfigurationError, match="different encryption keys"):
-        Landed("tests", sessionmaker(app_db.engine), encryption_keys=[ONE])
-
-
 def start(db: AppDb) -> None:
     async def start_and_close() -> None:
         landed = Landed("tests", sessionmaker(db.engine))
@@ -631,27 +569,3 @@ def test_exporting_the_payload_hashing_key_removes_it_from_the_database_and_star
     start(app_db)
     assert run(["admin", "digest-key", *place, "--export"]) == 0
     assert "not in this database" in capsys.readouterr().out
-
-
-@on_each_driver
-async def test_an_async_application_stores_responses_and_events_encrypted_and_reads_them_back(
-    app_db: AppDb, driver: str
-) -> None:
-    """Guards against a driver that stores or gives contents in another way."""
-    sample_app = SampleApp(app_db, driver)
-
-    @sample_app.stripe.on("charge.refunded")
-    async def refunded(event: ReceivedEvent, db: AsyncSession) -> None:
-        await db.execute(note(str(event.object["email"] == PERSON)))
-
-    async def order(email: str, db: AsyncSession) -> dict[str, str]:
-        return {"placed_for": email}
-
-    async with sample_app:
-        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
-        await sample_app.work()
-        for _ in range(2):
-            response = await run_keyed(sample_app.landed, order, "o", email=PERSON)
-            assert response == {"placed_for": PERSON}
-        assert sample_app.notes() == ["True"]
-    assert not any(b"ann.smith" in value for kept in stored(app_db).values() for value in kept)

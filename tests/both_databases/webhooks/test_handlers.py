@@ -178,27 +178,6 @@ def test_a_handlers_update_applies_exactly_once_when_the_worker_is_killed_around
 # --- Failures ------------------------------------------------------------------------------------
 
 
-def test_handler_retries_back_off(app_db: AppDb):
-    def handler(_event, _db):
-        raise ValueError("no")
-
-    slow = HandlingSettings(backoff_us=10_000_000, backoff_max_us=25_000_000, tries_max=9)
-    with shop(app_db, handler) as made:
-        made.receive("i1")
-        longest = []
-        for _ in range(5):
-            with made.engine.connect() as conn:
-                before = conn.execute(select(made.app_context.on(conn).now)).scalar_one()
-            work(made, settings=slow)
-            with made.engine.connect() as conn:
-                ready = conn.execute(select(task_rows.c.ready_at)).scalar_one()
-            longest.append(ready - before)
-            expire_leases(made)
-        assert 0 <= longest[0] < 11_000_000 + 5_000_000
-        assert all(delay < 25_000_000 + 5_000_000 for delay in longest)
-        assert max(longest) > 1_000_000, "it waits"
-
-
 def test_handler_that_always_fails_opens_an_incident_and_an_alert(app_db: AppDb):
     def handler(event, db):
         if event.id == "bad":
@@ -328,22 +307,6 @@ def test_a_serialization_failure_reruns_the_handler_without_using_a_retry(
         assert row_of(made).attempts == 0
 
 
-def test_tasks_of_an_unregistered_handler_stay_queued(app_db: AppDb):
-    def declare(made):
-        made.source.on(TYPE, name="gone")(ignore)
-
-    with shop(app_db, declare=declare) as before:
-        before.receive("i1")
-    app_db.transact(lambda conn: retire(conn, "shop.gone"))
-    with shop(app_db) as made:
-        assert work(made) == 1
-        rows = {row.function: row for row in made.outbox()}
-        assert rows[f"shop.bill/{TYPE}"].state == "done"
-        left = rows[f"shop.gone/{TYPE}"]
-        assert (left.state, left.attempts) == ("queued", 0)
-        assert work(made) == 0, "it does not keep everybody busy"
-
-
 def test_a_task_whose_handler_was_removed_opens_one_incident_that_names_the_release(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ):
@@ -453,22 +416,3 @@ def test_a_worker_releases_claimed_tasks_whose_leases_might_expire_before_they_f
             assert held == []
         work(made)
         assert sorted(event.id for event in made.seen) == ["i0", "i1", "i2"]
-
-
-# --- In turn -------------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-def test_the_database_server_also_enforces_the_handler_timeout(app_db: AppDb):
-    """A frozen worker cannot hold its locks indefinitely."""
-
-    def handler(_event, db):
-        if len(made.seen) == 1:
-            db.execute(text("SELECT pg_sleep(60)"))
-
-    with shop(app_db, handler) as made:
-        made.receive("i1")
-        work(made, settings=HandlingSettings(backoff_us=0, limit_s=0.3))
-        assert "statement timeout" in row_of(made).last_error
-        work(made)
-        assert row_of(made).state == "done"

@@ -13,23 +13,23 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from prometheus_client import CollectorRegistry
-from sqlalchemy import create_engine, select, text, update
+from sqlalchemy import create_engine, select, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, Operator, ReceivedEvent
 from landed._internal.errors import StorageError
-from landed.db.tables import quarantine, queues, receipts, tasks
+from landed.db.tables import quarantine, receipts, tasks
 from landed.inbox import Message, MessageBatch
 from landed.inbox import reader as reader_module
 from landed.outbox import Delivered, NotDelivered
 from landed.testing import check_broker, harness, settle
-from landed.testing.app_harness import Published
 from landed.worker import brokers
 from landed.worker.tasks import all_tasks
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support.broker_peers import STRUCTURED, cloudevent
 
+DATABASES = ["postgres"]
 pytestmark = pytest.mark.usefixtures("digest_key")
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
@@ -186,14 +186,6 @@ async def test_an_inboxs_id_and_type_options_override_the_broker_messages_own_id
     async with Warehouse(app_db, broker, **options) as shop:
         await shop.work()
         assert (shop.notes(), await shop.incidents()) == (["7"], [])
-
-
-@on_sqlite
-async def test_an_inbox_with_a_constant_type_option_handles_a_message_with_an_empty_body(app_db):
-    broker = Memory(Message(b"", {"content-type": "text/plain"}, id="1", type="the.subject"))
-    async with Warehouse(app_db, broker, id=own_id, type="placed", key=None) as shop:
-        await shop.work()
-        assert shop.notes() == ["1"]
 
 
 @on_sqlite
@@ -456,19 +448,6 @@ def stock_app(url: str, **options) -> tuple[Landed, Any, Any]:
         stock.publish(db, "changed", event.data)
 
     return landed, orders, stock
-
-
-async def test_the_harness_fakes_the_inbox_and_outbox_brokers(app_db, monkeypatch):
-    monkeypatch.setenv("ORDERS_URL", "nats://127.0.0.1:1/never-read")
-    landed, orders, stock = stock_app(app_db.url)
-    with app_db.engine.connect() as conn, conn.begin() as transaction:
-        async with harness(landed, conn) as app:
-            for _ in range(2):
-                await app.receive(orders, "placed", {"count": 2}, id="1")
-            await app.settle()
-            assert app.published(stock) == [Published("changed", {"count": 2}, None)]
-            assert conn.scalar(select(text("count(*)")).select_from(queues)) == 0
-        transaction.rollback()
 
 
 @on_sqlite
@@ -737,3 +716,11 @@ async def test_a_broker_tombstone_is_handled_once_in_the_order_of_its_key(app_db
     with pytest.raises(ConfigurationError, match="which a tombstone lacks"):
         await unordered.landed.start()
     await unordered.__aexit__()
+
+
+@on_sqlite
+async def test_an_inbox_with_a_constant_type_option_handles_a_message_with_an_empty_body(app_db):
+    broker = Memory(Message(b"", {"content-type": "text/plain"}, id="1", type="the.subject"))
+    async with Warehouse(app_db, broker, id=own_id, type="placed", key=None) as shop:
+        await shop.work()
+        assert shop.notes() == ["1"]

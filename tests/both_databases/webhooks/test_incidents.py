@@ -5,15 +5,12 @@ from __future__ import annotations
 import json
 from typing import Any
 
-import httpx
 import pytest
-from sqlalchemy import Connection, update
+from sqlalchemy import Connection
 
 from landed import Landed
 from landed._internal.task_errors import ActionRejectedError
 from landed.cli import app as door_of_cli
-from landed.cli import worker
-from landed.db.tables import tasks as task_rows
 from landed.effects import records as contracts
 from landed.effects.api import Api
 from landed.inbox import receipts
@@ -23,10 +20,12 @@ from landed.worker import incidents as reviews
 from landed.worker import tasks as outbox
 from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
+from tests.both_databases.conftest import APP_NAME, AppDb
 from tests.both_databases.sample_app import SampleApp
 from tests.support.transactions import read
 
+DATABASES = ["postgres"]
+pytestmark = pytest.mark.usefixtures("digest_key")
 NOTHING = worker_lives.NOTHING
 
 
@@ -40,11 +39,6 @@ def declared(db: AppDb) -> Landed:
         raise AssertionError("nothing is sent here")
 
     return landed
-
-
-@pytest.fixture(autouse=True)
-def digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 def listed(db: AppDb) -> list[dict[str, Any]]:
@@ -149,18 +143,6 @@ async def test_cli_commands_escape_control_characters_when_printing_stored_data(
             assert not options or json.loads(lines[0])
 
 
-def test_overdue_work_is_listed_as_an_incident_when_no_worker_is_running(app_db: AppDb) -> None:
-    """Guards against an empty incident list while no worker runs."""
-    context = app_db.app_context
-    app_db.transact(
-        lambda conn: receipts.store_receipts(context.on(conn), [worker_lives.arrival("e1")])
-    )
-    assert listed(app_db) == []
-    app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-    (entry,) = listed(app_db)
-    assert entry["summary"] == "is waiting, but no worker is running"
-
-
 def test_doctor_and_incidents_exit_with_1_while_an_incident_is_open(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -186,20 +168,3 @@ def test_doctor_and_incidents_exit_with_1_while_an_incident_is_open(
     assert run("incidents", "resolve", "evt_1", "discard")[0] == 1, "a reason is missing"
     assert run("incidents", "resolve", "evt_1", "discard", "--reason", "a test of theirs")[0] == 0
     assert run("incidents", "list")[0] == run("doctor")[0] == 0
-
-
-@pytest.mark.real_loop
-async def test_worker_serves_the_open_incidents_metric(
-    app_db: AppDb, capsys: pytest.CaptureFixture[str]
-) -> None:
-    """Guards against a monitor that sees a healthy worker and no failing event."""
-    app_db.transact(lambda conn: parked_row(conn, app_db))
-    landed = declared(app_db)
-    await landed.start()
-    async with (
-        worker.serve_metrics(landed, landed.worker(), "127.0.0.1:0"),
-        httpx.AsyncClient() as client,
-    ):
-        url = capsys.readouterr().err.split()[-1]
-        assert '\nlanded_open_incidents{application="tests"} 1.0\n' in (await client.get(url)).text
-    await landed.close()

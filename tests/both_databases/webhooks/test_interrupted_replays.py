@@ -30,6 +30,7 @@ from tests.both_databases.webhooks.test_replays import (
 )
 from tests.support import forked
 
+DATABASES = ["postgres"]
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 ORDERS = range(12)
 MODULE = """

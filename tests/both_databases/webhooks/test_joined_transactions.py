@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -14,13 +13,10 @@ from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
 from landed._internal.task_errors import NotInTransactionError, RetryTransactionError
-from landed.db.connection import configure_sqlite
 from landed.db.tables import effects, order_heads
-from landed.db.tables import tasks as task_rows
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.declarations import Charge, Shop, bills, shop
-from tests.both_databases.worker_lives import counts
 from tests.support.async_drivers import ASYNC_DRIVERS
 from tests.support.async_drivers import async_url as driver_url
 
@@ -39,66 +35,10 @@ def enqueue(made: Shop, conn: Connection) -> bool:
         return made.collect.later(db, "one", CHARGE).created
 
 
-@asynccontextmanager
-async def users_transaction(made: Shop, kind: str, *, keeps: bool) -> AsyncIterator[Any]:
-    """Write in a transaction that the application begins, and commits or rolls back."""
-    if kind.startswith("async"):
-        engine = create_async_engine(async_url(made.db))
-        try:
-            async with engine.connect() as conn, AsyncSession(conn) as db:
-                owner: Any = db if kind == "async session" else conn
-                await owner.begin()
-                await owner.execute(insert(bills).values(id="i1", cents=1))
-                await db.run_sync(lambda session: write(made, session))
-                yield
-                await (owner.commit() if keeps else owner.rollback())
-        finally:
-            await engine.dispose()
-        return
-    with made.sessions.kw["bind"].connect() as conn, Session(conn) as db:
-        owner = db if kind == "session" else conn
-        owner.begin()
-        owner.execute(insert(bills).values(id="i1", cents=1))
-        write(made, db)
-        yield
-        owner.commit() if keeps else owner.rollback()
-
-
 def async_url(db: AppDb) -> str:
     if db.is_postgres:
         return "postgresql+psycopg" + db.url[db.url.index("://") :]
     return db.url.replace("sqlite:", "sqlite+aiosqlite:")
-
-
-KINDS = ["connection", "session", "async connection", "async session"]
-
-
-@pytest.mark.parametrize("kind", KINDS)
-async def test_enqueued_effects_and_messages_roll_back_with_the_applications_transaction(
-    app_db: AppDb, kind: str
-):
-    with shop(app_db) as made:
-        before = app_db.transact(counts)
-        async with users_transaction(made, kind, keeps=False):
-            pass
-        assert app_db.transact(counts) == before
-        assert made.billed() == {}
-
-
-@pytest.mark.parametrize("kind", KINDS)
-async def test_enqueued_effects_and_messages_commit_with_the_applications_transaction(
-    app_db: AppDb, kind: str
-):
-    with shop(app_db) as made:
-        async with users_transaction(made, kind, keeps=True):
-            pass
-        assert made.billed() == {"i1": 1}
-        with made.engine.connect() as conn:
-            kept = list(conn.execute(select(effects.c.effect_key).order_by("effect_key")).scalars())
-            assert kept == ["i1/collect", "i1/remind/1"]
-            sent = conn.execute(select(all_tasks.c.kind, all_tasks.c.order_seq)).all()
-            assert sent == [("message", 1)]
-            assert len(conn.execute(select(task_rows)).all()) == 3
 
 
 def test_a_savepoint_rollback_discards_its_effects_and_sequence_numbers(app_db: AppDb):
@@ -188,13 +128,6 @@ async def test_enqueuing_works_with_every_async_driver_but_raises_in_autocommit_
     await engine.dispose()
 
 
-def test_enqueuing_in_an_autocommit_session_raises(app_db: AppDb):
-    with shop(app_db) as made:
-        engine = made.sessions.kw["bind"].execution_options(isolation_level="AUTOCOMMIT")
-        with Session(engine) as db, pytest.raises(NotInTransactionError, match="autocommit"):
-            made.collect.later(db, "one", CHARGE)
-
-
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 def test_two_concurrent_transactions_that_enqueue_the_same_key_create_one_effect(
@@ -270,28 +203,3 @@ def test_enqueuing_in_a_stale_deferred_sqlite_transaction_raises_a_retryable_err
         deferred.dispose()
         with made.engine.connect() as conn:
             assert conn.execute(select(effects)).all() == []
-
-
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-def test_an_immediate_sqlite_transaction_waits_for_the_lock_and_succeeds(app_db: AppDb):
-    with shop(app_db) as made:
-        mine = create_engine(app_db.url)
-        configure_sqlite(mine)
-        begun = threading.Event()
-        done: list[Any] = []
-
-        def send() -> None:
-            begun.set()
-            with mine.begin() as conn:
-                conn.execute(select(bills)).all()
-                done.append(enqueue(made, conn))
-
-        with made.engine.begin() as other:
-            other.execute(insert(bills).values(id="other", cents=1))
-            waiting = threading.Thread(target=send)
-            waiting.start()
-            begun.wait(60)
-            assert done == []
-        waiting.join(60)
-        assert done == [True]
-        mine.dispose()

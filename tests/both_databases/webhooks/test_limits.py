@@ -17,17 +17,13 @@ from landed._internal.errors import ConfigurationError
 from landed.db.tables import tasks as task_rows
 from landed.worker.registry import ReceivedEvent
 from landed.worker.tasks import all_tasks
-from tests.both_databases.conftest import DIGEST_KEY
 from tests.both_databases.sample_app import SampleApp, note
 
+DATABASES = ["postgres"]
+pytestmark = pytest.mark.usefixtures("digest_key")
 KINDS = ["handler", "job", "done"]
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
 ON_POSTGRES = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
-
-
-@pytest.fixture(autouse=True)
-def _digest_key(monkeypatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 class LimitedApp(SampleApp):

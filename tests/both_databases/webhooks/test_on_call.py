@@ -20,7 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Landed, Operator
 from landed.cli.app import run
 from landed.db.tables import attempts, incidents, quarantine, tasks
-from landed.ops import incident_text, retention
+from landed.ops import retention
 from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered
 from landed.providers import Stripe
@@ -29,6 +29,7 @@ from landed.worker import history
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.webhooks.test_encryption import PERSON, stored
 
+DATABASES = ["postgres"]
 Json = dict[str, Any]
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
@@ -405,11 +406,3 @@ async def test_stored_tracebacks_are_encrypted_cleared_by_erase_and_deleted_by_r
                 )
                 _, position = await shop.landed.runtime.database.transact(sweep)
         assert "landed_attempts.traceback" not in stored(app_db)
-
-
-def test_incident_titles_and_buttons_contain_no_placeholders() -> None:
-    for text in incident_text.KINDS.values():
-        labels = [
-            label for one in text.actions for label in (one.label, one.many.replace("{count}", ""))
-        ]
-        assert not [one for one in (text.summary, text.summary_many, *labels) if "{" in one]

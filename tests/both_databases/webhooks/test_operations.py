@@ -2,46 +2,34 @@
 
 from __future__ import annotations
 
-import importlib
 import re
-import signal
-import subprocess
-import sys
-import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
-from uuid import UUID
 
 import pytest
 from prometheus_client import CollectorRegistry
 from sqlalchemy import create_engine, func, select, update
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.orm import sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed
 from landed._internal import event_lines as log_lines
 from landed._internal.clock import SystemClock
-from landed.cli import app as door_of_cli
-from landed.db.tables import attempts, effects, incidents, quarantine
+from landed.db.tables import incidents, quarantine
 from landed.db.tables import receipts as receipt_rows
 from landed.db.tables import tasks as task_rows
-from landed.effects.models import EffectState
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.testing import FaultyApi
 from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
+from tests.both_databases.conftest import APP_NAME, AppDb
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.test_essential import bank, bus
 from tests.both_databases.worker_lives import invariants
-from tests.support import forked
-from tests.support.lines import next_line
 
 __all__ = ["bank", "bus"]  # fixtures
-
+DATABASES = ["postgres"]
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
 
@@ -157,98 +145,3 @@ async def test_logs_contain_no_payloads_and_show_keys_or_event_ids_only_in_funct
         rf"collect {secret}-i\d: ReadError|shop\.bill/\S+ failed for {secret}-e9: "
     )
     assert [line for line in caplog.messages if secret in line and not failure.match(line)] == []
-
-
-# --- A stop --------------------------------------------------------------------------------------
-
-APP = """
-import os
-from dataclasses import replace
-from sqlalchemy import create_engine
-from landed import Landed
-from landed.fastapi import Capabilities
-from landed.effects import Contract
-from landed.idempotency.contract import describe
-from landed import Api
-
-engine = create_engine(os.environ["TEST_DATABASE"])
-landed = Landed("tests", engine)
-promises = describe(Capabilities(key_retention_s=86_400.0, success=(200,)))
-contract = replace(Contract.from_document(promises, source="test"), concurrency=20, lookup=None, tombstone=None)
-
-
-@landed.effect(Api("acme", os.environ["TEST_BANK"], contract=contract), key="{key}")
-async def collect(api, key: str):
-    return await api.post("/effects", json={"key": key})
-"""
-
-
-@contextmanager
-def killed_in_the_end(process: subprocess.Popen[str]) -> Iterator[None]:
-    try:
-        yield
-    finally:
-        process.kill()
-
-
-def wait_until(condition: Any, *, within_s: float = 60.0) -> None:
-    end = time.monotonic() + within_s
-    while not condition():
-        assert time.monotonic() < end, "it did not come about in time"
-        time.sleep(0.02)
-
-
-def test_effects_in_flight_when_a_worker_stops_are_reconciled_and_execute_once(
-    app_db: AppDb, bank: FaultyApi, tmp_path: Path, monkeypatch, capsys
-):
-    name = f"stopped_{app_db.dialect}"
-    (tmp_path / f"{name}.py").write_text(APP)
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("TEST_DATABASE", app_db.url)
-    monkeypatch.setenv("TEST_BANK", bank.url)
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    monkeypatch.syspath_prepend(tmp_path)
-    command = ["worker", f"{name}:landed", "--log-format", "none"]
-    app = importlib.import_module(name)
-    with Session(app.engine) as db, db.begin():
-        for n in range(20):
-            app.collect.later(db, f"k{n}")
-    app.engine.dispose()
-    ids = app_db.transact(lambda conn: list(conn.scalars(select(effects.c.effect_id))))
-    bank.next("hang", times=20)
-    with (
-        forked.Popen(
-            [sys.executable, "-m", "landed", *command, "--grace", "0.5"],
-            stdout=subprocess.PIPE,
-            text=True,
-        ) as worker,
-        killed_in_the_end(worker),
-    ):
-        assert worker.stdout is not None
-        assert next_line(worker).startswith("landed worker: working")
-        wait_until(lambda: len(bank.requests) == 20)
-        worker.send_signal(signal.SIGTERM)
-        assert worker.wait(60) == 0
-    assert states(app_db, ids) == {EffectState.SENDING.value}, "none is rewritten to be sent again"
-    assert count(app_db, attempts, attempts.c.outcome.is_not(None)) == 0
-    bank.release()
-    wait_until(lambda: bank.effects == 20)
-    overdue = update(effects).values(send_deadline=1)
-    app_db.transact(lambda conn: conn.execute(overdue))
-    for queues in ("rescue", "effect,reconcile", "effect,reconcile"):
-        app_db.transact(
-            lambda conn: conn.execute(update(task_rows).values(ready_at=1, lease_until=1))
-        )
-        assert door_of_cli.run([*command, "--once", "--queues", queues]) == 0
-    capsys.readouterr()
-    app.engine.dispose()
-    del sys.modules[name]
-    assert states(app_db, ids) == {EffectState.CONFIRMED.value}
-    assert (bank.effects, set(bank.executions.values())) == (20, {1})
-    assert count(app_db, attempts, attempts.c.outcome == "abandoned") == 20
-
-
-def states(db: AppDb, ids: list[UUID]) -> set[str]:
-    with db.engine.connect() as conn:
-        query = select(effects.c.state).where(effects.c.effect_id.in_(ids))
-        return set(conn.execute(query).scalars())

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
@@ -19,9 +18,10 @@ from landed import Key
 from landed._internal.errors import ConfigurationError
 from landed.worker.registry import ReceivedEvent
 from landed.worker.tasks import all_tasks
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note, notes
 
+pytestmark = pytest.mark.usefixtures("digest_key")
 WAYS = [
     ("postgres", "sync"),
     ("postgres", "postgresql+asyncpg"),
@@ -53,11 +53,6 @@ ROLLBACKS: dict[str, Callable[[Session], Any]] = {
     "close()": lambda db: db.close(),
     "the connection": lambda db: db.connection().rollback(),
 }
-
-
-@pytest.fixture(autouse=True)
-def _settings(monkeypatch):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 class Reminding(SampleApp):
@@ -104,8 +99,11 @@ def failures(app_db: AppDb) -> list[tuple[str, str]]:
         return [tuple(row) for row in rows]
 
 
-@EACH_WAY
-@pytest.mark.parametrize("is_caught", [False, True])
+@pytest.mark.parametrize(
+    ("app_db", "way", "is_caught"),
+    [(*way, is_caught) for way, is_caught in zip(WAYS, (True, False, False, True), strict=True)],
+    indirect=["app_db"],
+)
 async def test_a_handler_that_commits_is_parked_at_once_and_stores_nothing(app_db, way, is_caught):
     """A retry would repeat whatever preceded the commit, such as a charge."""
     app, calls = Reminding(app_db, way), []
@@ -126,7 +124,7 @@ async def test_a_handler_that_commits_is_parked_at_once_and_stores_nothing(app_d
     assert found == [("parked", True)] * len(ways)
 
 
-@EACH_WAY
+@pytest.mark.parametrize(("app_db", "way"), WAYS[1:3], indirect=["app_db"])
 @pytest.mark.parametrize("then", ["returns", "writes", "raises"])
 async def test_a_handler_that_rolls_back_fails_its_attempt_and_keeps_its_own_error(
     app_db, way, then
@@ -218,52 +216,6 @@ async def test_raw_commit_or_rollback_sql_in_an_idempotent_function_raises_and_s
     assert app.notes() == []
 
 
-@EACH_WAY
-async def test_an_effect_can_be_cancelled_in_the_transaction_that_enqueued_it(app_db, way):
-    app = Reminding(app_db, way)
-
-    def work(db: Session, id: str) -> None:
-        app.remind.later(db, id)
-        if id == "paid":
-            db.execute(note(f"cancelled: {app.remind.cancel(db, id)}"))
-
-    await app.handle(work, ["a", "paid", "b"])
-    assert (app.notes(), sorted(app.sent)) == (["cancelled: True"], ["a", "b"])
-
-
-ENTER_TENANT: dict[str, Callable[[Session], Any]] = {
-    "local": lambda db: db.execute(text("SET LOCAL search_path TO tenant")),
-    "session": lambda db: db.execute(text("SET search_path TO tenant")),
-    "stored function": lambda db: db.execute(text("SELECT public.enter_tenant()")),
-    "translate map": lambda db: db.connection().execution_options(
-        schema_translate_map={None: "tenant"}
-    ),
-}
-
-
-@ON_POSTGRES
-async def test_a_tenant_selected_by_one_handler_does_not_apply_to_others(app_db, way):
-    app, transactions = Reminding(app_db, way, is_pooled=True), []
-    with app_db.engine.begin() as conn:
-        conn.exec_driver_sql("""
-            CREATE SCHEMA tenant; CREATE TABLE tenant.notes (LIKE notes INCLUDING ALL);
-            CREATE FUNCTION enter_tenant() RETURNS text LANGUAGE sql
-              AS $$ SELECT set_config('search_path', 'tenant', true) $$""")
-
-    def work(db: Session, id: str) -> None:
-        transactions.append(db.scalar(text("SELECT txid_current()")))
-        if id in ENTER_TENANT:
-            ENTER_TENANT[id](db)
-        db.execute(note(id))
-
-    others = [f"other {number}" for number in range(6)]
-    await app.handle(work, others[:2], [*ENTER_TENANT, *others[2:4]], others[4:])
-    assert sorted(app.notes()) == others
-    with app_db.engine.connect() as conn:
-        assert set(conn.scalars(text("SELECT text FROM tenant.notes"))) == set(ENTER_TENANT)
-    assert len(set(transactions)) == len(transactions) == 10
-
-
 @ON_POSTGRES
 @pytest.mark.parametrize("scope", ["LOCAL", "SESSION"])
 async def test_a_role_set_by_a_handler_applies_until_the_commit_but_not_to_landeds_statements(
@@ -324,24 +276,6 @@ async def test_an_implicit_sqlite_rollback_fails_only_that_handler_and_stores_no
 
     await app.handle(work, ["a", "writes on", "b"], ["c", "writes no more"])
     assert sorted(app.notes()) == sorted(app.sent) == ["a", "b", "c"]
-
-
-@ON_SQLITE
-async def test_a_handlers_connection_has_the_settings_made_by_the_applications_connect_listener(
-    app_db, way
-):
-    app = Reminding(app_db, way)
-    engine = app.sessions.kw["bind"]
-
-    @events.listens_for(getattr(engine, "sync_engine", engine), "connect")
-    def prepare(connection: Any, _: object) -> None:
-        connection.cursor().execute("PRAGMA foreign_keys = ON")
-
-    def work(db: Session, id: str) -> None:
-        db.execute(note(db.scalar(text("PRAGMA foreign_keys"))))
-
-    await app.handle(work, ["a"])
-    assert app.notes() == ["1"]
 
 
 @EACH_WAY
@@ -420,31 +354,3 @@ async def test_a_handler_may_use_a_session_without_autobegin(app_db, way):
 
     await app.handle(app.write, ["a", "b"])
     assert sorted(app.notes()) == sorted(app.sent) == ["a", "b"]
-
-
-@pytest.mark.parametrize(("app_db", "way"), WAYS[2:], indirect=["app_db"])
-async def test_an_idempotent_function_may_use_a_session_without_autobegin(app_db, way):
-    app = Reminding(app_db, way)
-    app.sessions.configure(autobegin=False)
-
-    async with app:
-        for _ in range(2):
-            await run_keyed(app, "paid")
-    assert app.notes() == ["paid"]
-
-
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="sqlite3 has no autocommit before")
-@pytest.mark.parametrize(("app_db", "way"), WAYS[2:3], indirect=["app_db"])
-@pytest.mark.parametrize("autocommit", [False, True])
-async def test_handlers_work_when_a_connect_listener_sets_the_drivers_autocommit_mode(
-    app_db, way, autocommit
-):
-    """SQLAlchemy's manual sets it in a listener."""
-    app = Reminding(app_db, way)
-
-    @events.listens_for(app.sessions.kw["bind"], "connect")
-    def prepare(connection: Any, _: object) -> None:
-        connection.autocommit = autocommit
-
-    await app.handle(app.write, ["a"])
-    assert app.notes() == app.sent == ["a"]

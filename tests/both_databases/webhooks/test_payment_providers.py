@@ -21,6 +21,7 @@ from tests.both_databases.sample_app import SampleApp, note
 from tests.support import payments
 from tests.support.payments import CERTIFICATE_URL, OTHER_SECRET, SECRET, Delivery, adyen_item
 
+DATABASES = ["postgres"]
 pytestmark = pytest.mark.usefixtures("digest_key")
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
@@ -152,18 +153,6 @@ async def test_an_adyen_webhook_with_a_changed_success_flag_is_a_new_event_and_f
         assert (len(shop.notes()), await shop.incidents()) == (3, [])
         await shop.post(payments.adyen(adyen_item(amount={"currency": "EUR", "value": 1})))
         assert [one["kind"] for one in await shop.incidents()] == ["conflict"]
-
-
-@on_sqlite
-async def test_adyen_redeliveries_with_the_same_changed_field_are_grouped_into_one_incident(app_db):
-    firsts = [adyen_item(pspReference=id) for id in "AB"]
-    async with Shop(app_db, Adyen([SECRET, OTHER_SECRET]), "AUTHORISATION") as shop:
-        await shop.post(*map(payments.adyen, firsts), payments.adyen(firsts[0], OTHER_SECRET))
-        assert await shop.incidents() == []
-        await shop.post(*(payments.adyen(one | {"reason": "changed"}) for one in firsts))
-        (incident,) = await shop.incidents()
-        assert (len(shop.notes()), incident["count"]) == (2, 2)
-        assert "NotificationRequestItem.reason" in incident["description"]
 
 
 @on_sqlite

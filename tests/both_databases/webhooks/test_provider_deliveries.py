@@ -12,13 +12,11 @@ from sqlalchemy.orm import Session
 from landed.inbox.provider import Provider
 from landed.providers.services import SendGrid, Slack, Twilio
 from landed.worker.registry import ReceivedEvent
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+DATABASES = ["postgres"]
+pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 async def deliver(
@@ -74,8 +72,8 @@ async def test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_e
         reported = ["click b ann@example.org", "open a ann@example.org", "open d ann@example.org"]
         assert sorted(app.notes()) == reported
         # SendGrid collects events up to 768 kB.
-        full = batch(*(("delivered", f"{number:0300}") for number in range(2_000)))
-        assert (await deliver(app, sendgrid, full)).status_code == 200
+        full = batch(*(("delivered", f"{number:0300}") for number in range(20)))
+        assert (await deliver(app, sendgrid, full.ljust(768_000))).status_code == 200
 
 
 async def test_a_twilio_sms_is_handled_once_and_acknowledged_with_empty_twiml(

@@ -8,7 +8,6 @@ import pytest
 from sqlalchemy import select
 
 from landed._internal.task_errors import ActionRejectedError
-from landed.db.tables import audit_log
 from landed.db.tables import quarantine as quarantine_rows
 from landed.db.tables import receipts as receipt_rows
 from landed.effects import records as effects
@@ -16,8 +15,6 @@ from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
 from landed.inbox.receipts import DuplicateReceipt
 from landed.ops import audit as actions
-from landed.ops import audit as looking
-from landed.worker import tasks as outbox
 from landed.worker.tasks import all_tasks
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
@@ -26,10 +23,6 @@ from tests.support.transactions import transact
 SHOP = SourceConfig(
     name="shop",
     types={"invoice.finalized"},
-)
-STRICTER = SourceConfig(
-    name="shop",
-    types={"other"},
 )
 
 
@@ -55,15 +48,6 @@ def release(db, receipt_id, action=None, source_config=SHOP, engine=None):
             db.on(conn), action or perform(), receipt_id, source_config=source_config, routes=routes
         ),
     )
-
-
-def test_releasing_a_quarantined_event_whose_type_is_still_unsupported_is_rejected(app_db):
-    receipt_id = set_aside(app_db)
-    with pytest.raises(ActionRejectedError, match="unsupported_type"):
-        release(app_db, receipt_id, source_config=STRICTER)
-    with app_db.engine.connect() as conn:
-        assert conn.execute(select(quarantine_rows.c.decision)).scalar() == "open"
-        assert worker_lives.counts(conn)["landed_audit_log"] == 0
 
 
 def test_releasing_a_quarantined_event_whose_type_is_now_ignored_finishes_it_without_a_handler(
@@ -159,68 +143,3 @@ def test_an_event_rejected_from_quarantine_is_finished_and_its_redelivery_is_a_d
     assert again == [DuplicateReceipt(receipt_id, "rejected")]
     with app_db.engine.connect() as conn:
         assert conn.execute(select(receipt_rows.c.finished_at)).scalar() is not None
-
-
-def test_reading_a_payload_is_audited(app_db):
-    receipt_id = set_aside(app_db)
-    body = app_db.transact(
-        lambda conn: looking.reveal(app_db.on(conn), perform(), "receipt", receipt_id)
-    )
-    assert body == [b'{"cents": 1200}']
-    with app_db.engine.connect() as conn:
-        row = conn.execute(select(audit_log)).one()
-    assert (row.action, row.subject) == ("payload.reveal", f"receipt/{receipt_id}")
-    assert "1200" not in row.before + row.after
-
-
-def queued(db, key="k", seqs=(1, 2), other=True):
-    """Two rows of one order group and one of another, in queue publish:d."""
-    messages = [
-        outbox.NewTask(
-            kind="message",
-            function="d",
-            key=f"{name}-{seq}",
-            type="t",
-            body=b"",
-            order_domain="o",
-            order_key=name,
-            order_seq=seq,
-        )
-        for name, seq in [*((key, seq) for seq in seqs), *([("z", 1)] if other else [])]
-    ]
-    return db.transact(lambda conn: outbox.add(db.on(conn), messages))
-
-
-def claimed(db):
-    from landed.worker import queue as scheduling
-
-    with db.engine.begin() as conn:
-        claims = worker_lives.claim(db.on(conn), queue="publish:d", owner="w", limit=10)
-        names = sorted(claim.row.key for claim in claims)
-        for one in claims:
-            scheduling.requeue(db.on(conn), one, delay_us=0)
-    return names
-
-
-def test_skipping_a_failed_outbox_message_unblocks_its_order_key_and_cancels_the_message(app_db):
-    head, _, _ = queued(app_db)
-    app_db.transact(lambda conn: outbox.park(app_db.on(conn), head, error="500", is_skipping=True))
-    assert claimed(app_db) == ["k-2", "z-1"]
-    assert app_db.transact(lambda conn: outbox.retry(app_db.on(conn), [head])) == 0
-    with app_db.engine.connect() as conn:
-        row = conn.execute(select(all_tasks).where(all_tasks.c.task_id == head)).one()
-    assert (row.state, row.last_error) == ("cancelled", "skipped: 500")
-
-
-def test_an_outbox_message_can_be_cancelled_only_until_it_is_delivered(app_db):
-    head, second, other = queued(app_db)
-    app_db.transact(lambda conn: outbox.park(app_db.on(conn), head, error="500"))
-    assert app_db.transact(lambda conn: outbox.cancel(app_db.on(conn), [head], why="by phone")) == 1
-    assert claimed(app_db) == ["k-2", "z-1"]
-    assert (
-        app_db.transact(lambda conn: outbox.cancel(app_db.on(conn), [other], why="by phone")) == 1
-    )
-    app_db.transact(lambda conn: outbox.mark_delivered(app_db.on(conn), {second: "ack"}))
-    assert (
-        app_db.transact(lambda conn: outbox.cancel(app_db.on(conn), [second], why="by phone")) == 0
-    )

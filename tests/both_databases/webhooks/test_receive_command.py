@@ -207,15 +207,6 @@ def test_doctor_reports_tasks_without_a_function_and_violated_invariants(
     assert cli("doctor", "--database", cli.url)[0] == 1
 
 
-def test_the_doctor_command_does_not_report_tasks_stored_under_a_handlers_alias_as_orphaned(
-    cli: Cli, app_db: AppDb, tmp_path: Path
-):
-    backfilled(cli, tmp_path / "a.jsonl", stored("i1"))
-    with app_db.engine.begin() as conn:
-        conn.execute(update(task_rows).values(function=f"shop.its old name/{TYPE}"))
-    assert cli.json("doctor", "--app", cli.target)["stranded"] == []
-
-
 @pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 def test_the_doctor_command_reports_a_postgres_session_that_stays_idle_in_a_transaction(
     cli: Cli, app_db: AppDb
@@ -260,37 +251,6 @@ def test_a_bulk_quarantine_release_is_rejected_if_the_events_changed_since_the_p
             select(audit_log).where(audit_log.c.action == "quarantine.release")
         ).all()
     assert [row.actor for row in kept] == ["ann"] * 3
-
-
-def test_a_paused_queue_is_listed_as_an_incident_and_resuming_it_is_audited(
-    cli: Cli, app_db: AppDb
-):
-    cli("migrate", "--app", cli.target)
-    app_db.transact(
-        lambda conn: pauses.pause(app_db.on(conn), "effect:acme", by="publish", why="410 Gone")
-    )
-    database = ("--database", cli.url)
-    code, listed, _ = cli("incidents", "list", *database, "--json")
-    (found,) = json.loads(listed)["incidents"]
-    assert (code, found["subject"], "410 Gone" in found["description"]) == (1, "api/acme", True)
-    resume = (
-        "incidents",
-        "resolve",
-        "api/acme",
-        "resume",
-        *database,
-        "--actor",
-        "ann",
-        "--reason",
-        "it is back",
-    )
-    assert cli(*resume)[0] == 0
-    assert cli(*resume)[0] == 2, "it is not stopped any more"
-    assert cli("incidents", "list", *database)[0] == 0
-    with app_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(audit_log).where(audit_log.c.action == "queue.resume")).all()
-    assert (kept.actor, kept.reason) == ("ann", "it is back")
-    assert json.loads(kept.before) == {"is_paused": True, "paused_because": "410 Gone"}
 
 
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
@@ -370,3 +330,34 @@ def test_the_receive_command_prints_its_address_accepts_webhooks_and_exits_with_
     assert unsigned.status_code == 400
     assert process.returncode == 0, err
     assert "Traceback" not in err
+
+
+def test_a_paused_queue_is_listed_as_an_incident_and_resuming_it_is_audited(
+    cli: Cli, app_db: AppDb
+):
+    cli("migrate", "--app", cli.target)
+    app_db.transact(
+        lambda conn: pauses.pause(app_db.on(conn), "effect:acme", by="publish", why="410 Gone")
+    )
+    database = ("--database", cli.url)
+    code, listed, _ = cli("incidents", "list", *database, "--json")
+    (found,) = json.loads(listed)["incidents"]
+    assert (code, found["subject"], "410 Gone" in found["description"]) == (1, "api/acme", True)
+    resume = (
+        "incidents",
+        "resolve",
+        "api/acme",
+        "resume",
+        *database,
+        "--actor",
+        "ann",
+        "--reason",
+        "it is back",
+    )
+    assert cli(*resume)[0] == 0
+    assert cli(*resume)[0] == 2, "it is not stopped any more"
+    assert cli("incidents", "list", *database)[0] == 0
+    with app_db.engine.connect() as conn:
+        (kept,) = conn.execute(select(audit_log).where(audit_log.c.action == "queue.resume")).all()
+    assert (kept.actor, kept.reason) == ("ann", "it is back")
+    assert json.loads(kept.before) == {"is_paused": True, "paused_because": "410 Gone"}

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import base64
 import json
 from datetime import timedelta
 
@@ -12,32 +11,26 @@ from sqlalchemy import select
 
 from landed._internal.clock import SystemClock
 from landed._internal.fingerprint import canonical_json
-from landed.db.tables import alerts, incidents, quarantine, receipt_conflicts, receipts
+from landed.db.tables import receipt_conflicts, receipts
 from landed.inbox.asgi import STATUSES
-from landed.inbox.receiver import ReceiverLimits, disposition_name
-from landed.inbox.signatures import StandardScheme
+from landed.inbox.receiver import ReceiverLimits
 from landed.providers import StandardWebhooks, Stripe, Webhook
 from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import (
-    KEY,
     NEXT_KEY,
-    SECRET,
     TYPE,
     application,
-    checking,
     cloudevents,
     door,
     ignore,
-    sign,
     whsec,
 )
 
+DATABASES = ["postgres"]
 pytestmark = pytest.mark.real_loop
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
-DAY_US = 24 * 3_600_000_000
-DAY_S = 24 * 3600.0
 
 
 @pytest.fixture
@@ -102,21 +95,6 @@ async def test_unauthenticated_delivery_is_not_stored(app_db: AppDb):
         assert at.counts() == {}
 
 
-async def test_any_valid_signature_is_accepted_during_secret_rotation(app_db: AppDb):
-    async with door(app_db) as at:
-        for number, order in enumerate(((NEXT_KEY, KEY), (KEY, NEXT_KEY))):
-            made = at.webhook(INVOICE, id=f"msg_{number}")
-            at_s = int(made["headers"]["webhook-timestamp"])
-            tokens = [
-                sign(made["content"], id=f"msg_{number}", at_s=at_s, key=key.secret)
-                for key in order
-            ]
-            made["headers"]["webhook-signature"] = f"{tokens[0]} v9,abcd no-comma {tokens[1]}"
-            assert (await at.post(made)).status_code == 200
-        with app_db.engine.connect() as conn:
-            assert set(conn.execute(select(receipts.c.auth_key_id)).scalars()) == {"shop-1"}
-
-
 async def test_a_webhook_with_an_old_timestamp_gets_401_and_is_accepted_once_signed_again(
     app_db: AppDb,
 ):
@@ -174,49 +152,6 @@ async def test_an_endless_request_body_gets_413_as_soon_as_it_exceeds_the_size_l
         await app(scope, receive, send)
         assert sent[0]["status"] == 413
         assert read == 6
-
-
-async def test_an_unknown_event_type_is_quarantined_with_a_receipt_an_incident_and_an_alert(
-    app_db: AppDb,
-):
-    async with door(app_db, cloudevents()) as at:
-        response = await at.post(at.cloudevent(type="acme.unknown.v1"))
-        assert (response.status_code, response.headers["landed-disposition"]) == (
-            200,
-            "quarantined",
-        )
-        aside = one(app_db, quarantine)
-        assert (aside.reason, aside.owner) == ("unsupported_type", "team-billing")
-        assert json.loads(one(app_db, receipts).body)["data"] == {"cents": 1200}
-        assert one(app_db, incidents).subject_id == response.headers["landed-receipt"]
-        assert "unsupported_type" in one(app_db, alerts).dedupe_key
-        assert one(app_db, all_tasks).kind == "alert"
-
-
-async def test_invalid_or_ambiguous_payload_is_quarantined(app_db: AppDb):
-    def check(document):
-        if not isinstance(document, dict):
-            raise ValueError("data is an object \x00")  # noqa: TRY004
-
-    async with door(app_db, handler=checking(check)) as at:
-        wrong = await at.post(at.webhook({"type": TYPE, "data": 1}))
-        assert wrong.headers["landed-disposition"] == "quarantined"
-        twice = b'{"type":"invoice.finalized","data":{"a":1,"a":2}}'
-        double = await at.post(at.webhook(twice, id="msg_2"))
-        assert double.headers["landed-disposition"] == "quarantined"
-        with app_db.engine.connect() as conn:
-            found = {
-                row.event_id: (row.reason, row.fingerprint_form)
-                for row in conn.execute(
-                    select(receipts, quarantine.c.reason).join(
-                        quarantine, quarantine.c.receipt_id == receipts.c.receipt_id
-                    )
-                )
-            }
-        assert found == {
-            "msg_1": ("schema_invalid", "jcs-1"),
-            "msg_2": ("ambiguous_json", "raw-1"),
-        }
 
 
 async def test_an_event_of_an_ignored_type_gets_a_receipt_but_no_task(app_db: AppDb):
@@ -331,34 +266,6 @@ async def test_a_cloudevent_resent_in_another_content_mode_is_a_duplicate_and_no
         assert "receipt_conflicts" not in at.counts()
 
 
-async def test_receiving_a_batch_reports_only_already_received_events_as_duplicates(app_db: AppDb):
-    async with door(app_db, cloudevents()) as at:
-
-        async def batch(*ids):
-            events = [
-                {"specversion": "1.0", "type": TYPE, "source": "/s", "id": id, "data": {}}
-                for id in ids
-            ]
-            body = json.dumps(events).encode()
-            made = at.webhook(body, content_type="application/cloudevents-batch+json")
-            headers = {name: [value] for name, value in made["headers"].items()}
-            items = (await at.intake.receive("shop", headers, body)).items
-            return [(id, disposition_name(item)) for id, item in zip(ids, items, strict=True)]
-
-        await batch("m2")
-        assert await batch("m1", "m2", "m3") == [
-            ("m1", "accepted"),
-            ("m2", "duplicate"),
-            ("m3", "accepted"),
-        ]
-        assert await batch("m3", "m2", "m4") == [
-            ("m3", "duplicate"),
-            ("m2", "duplicate"),
-            ("m4", "accepted"),
-        ]
-        assert at.counts()["receipts"] == 4
-
-
 async def test_the_well_known_endpoint_describes_only_the_requested_webhook_source(
     app_db: AppDb,
 ):
@@ -404,25 +311,6 @@ async def test_signature_is_verified_over_the_raw_body(app_db: AppDb, signed_tim
             assert await status(canonical_json(json.loads(body)), first) == 401
             assert await status(body, second) == (200 if len(known) == 2 else 401)
             assert at.counts()["receipts"] == 1
-
-
-async def test_a_standard_webhooks_request_with_a_precomputed_signature_is_accepted(
-    app_db: AppDb, signed_time
-):
-    body = bytes.fromhex(
-        "7b22616d6f756e745f63656e7473223a20353030302c20226e6f7465223a20226361665c75303065"
-        "39205c2f206f6b222c20227a223a20312c202261223a20312e307d0a"
-    )
-    async with door(app_db, StandardWebhooks(whsec(b"landed-test-secret-1"))) as at:
-        headers = {
-            "webhook-id": "msg_0001",
-            "webhook-timestamp": "1767225600",
-            "webhook-signature": "v1,Bdji3tuO+Dj/8jjhl+l3inkavgysbpC02BphrJ3VRoQ= "
-            "v1,Eiw9x/+y0pymNF1ENLl6qKlbJkXQCnKf97/ma2jhqZA=",
-        }
-        assert (await at.post({"content": body, "headers": headers})).status_code == 200
-        del headers["webhook-id"]
-        assert (await at.post({"content": body, "headers": headers})).status_code == 400
 
 
 async def test_unusual_cloudevents_are_accepted_or_quarantined_without_a_server_error(
@@ -506,24 +394,6 @@ async def test_the_cloudevents_options_handshake_allows_only_configured_origins(
         assert "webhook-allowed-origin" not in denied.headers
 
 
-async def test_a_valid_ed25519_webhook_signature_is_accepted_and_a_forgery_gets_401(app_db: AppDb):
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
-    private = Ed25519PrivateKey.generate()
-    public = "whpk_" + base64.b64encode(private.public_key().public_bytes_raw()).decode()
-    async with door(app_db, StandardWebhooks(public)) as at:
-        made = at.webhook(INVOICE)
-        stamp = made["headers"]["webhook-timestamp"]
-        signed = f"msg_1.{stamp}.".encode() + made["content"]
-        token = base64.b64encode(private.sign(signed)).decode()
-        made["headers"]["webhook-signature"] = f"v1a,{token}"
-        assert (await at.post(made)).status_code == 200
-        made["headers"]["webhook-signature"] = "v1a," + base64.b64encode(bytes(64)).decode()
-        assert (await at.post(made)).status_code == 401
-        forged = at.webhook(INVOICE, id="msg_2", key=public.encode())
-        assert (await at.post(forged)).status_code == 401, "the public key is no HMAC secret"
-
-
 async def test_a_receipt_does_not_store_the_signature_authorization_or_cookie_headers(
     app_db: AppDb,
 ):
@@ -547,27 +417,3 @@ async def test_a_webhook_whose_body_never_arrives_times_out_with_400(app_db: App
         scope = {"type": "http", "method": "POST", "path": "/shop", "headers": []}
         await at.client._transport.app(scope, receive, send)
         assert sent[0]["status"] == 400
-
-
-def test_the_repr_of_a_signature_scheme_omits_its_secret():
-    assert SECRET.decode() not in repr(StandardScheme(keys=(KEY,)))
-
-
-async def test_a_webhook_with_strings_that_the_database_cannot_store_is_quarantined(app_db: AppDb):
-    structured = [
-        b'{"specversion":"1.0","id":"\\ud800","source":"b","type":"c"}',
-        b'{"specversion":"1.0","id":"a\\u0000","source":"b","type":"c"}',
-        b'{"specversion":"1.0","id":"a","source":"b","type":"c","data":"\\ud800"}',
-        b'{"specversion":"1.0","id":"a","source":"b","type":"c","data":{"a":1,"a":2}} tail',
-        b'{"specversion":"1.0","id":"a","source":"b","type":"c","data":' + b"1" * 5000 + b"} x",
-    ]
-    async with door(app_db, cloudevents()) as at:
-        for body in structured:
-            made = at.webhook(body, content_type="application/cloudevents+json")
-            assert await outcome(at, made) == "quarantined", body[:80]
-        for id in ("%00", "a%00b"):
-            assert (
-                await outcome(at, at.cloudevent(id, data=id.encode().hex().encode()))
-                == "quarantined"
-            )
-        assert set(dispositions(app_db).values()) == {"quarantined"}

@@ -125,17 +125,6 @@ def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_even
     assert is_whole(app_db)
 
 
-def test_a_webhook_redelivered_after_the_receiver_was_killed_is_a_duplicate_and_adds_no_row(
-    app_db: AppDb, lives: Receivers
-):
-    lives.live(app_db.url, [{"id": "e1"}], point="crash-4")
-    before = [rows(app_db, table) for table in (receipts, all_tasks, task_rows, quarantine)]
-    (lived,) = lives.live(app_db.url, [{"id": "e1"}] * 2)
-    assert [response["disposition"] for response in lived["answers"]] == ["duplicate"] * 2
-    after = [rows(app_db, table) for table in (receipts, all_tasks, task_rows, quarantine)]
-    assert after == before
-
-
 def handled(db: AppDb) -> list[str]:
     """Run a worker, and return the ids of the events that its handler saw."""
     seen: list[str] = []

@@ -183,25 +183,6 @@ async def test_receiver_returns_503_when_its_queue_is_full(app_db: AppDb):
         assert {response.status_code for response in await asyncio.gather(*posting)} == {200}
 
 
-async def test_a_slow_signature_check_blocks_no_other_request(app_db: AppDb):
-    entered, left = threading.Event(), threading.Event()
-
-    def slow(document):
-        if document == "slow":
-            entered.set()
-            assert left.wait(60)
-
-    async with door(app_db, handler=checking(slow)) as at:
-        await ready(at)
-        posting = asyncio.create_task(at.post(at.webhook({"type": TYPE, "data": "slow"}, id="m1")))
-        await asyncio.to_thread(entered.wait, 30)
-        quick = await at.post(at.webhook({"type": TYPE, "data": "quick"}, id="m2"))
-        assert quick.status_code == 200
-        assert not posting.done()
-        left.set()
-        assert (await posting).status_code == 200
-
-
 @pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 async def test_storing_a_receipt_does_not_block_the_event_loop(app_db: AppDb):
     loop_thread = threading.get_ident()

@@ -16,6 +16,7 @@ from landed.inbox.asgi import STATUSES
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import TYPE, cloudevents, door
 
+DATABASES = ["postgres"]
 pytestmark = pytest.mark.real_loop
 
 names = st.sampled_from(

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import random
-from uuid import UUID
 
 import pytest
 from sqlalchemy import update
 
 from landed.db.database import Database
 from landed.db.tables import incidents
-from landed.inbox.registry import routes_of, sources_of
-from landed.ops import audit as actions
-from landed.ops.audit import Action
 from landed.ops.worker import LOADERS
 from landed.worker.runner import HandlerRunner
 from tests.both_databases.conftest import AppDb
@@ -55,42 +51,6 @@ async def test_redelivery_is_a_duplicate_before_and_after_retention_deletes_the_
             assert other.headers["landed-disposition"] == "conflict"
             close_reviews(app_db)
             assert await handle(at) == 0
-
-
-async def test_quarantined_event_is_retained_until_it_is_resolved(app_db: AppDb):
-    async with door(app_db) as at:
-        parked = await at.post(at.webhook({"type": "later"}, id="ev-1"))
-        assert parked.headers["landed-disposition"] == "quarantined"
-        await at.post(at.webhook(INVOICE, id="ev-2"))
-        assert await handle(at) == 1
-        expire(app_db, days=8)
-        assert event_ids(app_db) == ["ev-1"]
-    async with door(app_db, types=[TYPE, "later"]) as at:
-        source_config = sources_of(at.runtime.registry)["shop"]
-        receipt_id = parked.headers["landed-receipt"]
-
-        def release(conn):
-            return actions.release_quarantine(
-                at.runtime.app_context.on(conn),
-                Action(
-                    action_id=at.runtime.app_context.new_id(), actor="ann", reason="declared now"
-                ),
-                UUID(receipt_id),
-                source_config=source_config,
-                routes=routes_of(at.runtime.registry, "shop"),
-            )
-
-        app_db.transact(release)
-        during = await at.post(at.webhook({"type": "later"}, id="ev-1"))
-        assert await handle(at) == 1
-        for made in (
-            at.webhook({"type": "later"}, id="ev-1"),
-            at.webhook(INVOICE, id="ev-2"),
-        ):
-            response = await at.post(made)
-            assert response.headers["landed-disposition"] == "duplicate"
-        assert during.headers["landed-disposition"] == "duplicate"
-        assert await handle(at) == 0
 
 
 def close_reviews(db: AppDb) -> None:

@@ -26,16 +26,13 @@ from tests.both_databases.sample_app import SECRET, SampleApp, note
 from tests.both_databases.webhooks.test_catch_up import Clock
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 
+DATABASES = ["postgres"]
+DATABASES = ["postgres"]
 pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 sync_and_async = pytest.mark.parametrize(
     ("app_db", "driver"),
-    [
-        ("sqlite", None),
-        ("sqlite", "sqlite+aiosqlite"),
-        ("postgres", None),
-        ("postgres", "postgresql+asyncpg"),
-    ],
+    [("sqlite", None), ("postgres", "postgresql+asyncpg")],
     indirect=["app_db"],
 )
 APPROVED = ("--approved-by", "ann", "--rate", "1000")

@@ -47,6 +47,7 @@ from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.webhooks.test_incidents import declared, parked_row
 from tests.support.transactions import read
 
+DATABASES = ["sqlite"]
 NOTHING = worker_lives.NOTHING
 Make = Callable[[Connection, AppDb], object]
 

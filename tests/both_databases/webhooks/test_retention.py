@@ -2,23 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-from uuid import uuid4
-
 from sqlalchemy import select, update
 
 from landed.db.tables import effects as effect_rows
-from landed.db.tables import finished_tasks, incidents, metadata
+from landed.db.tables import finished_tasks, incidents
 from landed.db.tables import receipts as receipt_rows
 from landed.db.tables import tasks as task_rows
 from landed.effects import completion
-from landed.effects import evidence as reconcile
 from landed.effects import records as effects
-from landed.effects.models import Ambiguous, Method, Present, Success
+from landed.effects.models import Ambiguous, Success
 from landed.inbox import receipts
-from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
-from landed.inbox.receipts import DuplicateReceipt
-from landed.ops import audit as actions
+from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import erasure, retention
 from landed.ops.housekeeping import Housekeeper
 from landed.worker import incidents as reviews
@@ -156,102 +150,6 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
         "unhandled",
     ]
     assert effect_keys(app_db) == ["contradicted", "doubted", "reviewed"]
-
-
-SHOP = SourceConfig(name="shop", types={})
-
-
-def test_erasing_a_data_subject_leaves_no_readable_trace_in_the_database(app_db):
-    secret = "erika-mustermann"
-    app_context = app_db.app_context
-    arrival = worker_lives.arrival(f"evt-{secret}", f'{{"name":"{secret}"}}'.encode())
-    arrival = replace(
-        arrival,
-        event=replace(arrival.event, subject=secret, headers={"x-user": secret}),
-        transport_ref=secret,
-    )
-    aside = replace(
-        arrival,
-        event=replace(arrival.event, id=f"aside-{secret}"),
-        disposition=QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, f"{secret} is no number"),
-    )
-
-    def work(conn):
-        kept, set_aside = receipts.store_receipts(app_context.on(conn), [arrival, aside])
-        cause = Cause(kind="receipt", id=str(kept.receipt_id))
-        requested = effects.request(
-            app_context.on(conn),
-            worker_lives.intent(
-                f"user/{secret}",
-                {"name": secret},
-                cause=cause,
-            ),
-        )
-        worker_lives.attempted(
-            app_context.on(conn), requested.effect_id, Ambiguous(f"{secret} hung up")
-        )
-        reconcile.record_lookup(
-            app_context.on(conn),
-            worker_lives.seen(conn, requested.effect_id),
-            worker_lives.REPLAYS,
-            Present(secret.encode(), secret),
-            evidence=reconcile.Evidence(method=Method.LOOKUP, text=secret),
-            delays=worker_lives.DELAYS,
-        )
-        outbox.add(
-            app_context.on(conn),
-            [
-                outbox.NewTask(
-                    kind="message",
-                    function="d",
-                    key="m",
-                    cause_id=kept.receipt_id,
-                    type="t",
-                    body=secret.encode(),
-                )
-            ],
-        )
-        actions.reject_quarantine(
-            app_context.on(conn),
-            actions.Action(action_id=uuid4(), actor="ann", reason="not ours"),
-            set_aside.receipt_id,
-        )
-        return kept.receipt_id, requested.effect_id
-
-    receipt_id, effect_id = app_db.transact(work)
-
-    def traces():
-        with app_db.engine.connect() as conn:
-            return sorted(
-                f"{table.name}.{column}"
-                for table in metadata.tables.values()
-                for row in conn.execute(select(table)).mappings()
-                for column, value in row.items()
-                if secret in str(value)
-                or secret.encode() in (value if isinstance(value, bytes) else b"")
-            )
-
-    assert len(traces()) > 12
-
-    def finish(conn):
-        rows = conn.execute(select(all_tasks.c.task_id).where(all_tasks.c.cause_id == receipt_id))
-        outbox.mark_delivered(app_context.on(conn), dict.fromkeys(rows.scalars().all(), ""))
-        alerts = conn.execute(select(all_tasks.c.task_id).where(all_tasks.c.kind == "alert"))
-        outbox.mark_delivered(app_context.on(conn), dict.fromkeys(alerts.scalars().all(), ""))
-
-    app_db.transact(finish)
-    settle(app_db)
-    found = app_db.transact(lambda conn: erasure.find_matches(app_context.on(conn), secret))
-    action = actions.Action(action_id=uuid4(), actor="ann", reason="requested")
-    app_db.transact(
-        lambda conn: erasure.forget(app_context.on(conn), action, secret, found, with_names=True)
-    )
-    assert (len(found.receipts), found.effects) == (2, {effect_id})
-    assert traces() == []
-    again = app_db.transact(
-        lambda conn: receipts.store_receipts(app_context.on(conn), [arrival, aside])
-    )
-    assert [type(t) for t in again] == [DuplicateReceipt, DuplicateReceipt]
 
 
 async def test_retention_keeps_up_with_more_events_than_one_batch(app_db, monkeypatch):

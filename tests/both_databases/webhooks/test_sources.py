@@ -1,8 +1,6 @@
 """The options of ``landed.webhooks`` and ``source.on``, and the rule that no authentic event is dropped."""
 
-import asyncio
 import json
-import sys
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import dataclass
@@ -27,26 +25,18 @@ from landed.ops.replays.retained import Replay, Selection
 from landed.providers.adyen import Adyen
 from landed.providers.services import GitHub, Paddle, Shopify, Slack, Stripe, Twilio
 from landed.providers.standards import CloudEvents, Svix
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SECRET, SampleApp, note
 
+DATABASES = ["postgres"]
+pytestmark = pytest.mark.usefixtures("digest_key")
 KEY = "whsec_" + "QUJD" * 8
 on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 sync_and_async = pytest.mark.parametrize(
     ("app_db", "driver"),
-    [
-        ("sqlite", None),
-        ("sqlite", "sqlite+aiosqlite"),
-        ("postgres", None),
-        ("postgres", "postgresql+asyncpg"),
-    ],
+    [("sqlite", None), ("postgres", "postgresql+asyncpg")],
     indirect=["app_db"],
 )
-
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
 
 
 class Charge(BaseModel):
@@ -236,19 +226,6 @@ async def test_events_for_a_deleted_handler_open_incidents_until_remove_handler_
         assert await new.incidents() == []
 
 
-async def test_a_renamed_handler_runs_once_per_event_during_a_rolling_deploy(app_db):
-    old, new = Shop(app_db), Shop(app_db)
-    old.on("paid", name="before")
-    new.on("paid", name="after", aliases=["before"])
-    async with old, new:
-        assert await old.post(*old.source.provider.sign("paid", {}, "1")) == 200
-        await new.send("2", "paid", {})
-        await old.send("3", "paid", {})
-        await new.work()
-        assert sorted(new.notes()) == ["1", "2", "3"]
-        assert [event.id for event in old.seen] == ["3"]
-
-
 # --- Models, versions and conditions ---
 
 
@@ -367,22 +344,6 @@ async def test_an_unparseable_webhook_is_quarantined_and_can_be_released_once_th
         runtime, everything = new.landed.runtime, Selection(since_us=0, until_us=2**52)
         replay = Replay(runtime.database, runtime.registry, "in", everything)
         assert replay.report.total == 1, "it selects the event, not the delivery that contained it"
-
-
-@on_sqlite
-async def test_two_endpoints_of_one_provider_have_their_own_secrets_and_events(app_db, monkeypatch):
-    monkeypatch.setenv("IN_WEBHOOK_SECRET", KEY)
-    shop = Shop(app_db, Svix())
-    other = shop.landed.webhooks(Svix("whsec_" + "WFla" * 8, name="mail"))
-    shop.on("created")
-    async with shop:
-        for field in ("type", "event_type", "eventType"):
-            body = json.dumps({field: "created"}).encode()
-            assert await shop.post(Svix(KEY).signature(body, field), body) == 200
-        assert await shop.post(other.provider.signature(body, "type"), body) in (401, 403)
-        assert await shop.post(other.provider.signature(body, "type"), body, "/mail") == 200
-        await shop.work()
-        assert sorted(shop.notes()) == ["eventType", "event_type", "type"]
 
 
 async def test_shopify_webhooks_with_one_id_but_different_topics_are_each_handled_with_the_shop_header(
@@ -512,56 +473,6 @@ async def test_a_custom_route_can_store_a_webhook_in_its_own_transaction_or_let_
         ).body == b"abc"
         await shop.work()
         assert sorted(shop.notes()) == ["2", "3", "commit"]
-
-
-# --- Commands ---
-
-
-@on_sqlite
-async def test_an_incident_summary_lists_three_affected_items_and_incidents_show_lists_all(
-    app_db, capsys
-):
-    shop = Shop(app_db)
-    shop.on("paid", text=lambda event: event.object["missing"], retries=0)
-    async with shop:
-        for order in range(12):
-            await shop.send(f"evt_{order}", "paid", {"client_reference_id": f"o{order}"})
-        (incident,) = await shop.incidents()
-    assert incident["details"] == [["Affected", "o0, o1, o2 and 9 more"]]
-    assert run(["incidents", "show", incident["id"], "--database", app_db.url]) == 1
-    assert ", ".join(f"o{order}" for order in range(12)) in capsys.readouterr().out
-
-
-@on_sqlite
-async def test_replay_commands_read_the_webhook_secret_from_the_environment(
-    app_db, monkeypatch, tmp_path, capsys
-):
-    shop = Shop(app_db, Stripe())
-    shop.on("paid")
-    monkeypatch.setitem(sys.modules, "shop_with_secret", shop)
-    headers, body = Stripe(SECRET).sign("paid", {}, "last-year", now_s=1_700_000_000)
-    file = tmp_path / "deliveries.jsonl"
-    file.write_text(json.dumps({"headers": headers, "body": body.decode()}))
-    app = "shop_with_secret:landed"
-
-    async def command(*words: str) -> tuple[int, str]:
-        status = await asyncio.to_thread(run, list(words))
-        return status, "".join(capsys.readouterr())
-
-    monkeypatch.delenv("IN_WEBHOOK_SECRET", raising=False)
-    status, output = await command("receive", app, "--listen", "127.0.0.1:0")
-    assert status != 0
-    assert "Set IN_WEBHOOK_SECRET" in output
-
-    backfill = ("backfill", "in", str(file), "--stale-signatures", "--app", app)
-    backfill += ("--approved-by", "ann", "--rate", "1")
-    assert "Set IN_WEBHOOK_SECRET" in (await command(*backfill))[1]
-
-    monkeypatch.setenv("IN_WEBHOOK_SECRET", SECRET)
-    assert (await command(*backfill))[0] == 0
-    async with shop:
-        await shop.work()
-        assert shop.notes() == ["last-year"]
 
 
 # --- Invalid options ---

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import sqlite3
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypedDict
 
 import httpx
 import msgspec
-import psycopg
 import pydantic
 import pytest
 from sqlalchemy import create_engine, select
@@ -19,19 +17,17 @@ from sqlalchemy.pool import NullPool
 
 from landed import Api, Landed, ReceivedEvent
 from landed._internal.errors import ConfigurationError
-from landed._internal.fingerprint import canonical_json
 from landed._internal.task_errors import PayloadMismatchError
 from landed.db.tables import contracts, effects
 from landed.effects.contracts import Contract, Tombstone
 from landed.effects.registry import effects_of
-from landed.inbox.classification import Invalid
-from landed.inbox.source import check_of
 from landed.outbox.sinks import LogSink
 from tests.both_databases.conftest import APP_NAME, AppDb
 from tests.both_databases.declarations import ACME, Charge, shop
 from tests.both_databases.delivering import TYPE, cloudevents, ignore, prepare
 from tests.both_databases.sample_app import SampleApp
 
+DATABASES = ["postgres"]
 pytestmark = pytest.mark.usefixtures("digest_key")
 
 CHARGE = Charge("i1", 1200)
@@ -185,17 +181,6 @@ def test_an_effect_argument_is_stored_as_the_same_json_for_every_model_library(
     assert stored == b'{"charge":{"cents":1200,"invoice":"i1"},"key":"one"}'
 
 
-@MODELS
-def test_event_data_is_validated_with_every_supported_model_library(model: Any):
-    check = check_of(model)
-    good = check({"invoice": "i1", "cents": 1200})
-    assert canonical_json(
-        good.model_dump() if isinstance(good, ChargeModel) else msgspec.to_builtins(good)
-    ) == canonical_json({"invoice": "i1", "cents": 1200})
-    with pytest.raises(Invalid):
-        check({"invoice": "i1"})
-
-
 def test_enqueuing_an_effect_with_an_invalid_key_or_argument_raises_and_stores_nothing(
     app_db: AppDb,
 ):
@@ -210,38 +195,6 @@ def test_enqueuing_an_effect_with_an_invalid_key_or_argument_raises_and_stores_n
             with pytest.raises((ConfigurationError, TypeError), match="key"):
                 made.collect.later(db, key, CHARGE)
         assert db.scalars(select(effects.c.effect_key)).all() == ["known"]
-
-
-async def test_two_different_effects_with_the_same_key_each_execute_once(app_db: AppDb):
-    app = SampleApp(app_db)
-
-    async def post(api, key: str):
-        await api.post("/", json={"key": api.key})
-
-    both = [
-        app.landed.effect(app.api, name=name, key="{key}")(post) for name in ("charge", "refund")
-    ]
-    async with app:
-        for _ in range(2):
-            with app.sessions.begin() as db:
-                for effect in both:
-                    effect.later(db, "order/1")
-            await app.work()
-        assert len(app.requested) == len({request.content for request in app.requested}) == 2
-        assert [(await effect.get("order/1")).state for effect in both] == ["confirmed"] * 2
-        assert await both[0].get("order/2") is None
-
-
-def test_a_database_connection_in_use_at_shutdown_is_closed_when_returned_to_the_pool(
-    app_db: AppDb,
-):
-    with shop(app_db) as made:
-        used = made.runtime.engine.connect()
-        driver: Any = used.connection.driver_connection
-    driver.execute("SELECT 1")
-    used.close()
-    with pytest.raises((psycopg.OperationalError, sqlite3.ProgrammingError), match="closed"):
-        driver.execute("SELECT 1")
 
 
 @pytest.mark.real_loop

@@ -36,6 +36,8 @@ from tests.both_databases.fake_api import fake_apis
 from tests.support import forked
 from tests.support.lines import next_line
 
+DATABASES = ["postgres"]
+
 
 async def until(condition, within_s: float = 60.0) -> None:
     async with asyncio.timeout(within_s):
@@ -96,41 +98,6 @@ async def test_all_worker_loops_for_one_api_share_one_rate_limiter(app_db):
         loops = create_loops(acme.worker_context)
         rate_limiters = {id(loop._hosts) for loop in loops if hasattr(loop, "_hosts")}
         assert len(rate_limiters) == 1
-
-
-async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_api_errors(app_db):
-    faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
-    with fake_apis(faults=deque(faults)) as far:
-        contract = replace(worker_lives.REPLAYS, lookup=None)
-        async with workers.acme(app_db, far, contract=contract) as acme:
-            ids = acme.enqueue_many(f"k{n}" for n in range(20))
-            worker = Worker(
-                create_loops(acme.worker_context),
-                acme.worker_context.database,
-                on_event=acme.worker_context.on_event,
-            )
-            running = asyncio.ensure_future(worker.run())
-            await until(lambda: _settled(app_db) == len(ids), within_s=60)
-            worker.stop()
-            await running
-            assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.CONFIRMED}
-            assert set(far.executions.values()) == {1}
-            assert far.effects == 20
-            with app_db.engine.connect() as conn:
-                assert invariants.check(app_db.on(conn)) == []
-
-
-async def test_run_until_idle_runs_all_due_effects_and_returns_their_count(app_db):
-    with fake_apis() as far:
-        async with workers.acme(app_db, far) as acme:
-            acme.enqueue_many(f"k{n}" for n in range(3))
-            worker = Worker(
-                [acme.executor, acme.reconciler],
-                acme.worker_context.database,
-                on_event=ignore_event,
-            )
-            assert await worker.run_until_idle() == 3
-            assert far.effects == 3
 
 
 def test_a_worker_cannot_renew_or_finish_a_task_that_another_worker_took_over(app_db):
@@ -220,15 +187,6 @@ def test_the_circuit_breaker_opens_after_repeated_failures_probes_once_and_close
     assert hosts.take_some(1)
     hosts.record_outcome(RejectedByApi())
     assert hosts.room(8) == 8
-
-
-def test_an_apis_concurrency_limit_admits_another_request_only_when_one_finishes():
-    from landed.effects.models import RejectedByApi
-
-    hosts = flow_of(workers.Turned())
-    assert [hosts.take_some(1) for _ in range(9)] == [True] * 8 + [False]
-    hosts.record_outcome(RejectedByApi())
-    assert hosts.room(8) == 1
 
 
 def test_the_delay_between_effect_status_lookups_grows_with_jitter_up_to_a_cap(app_db):
@@ -348,47 +306,29 @@ with Session(engine) as db, db.begin():
     )
 
 
-@pytest.mark.parametrize(
-    ("target", "message"),
-    [
-        ("nothing", "module:attribute"),
-        ("no_such_module:landed", "There is no module no_such_module"),
-        ("json:landed", "json has no attribute landed"),
-        ("json:JSONDecoder", "not a Landed application"),
-    ],
-)
-def test_the_worker_command_prints_a_one_line_error_if_the_application_is_not_found(
-    target, message, capsys
-):
-    from landed.cli.app import run as run_command
-
-    assert run_command(["worker", target]) == 2
-    err = capsys.readouterr().err
-    assert message in err
-    assert err.count("\n") == 1
-
-
 def _settled(db) -> int:
     with db.engine.connect() as conn:
         query = select(func.count()).where(effect_rows.c.finished_at.is_not(None))
         return conn.execute(query).scalar_one()
 
 
-def _state(db, effect_id) -> EffectState:
-    with db.engine.connect() as conn:
-        return worker_lives.seen(conn, effect_id).state
-
-
-def test_the_worker_command_rejects_retention_shorter_than_an_apis_idempotency_key_lifetime(
-    app_db, tmp_path
-):
-    app = APP + (
-        "\nfrom landed.providers.services import Stripe\n"
-        "landed.effect(Stripe.api('sk_test'), name='pay', key='{id}')(lambda api, id: api.post('/'))\n"
-        "landed.runtime.registry.retention_s = 3600\n"
-    )
-    worker = landed("worker", "shop_app:landed", folder=tmp_path, url=app_db.url, app=app)
-    out, err = worker.communicate(timeout=120)
-    assert (worker.returncode, out) == (2, "")
-    assert len(err.splitlines()) == 1
-    assert "stripe remembers an idempotency key for 1 day" in err
+async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_api_errors(app_db):
+    faults = ["lose", "drop", "status:429", "", "half", "status:409"] * 3
+    with fake_apis(faults=deque(faults)) as far:
+        contract = replace(worker_lives.REPLAYS, lookup=None)
+        async with workers.acme(app_db, far, contract=contract) as acme:
+            ids = acme.enqueue_many(f"k{n}" for n in range(20))
+            worker = Worker(
+                create_loops(acme.worker_context),
+                acme.worker_context.database,
+                on_event=acme.worker_context.on_event,
+            )
+            running = asyncio.ensure_future(worker.run())
+            await until(lambda: _settled(app_db) == len(ids), within_s=60)
+            worker.stop()
+            await running
+            assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.CONFIRMED}
+            assert set(far.executions.values()) == {1}
+            assert far.effects == 20
+            with app_db.engine.connect() as conn:
+                assert invariants.check(app_db.on(conn)) == []

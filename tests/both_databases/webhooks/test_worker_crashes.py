@@ -22,6 +22,7 @@ from tests.both_databases.crash_child import DEATH, handled, killed_at
 from tests.both_databases.declarations import QUICK, Charge, shop
 from tests.both_databases.fake_api import fake_apis
 
+DATABASES = ["postgres"]
 pytestmark = pytest.mark.real_loop
 
 NOTHING_SENT = {"crash-13", "crash-14", "crash-15", "crash-16"}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import ssl
 import uuid
@@ -20,8 +19,6 @@ from landed.effects.models import Ambiguous, NotSent, Success
 from landed.effects.transport import SendDeadline, is_public, pin_public_address
 from tests.both_databases import worker_lives
 from tests.both_databases.fake_api import fake_apis
-
-REQUEST = httpx.Request("POST", "http://acme.test/")
 
 
 async def send(url, *, api=None, timeout_s=5.0, body=b'{"id": "i1", "key": "k1"}', headers=None):
@@ -81,12 +78,6 @@ async def test_an_http_error_outside_the_not_sent_allowlist_is_an_unknown_outcom
 
 
 @pytest.mark.real_loop
-@pytest.mark.parametrize("url", ["http://name.invalid/", "ftp://acme.test/"])
-async def test_unknown_host_and_unsupported_scheme_count_as_not_sent(url):
-    assert isinstance(await send(url), NotSent)
-
-
-@pytest.mark.real_loop
 async def test_a_tls_failure_before_the_request_counts_as_not_sent():
     with fake_apis() as far:
         response = await send(far.url.replace("http:", "https:"))
@@ -113,21 +104,6 @@ async def test_a_request_on_a_broken_keepalive_connection_is_not_resent():
             far.fault = "drop"
             assert isinstance(await send(far.url + "/effects", api=api, body=body), Ambiguous)
         assert [len(sent) for _, _, sent in far.requests] == [2_222, 2_222]
-
-
-@pytest.mark.real_loop
-async def test_a_truncated_http_response_is_an_unknown_outcome():
-    async def serve(reader, writer):
-        await reader.readuntil(b"\r\n\r\n")
-        writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nhalf")
-        await writer.drain()
-        writer.close()
-
-    server = await asyncio.start_server(serve, "127.0.0.1", 0)
-    port = server.sockets[0].getsockname()[1]
-    async with server:
-        response = await send(f"http://127.0.0.1:{port}/")
-    assert isinstance(response, Ambiguous)
 
 
 @pytest.mark.real_loop

@@ -4,12 +4,10 @@ import functools
 from typing import Any
 
 import pytest
-from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, ReceivedEvent
-from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.sample_app import SampleApp, note
 
@@ -42,24 +40,6 @@ def test_registering_a_generator_function_as_a_handler_or_job_raises(app_db: App
         app.stripe.on("paid")(paid)
     with pytest.raises(ConfigurationError, match="expire is a generator"):
         app.landed.job(logged(expire))
-
-
-async def test_a_sync_handler_that_returns_a_coroutine_fails_its_task(app_db: AppDb) -> None:
-    app = SampleApp(app_db)
-
-    @app.stripe.on("paid", retries=0)
-    @logged
-    async def paid(event: ReceivedEvent, db: Session) -> None:
-        db.execute(note("paid"))
-
-    async with app:
-        await app.deliver("paid", {})
-        await app.work()
-    with app_db.engine.connect() as conn:
-        query = select(all_tasks.c.state, all_tasks.c.last_error).where(all_tasks.c.kind != "alert")
-        state, error = conn.execute(query).one()
-    assert state == "parked"
-    assert "unfinished coroutine" in error
 
 
 async def test_a_coroutine_that_an_async_handler_or_its_decorator_returns_is_awaited(

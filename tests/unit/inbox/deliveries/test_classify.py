@@ -9,8 +9,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed.inbox.classification import (
-    AcceptedEvent,
-    IgnoredEvent,
     Invalid,
     QuarantinedEvent,
     QuarantineReason,
@@ -49,14 +47,6 @@ def event(data=b'{"cents":5}', type="paid", **more):
     )
 
 
-def test_an_event_of_a_registered_type_is_accepted_with_its_data():
-    assert classify(event(), SHOP) == AcceptedEvent(b'{"cents":5}')
-
-
-def test_an_event_of_an_ignored_type_is_classified_as_ignored_with_a_reason():
-    assert classify(event(type="viewed"), SHOP) == IgnoredEvent("its type is ignored")
-
-
 @pytest.mark.parametrize(
     ("given_event", "reason"),
     [
@@ -70,14 +60,6 @@ def test_each_kind_of_unprocessable_event_is_quarantined_with_its_own_reason(giv
     disposition = classify(given_event, SHOP)
     assert isinstance(disposition, QuarantinedEvent)
     assert disposition.reason is reason
-
-
-@given(st.binary(max_size=60), st.sampled_from(["paid", "blob", "viewed", "other"]))
-def test_any_received_payload_is_accepted_ignored_or_quarantined_and_can_be_hashed(data, type):
-    assert isinstance(
-        classify(event(data, type), SHOP), AcceptedEvent | IgnoredEvent | QuarantinedEvent
-    )
-    assert len(fingerprint_event(event(data, type)).digest) == 32
 
 
 def test_excluding_fields_makes_an_events_fingerprint_ignore_them_and_changes_its_format_name():

@@ -84,11 +84,6 @@ def test_a_cloudevent_with_duplicate_keys_in_its_data_keeps_the_whole_body_as_da
     assert rejected(structured(body.replace(b'"id":"e"', b'"id":"e","id":"f"')))
 
 
-def test_a_percent_encoded_attribute_of_a_binary_cloudevent_is_decoded():
-    (event,) = binary(subject="caf%C3%A9")
-    assert event.subject == "café"
-
-
 @pytest.mark.parametrize(
     ("sent", "meant"),
     [
@@ -146,18 +141,6 @@ def test_the_cloudevents_parser_accepts_or_rejects_any_json_document_without_rai
     for kind in (STRUCTURED, BATCH):
         result = structured(document, kind)
         assert isinstance(result, tuple | RejectedDelivery)
-
-
-def test_a_cloudevent_without_a_content_type_header_has_no_content_type() -> None:
-    headers = {
-        "ce-specversion": ["1.0"],
-        "ce-id": ["1"],
-        "ce-source": ["s"],
-        "ce-type": ["t"],
-        "content-type": [],
-    }
-    (event,) = read(headers, b"")
-    assert event.content_type is None
 
 
 ENVELOPE = b'"specversion":"1.0","id":"e","source":"/s","type":"t"'

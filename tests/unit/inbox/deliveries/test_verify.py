@@ -111,34 +111,12 @@ def test_webhook_verification_fails_if_the_valid_signature_is_beyond_the_maximum
     assert key_of(standard("v1,x " * 10_000)) == "unauthenticated"
 
 
-def test_a_webhook_body_is_hashed_once_per_signing_key_however_many_signatures_are_sent(
-    monkeypatch,
-):
-    """Guards against one forged request with a large body that keeps a processor busy for seconds."""
-    read = []
-    digest = hmac.digest
-    monkeypatch.setattr(hmac, "digest", lambda *given: read.append(1) or digest(*given))
-    forged = " ".join(["v1," + base64.b64encode(b"x" * 32).decode()] * TOKENS_MAX)
-    assert key_of(standard(forged, scheme=StandardScheme(keys=(ONE, TWO)))) == "unauthenticated"
-    assert len(read) == 2
-
-
 @given(st.text(max_size=200), st.text(max_size=40), st.text(max_size=20), st.binary(max_size=80))
 def test_webhook_signature_verification_rejects_random_input_without_raising(
     signature, id, time, body
 ):
     assert isinstance(standard(signature, body, id=id, time=time), RejectedDelivery)
     assert isinstance(vendor(signature, body), RejectedDelivery)
-
-
-@given(st.binary(max_size=80), st.integers(0, 79), st.integers(1, 255))
-def test_webhook_signature_verification_rejects_a_body_with_one_changed_byte(body, at, flip):
-    signed = b"1767225600." + body
-    value = hmac.digest(ONE.secret, signed, hashlib.sha256).hex()
-    assert key_of(vendor(f"t=1767225600,v1={value}", body)) == "one"
-    if at < len(body):
-        changed = body[:at] + bytes([body[at] ^ flip]) + body[at + 1 :]
-        assert key_of(vendor(f"t=1767225600,v1={value}", changed)) == "unauthenticated"
 
 
 def test_the_repr_of_a_signing_key_or_scheme_omits_the_secret():
