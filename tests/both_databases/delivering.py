@@ -29,7 +29,6 @@ from landed.providers import CloudEvents, StandardWebhooks
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 
 SECRET = b"a secret of the shop's own"
-KEY = SigningKey(id="k1", secret=SECRET)
 NEXT_KEY = SigningKey(id="k2", secret=b"the secret that comes after it")
 TYPE = "invoice.finalized"
 

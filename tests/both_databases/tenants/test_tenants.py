@@ -25,9 +25,11 @@ from landed.cli.app import run
 from landed.db import tables
 from landed.effects import Contract, Fence
 from landed.flask import init_app
+from landed.inbox import Message, MessageBatch
 from landed.ops.audit import Action
 from landed.ops.replays.dry_run import DryRun
 from landed.ops.replays.retained import replay_event
+from landed.outbox import Delivered
 from landed.providers import Stripe
 from landed.testing import harness, settle
 from landed.worker.tasks import all_tasks
@@ -471,3 +473,34 @@ async def test_flask_routes_jobs_and_effects_run_under_the_tenant_stored_in_flas
         db.engine.dispose()
     assert stored_notes(empty_postgres) == {(t, w): 1 for t in PAIR for w in ("placed", "shipped")}
     assert sorted(called) == [(kind, tenant) for kind in ("async", "sync") for tenant in PAIR]
+
+
+@pytest.mark.slow
+@on_sqlite
+async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
+    messages, is_handled = asyncio.Queue[Message](), asyncio.Event()
+
+    class Broker:
+        async def send(self, message: Any) -> Delivered:
+            messages.put_nowait(Message(message.cloudevent()))
+            return Delivered()
+
+        async def read(self, _group: str) -> AsyncIterator[MessageBatch]:
+            while True:
+                yield MessageBatch([await messages.get()])
+
+    topic, loop = app.landed.outbox("out", Broker()), asyncio.get_running_loop()
+    inbox = app.landed.inbox("orders", Broker(), tenant=lambda event: event.headers["ce-tenant"])
+
+    @inbox.on("placed")
+    def placed(event: Any, db: Session) -> None:
+        app.ran.append((app.tenant.get(), event.data))
+        if len(app.ran) == len(PAIR):
+            loop.call_soon_threadsafe(is_handled.set)
+
+    async with app.landed.lifespan():
+        for tenant in PAIR:
+            with app.sessions.begin() as db, app.landed.for_tenant(tenant):
+                topic.publish(db, "placed", {"by": tenant}, key=7)
+        await asyncio.wait_for(is_handled.wait(), 60)
+    assert sorted(app.ran) == [(tenant, {"by": tenant}) for tenant in PAIR]

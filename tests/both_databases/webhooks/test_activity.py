@@ -463,3 +463,36 @@ async def test_the_activity_api_rejects_unauthenticated_cross_origin_and_malform
         assert infinite.status_code == 400
         assert (await shop.page.get(f"/api/activity/{uuid4()}")).status_code == 404
         assert (await shop.states(), shop.audited()) == (STATES, [])
+
+
+async def test_a_handler_of_several_types_has_one_name_on_every_page(app_db: AppDb) -> None:
+    shop = Shop(app_db)
+
+    @shop.stripe.on("order.lost", "order.stolen", retries=0)
+    def missing(event: ReceivedEvent[Any], db: Session) -> None:
+        raise ValueError(event.type)
+
+    async def get(path: str) -> Any:
+        return (await shop.page.get(f"/api/{path}")).json()
+
+    async with shop, shop.page:
+        await shop.deliver("order.lost", {}, "evt_1")
+        await shop.deliver("order.stolen", {}, "evt_2")
+        pause = {"kind": "source", "name": "stripe", "reason": "a deploy"}
+        await shop.page.post("/api/pauses", json={"action": "pause", **pause})
+        assert (await get("incidents"))["incidents"][0]["details"] == [["Waiting", "2 tasks"]]
+        workers = await get("workers")
+        assert [(one["function"], one["due"]) for one in workers["queues"]] == [
+            ("stripe.missing", 2)
+        ]
+        assert "stripe.missing" in [one["name"] for one in workers["pausable"]]
+        await shop.page.post("/api/pauses", json={"action": "resume", **pause})
+        await shop.work()
+        assert {one["function"] for one in (await get("incidents"))["incidents"]} == {
+            "stripe.missing"
+        }
+        shop.landed.runtime.counters.close()  # stores the counts
+        page = await get("activity?function=stripe.missing")
+        assert page["functions"] == [{"kind": "event", "name": "stripe.missing"}]
+        assert [one["function"] for one in page["items"]] == ["stripe.missing"] * 2
+        assert sum(step.get("failed", 0) for step in page["chart"]["steps"]) == 2
