@@ -18,7 +18,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-slow test-deployment test-brokers test-debian-postgres dist test-dist test-versions long explore conform check bench clean pins
+.PHONY: help setup demo test test-slow test-deployment test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
@@ -49,7 +49,7 @@ demo: $(VENV)/.runs ## Run the main job and print its URL (no services needed)
 	@echo "Starting the demo. Stop it with Ctrl-C."
 	@$(BIN)/python -m demo
 
-test: setup ## The checks and the main test suite, in under ten minutes
+test: setup ## The checks and the main test suite, in under five minutes
 	@# Compiles the tests beside the checks, once: else each worker does so, at the same time.
 	@$(BIN)/python -m pytest --collect-only -qq > /dev/null 2>&1 & $(MAKE) --no-print-directory check; \
 	checked=$$?; wait; exit $$checked
@@ -87,8 +87,11 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 	$(BIN)/python -m tests.support.brokers
 	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q tests/smoke/check_dist.py $(ARGS)
 
-test-versions: $(VENV)/.releases ## Test Python 3.11 and 3.14 with the lowest and newest dependencies; options: ARGS=--help
+test-versions: $(VENV)/.releases ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
+
+test-release: test-deployment test-debian-postgres ## What CI leaves out: a deployment, a second PostgreSQL, two more version environments
+	$(MAKE) --no-print-directory test-versions ARGS="--only 3.11-newest --only 3.14-lowest"
 
 long: setup ## The same promises at large counts: seeds, kills, rows
 	LANDED_TEST_AFRESH=1 $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal -q --timeout 3600 -o faulthandler_timeout=3500

@@ -134,7 +134,7 @@ SLOW = (
     "tests/simulation/",
     "tests/small_worlds/",
 )
-"""The expensive suites. CI runs them after ``make test``, which must fit in ten minutes."""
+"""The expensive suites. CI runs them after ``make test``, which must fit in five minutes."""
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -1,6 +1,6 @@
 """Run a selection of the tests on the oldest and newest supported Python and dependencies.
 
-Each of the four environments is created with uv in .venv/versions. "Newest" is what the package index
+Each environment is created with uv in .venv/versions. "Newest" is what the package index
 offers today, whatever constraints.txt pins. Deprecation warnings are errors, in subprocesses too.
 """
 
@@ -23,6 +23,7 @@ ROOT = Path(__file__).parents[1]
 HOME = Path(sys.prefix) / "versions"
 PYTHONS = ("3.11", "3.14")
 ENVIRONMENTS = [f"{python}-{which}" for python in PYTHONS for which in ("lowest", "newest")]
+DEFAULT_ENVIRONMENTS = ["3.11-lowest", "3.14-newest"]
 
 _BOTH = "tests/both_databases"
 TESTS = [
@@ -183,9 +184,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, epilog="Other arguments go to pytest. Paths replace the selection."
     )
-    parser.add_argument("--only", action="append", choices=ENVIRONMENTS, help="may be repeated")
+    help_text = f"may be repeated; the default is {' and '.join(DEFAULT_ENVIRONMENTS)}"
+    parser.add_argument("--only", action="append", choices=ENVIRONMENTS, help=help_text)
     options, arguments = parser.parse_known_args()
-    names = options.only or ENVIRONMENTS
+    names = options.only or DEFAULT_ENVIRONMENTS
     started = time.monotonic()
     for name in names:
         create_environment(name)

@@ -26,7 +26,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, docs, test-slow, test-deployment, test-dist, test-versions, test-brokers, test-debian-postgres]
+        target: [test, docs, test-slow, test-dist, test-versions, test-brokers]
     steps:
       - uses: actions/checkout@v5
         with:

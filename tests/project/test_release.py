@@ -30,8 +30,14 @@ def test_the_github_workflow_passes_actionlint():
 def test_the_github_workflow_runs_the_same_make_targets_as_the_ci_script():
     called = re.findall(r"^make (\S+)$", (ROOT / ".ci/run").read_text(), re.MULTILINE)
     assert f"target: [{', '.join(called)}]" in WORKFLOW.read_text()
-    targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
-    assert {name for name in targets if name.startswith("test")} <= {*called} <= {*targets}
+
+
+def test_each_test_target_runs_in_ci_or_before_a_release():
+    makefile = (ROOT / "Makefile").read_text()
+    called = re.findall(r"^make (test\S*)$", (ROOT / ".ci/run").read_text(), re.MULTILINE)
+    (release,) = re.findall(r"^test-release:(.*) ##", makefile, re.MULTILINE)
+    targets = re.findall(r"^(test[\w-]*):", makefile, re.MULTILINE)
+    assert set(targets) == {*called, *release.split(), "test-release"}
 
 
 def test_each_install_hint_names_a_package_that_its_optional_extra_installs():
