@@ -41,7 +41,7 @@ from tests.unit.log.server.peer import CLIENT, dial, event, key, write
 
 PROVIDERS = {
     kind.__name__: kind
-    for kind in map(vars(providers).get, providers.__all__)
+    for kind in (getattr(providers, name) for name in providers.__all__)
     if isinstance(kind, type) and issubclass(kind, Provider) and hasattr(kind, "name")
 }
 ids = map(str, count())

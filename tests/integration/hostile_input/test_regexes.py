@@ -26,7 +26,7 @@ IMPORTED = {"re": re, "STATEMENT_START": STATEMENT_START}
 BUILT_AT_RUN_TIME = {
     "_internal/config.py": lambda: connection_fix(""),
     "cli/app.py": lambda: Context().run(lambda: (PROGRAM.set("manage.py"), adapt_hints(""))),
-    "flask/keys.py": lambda: [build_field_pattern(kind) for kind in FORM_TYPES],
+    "frameworks/flask/keys.py": lambda: [build_field_pattern(kind) for kind in FORM_TYPES],
     "providers/nats.py": lambda: create_reader("orders", None, "nats://127.0.0.1/a.*.*.>"),
 }
 """For each module that builds a pattern from variables, a call that builds an example."""
