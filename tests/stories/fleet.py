@@ -221,9 +221,6 @@ class Replica:
     def owner_queries(self) -> list[object]:
         return [fields["owner"] for name, fields in self.facts if name == "loop.owner_checked"]
 
-    def reads_of_owner(self) -> int:
-        return sum(read.filters.min_client_seq is not None for read in self.log.reads)
-
 
 class Fleet:
     """Replicas over one log."""

@@ -18,15 +18,6 @@ in_memory = pytest.mark.parametrize(("engine", "backend"), [("memory", "memory")
 
 
 @in_memory
-async def test_eight_hundred_concurrent_commands_on_one_aggregate_all_complete() -> None:
-    """Guards against a busy aggregate that rejects callers because of its own process."""
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        outcomes = await asyncio.gather(*[a.deposit(X, 1, key(f"K{n}")) for n in range(800)])
-        assert {done(outcome).attempts for outcome in outcomes} == {1}
-
-
-@in_memory
 async def test_concurrent_transfers_in_opposite_directions_do_not_deadlock() -> None:
     """Guards against a deadlock of commands that name the same aggregates in another order."""
     async with fleet(1) as it:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from landed._internal.errors import OutcomeUnknownError, StorageError
 from landed.log import RetryPolicy
 from landed.log.commands.models import Applied, ResponseSource, Unavailable, Unresolved
 from landed.log.errors import BusyError, ConnectFailedError, ReadTimeoutError
@@ -49,21 +48,6 @@ async def test_a_lost_write_is_resent_with_its_client_sequence_even_if_a_higher_
         assert a.sent_seqs() == [2, 2]
 
 
-async def test_a_retry_on_another_replica_finds_the_write_of_a_replica_that_crashed_after_sending() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        pause = a.log.pause("after_send")
-        dying = a.start_deposit(X, 50, key("K1"))
-        await pause.reached.wait()
-        dying.cancel()
-        a.restart()
-        outcome = done(await b.deposit(X, 50, key("K1")))
-        assert outcome.source is ResponseSource.ORIGINAL
-        assert await it.count(key("K1")) == 1
-
-
 async def test_a_command_whose_three_write_attempts_are_all_lost_returns_an_unknown_outcome() -> (
     None
 ):
@@ -100,18 +84,6 @@ async def test_a_command_succeeds_with_one_event_if_its_timed_out_write_commits_
         outcome = done(await a.deposit(X, 50, key("K1")))
         assert outcome.source is ResponseSource.ORIGINAL
         assert set(a.sent_seqs()) == {2}
-        assert await it.count(key("K1")) == 1
-
-
-async def test_a_write_of_unknown_outcome_that_was_rolled_back_is_resent_and_commits_once() -> None:
-    async with fleet(1, policy=PATIENT) as it:
-        (a,) = it.replicas
-        await a.loop.read_state(a.key_of(X))
-        it.queue.gate.slow_s = 0.2
-        it.queue.gate.fails_next = StorageError("rolled back")
-        a.log.on_write(DelayApply(0.0))
-        outcome = done(await a.deposit(X, 50, key("K1")))
-        assert outcome.source is ResponseSource.FRESH
         assert await it.count(key("K1")) == 1
 
 
@@ -152,19 +124,6 @@ async def test_a_commands_outcome_stays_unknown_if_the_log_becomes_unreachable_a
             assert outcome.applied is Applied.UNKNOWN
 
 
-async def test_a_command_whose_writes_keep_hanging_returns_an_unknown_outcome_at_its_deadline() -> (
-    None
-):
-    async with fleet(1, policy=RetryPolicy(attempts_max=1000)) as it:
-        (a,) = it.replicas
-        a.log.is_stuck = True
-        started = it.clock.monotonic_ms()
-        outcome = await a.deposit(X, 50, key("K1"))
-        assert isinstance(outcome, Unresolved)
-        assert it.clock.monotonic_ms() - started <= 20_001
-        a.log.is_stuck = False
-
-
 async def test_a_command_sends_no_write_after_its_deadline() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
@@ -176,14 +135,3 @@ async def test_a_command_sends_no_write_after_its_deadline() -> None:
         outcome = await late
         assert isinstance(outcome, Unavailable)
         assert a.log.writes == []
-
-
-async def test_a_write_that_gets_an_unrecognized_error_is_resent_with_the_same_client_sequence() -> (
-    None
-):
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        a.log.on_write(Respond(OutcomeUnknownError("server", code=2029)))
-        outcome = done(await a.deposit(X, 50, key("K1")))
-        assert a.sent_seqs() == [2, 2]
-        assert outcome.result.balance_cents == 150

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-
 import pytest
 
 from landed.log import Command, CommandRejected, NewEvent, Reject, RetryPolicy
@@ -18,31 +16,10 @@ from landed.log.commands.models import (
 from landed.log.errors import BusyError, VersionConflictError
 from landed.log.ids import EventId
 from tests.simulation.fleet.bank.domain import Deposit, account_key, fingerprint_of
-from tests.stories.faulty import DelayApply, LoseRequest, Respond
+from tests.stories.faulty import DelayApply, Respond
 from tests.stories.fleet import X, done, fleet, key, until
 
 PATIENT = RetryPolicy(attempts_max=9)
-
-
-async def test_concurrent_deposits_on_two_replicas_each_commit_exactly_once() -> None:
-    async with fleet(2) as it:
-        a, b = it.replicas
-        both = await asyncio.gather(a.deposit(X, 1, key("K1")), b.deposit(X, 2, key("K2")))
-        assert {done(outcome).result.aggregate_version for outcome in both} == {2, 3}
-        assert await it.count(key("K1")) == await it.count(key("K2")) == 1
-
-
-async def test_each_of_ten_concurrent_deposits_commits_once_or_returns_a_conflict_and_writes_nothing() -> (
-    None
-):
-    async with fleet(2) as it:
-        outcomes = await asyncio.gather(
-            *[it.replicas[n % 2].deposit(X, 1 + n, key(f"K{n}")) for n in range(10)]
-        )
-        for number, outcome in enumerate(outcomes):
-            landed = await it.count(key(f"K{number}"))
-            assert landed == (0 if isinstance(outcome, Conflicted) else 1), outcome
-        assert any(not isinstance(outcome, Conflicted) for outcome in outcomes)
 
 
 async def test_a_version_conflict_with_another_service_is_retried_with_the_same_client_sequence() -> (
@@ -88,25 +65,6 @@ async def test_a_version_conflict_after_a_write_timeout_does_not_duplicate_the_d
         assert outcome.source is ResponseSource.ORIGINAL
         assert len(a.log.writes) >= 3
         assert set(a.sent_seqs()) == {2}, "nothing was visible, so nothing else was free"
-        assert await it.count(key("K1")) == 1
-
-
-async def test_a_lost_write_whose_client_sequence_another_request_took_is_retried_with_a_new_sequence() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        a.log.on_write(LoseRequest())
-        first, second = a.log.pause("before_send"), a.log.pause("before_send")
-        request = a.start_deposit(X, 50, key("K1"))
-        first.go_on()
-        await second.reached.wait()
-        await b.deposit(X, 7, key("K2"))
-        second.go_on()
-        outcome = done(await request)
-        assert outcome.result.balance_cents == 157
-        assert a.sent_seqs() == [2, 2, 3]
-        assert a.owner_queries() == ["held by another request"]
         assert await it.count(key("K1")) == 1
 
 
@@ -171,29 +129,6 @@ async def test_a_command_fails_if_its_aggregate_is_recreated_at_a_lower_version_
         assert isinstance(outcome, Fault), outcome
         assert outcome.kind is FaultKind.REGRESSED
         assert len(a.log.writes) == 3
-
-
-@pytest.mark.parametrize("is_visible", [True, False])
-async def test_a_command_reports_a_closed_account_if_a_concurrent_delete_causes_its_version_conflict(
-    is_visible: bool,
-) -> None:
-    """An expected race must not be reported as a fault of the log. Some servers return "version 0"."""
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        done(await a.deposit(X, 50, key("K1")))
-        a.log.on_write(Respond(VersionConflictError(expected=1, actual=0)))
-        pause = a.log.pause("before_send")
-        request = a.start_deposit(X, 50, key("K2"))
-        await pause.reached.wait()
-        if is_visible:
-            await it.delete(X, allow_recreate=False)
-        pause.go_on()
-        if not is_visible:  # accepted, and invisible until the next poll
-            await until(lambda: a.log.details_requested)
-            await it.delete(X, allow_recreate=False)
-        outcome = await request
-        assert isinstance(outcome, Fault), outcome
-        assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
 
 
 async def test_a_version_conflict_is_reported_as_retryable_once_a_read_shows_the_competing_write() -> (

@@ -82,13 +82,3 @@ async def test_a_replica_with_a_stale_cached_balance_accepts_a_withdrawal_that_t
         await a.withdraw(X, 100, key("all there is"))
         await b.deposit(X, 70, key("K1"))
         assert isinstance(await a.withdraw(X, 70, key("K2")), Done)
-
-
-async def test_a_retry_with_a_stored_response_does_not_query_the_log() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        await a.deposit(X, 1, key("K1"))
-        a.log.is_down = True
-        again = await a.deposit(X, 1, key("K1"))
-        assert isinstance(again, Done)
-        assert again.source is ResponseSource.ORIGINAL

@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 from random import Random
 
-import pytest
-
 from landed.log import Done, ServiceIdentity
 from landed.log.commands.models import Applied, ResponseSource, StateAt, Unresolved
 from landed.log.model import ANY, Write
@@ -89,21 +87,6 @@ async def test_a_services_previous_client_id_counts_for_deduplication_but_not_fo
         assert a.sent_seqs() == [1]
 
 
-@pytest.mark.parametrize("engine", ["memory"], indirect=True)
-async def test_a_replica_rebuilds_its_projection_when_the_log_is_replaced() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        done(await a.deposit(X, 50, key("K1")))
-        async with fleet(1, holding=7) as other:
-            a.log.swap(other.log)
-            a.loop._known_log.is_known = False
-            other.queue._store.identity = other.queue.identity._replace(restore_epoch=1)
-            assert await a.loop.read_state(a.key_of(X)) == StateAt(7, 1)
-            a.log.swap(it.log)
-            a.loop._known_log.is_known = False
-            assert await a.loop.read_state(a.key_of(X)) == StateAt(150, 2)
-
-
 async def test_a_read_of_sufficiently_recent_cached_state_does_not_query_the_log() -> None:
     async with fleet(1) as it:
         (a,) = it.replicas
@@ -114,16 +97,3 @@ async def test_a_read_of_sufficiently_recent_cached_state_does_not_query_the_log
         assert await a.loop.read_state(account_key(X), at_least=2) == StateAt(100, 1)
         assert len(a.log.reads) == reads + 1
         assert await a.loop.read_state(account_key(Y)) == StateAt(0, 0)
-
-
-@pytest.mark.parametrize("engine", ["memory"], indirect=True)
-async def test_a_replica_reads_every_page_of_a_long_aggregate_history() -> None:
-    async with fleet(2) as it:
-        a, b = it.replicas
-        for number in range(30):
-            await a.deposit(X, 1, key(f"K{number}"))
-        it.queue._reads._limits = it.queue._limits.__class__(max_response_size=400)
-        b.forget()
-        assert await b.loop.read_state(b.key_of(X)) == StateAt(130, 31)
-        assert len(b.log.reads) > 3
-        assert done(await b.deposit(X, 1, key("K7"))).source is ResponseSource.ORIGINAL

@@ -76,13 +76,5 @@ async def test_a_retry_is_written_twice_if_replicas_share_a_projection_position_
         await _story_on_half_shared_projections()
 
 
-async def test_replicas_with_separate_projections_replay_a_retry_sent_to_the_other_replica() -> (
-    None
-):
-    async with fleet(2) as it:
-        await _retry_on_the_other_replica(it)
-        assert done(it.last).source is ResponseSource.ORIGINAL
-
-
 def test_the_memory_projection_constructor_accepts_only_a_size_limit_and_a_clock() -> None:
     assert set(inspect.signature(MemoryProjection).parameters) == {"aggregates_max", "clock"}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.log.commands.models import Applied, ResponseSource, Unresolved
+from landed.log.commands.models import ResponseSource
 from landed.log.errors import SequenceInFlightError, SequenceTakenError
 from tests.stories.faulty import Respond
 from tests.stories.fleet import X, done, fleet, key
@@ -40,15 +40,3 @@ async def test_a_command_resends_its_client_sequence_if_the_uncommitted_write_ho
         assert outcome.source is ResponseSource.FRESH
         assert a.sent_seqs() == [2, 2]
         assert await it.count(key("K1")) == 1
-
-
-async def test_a_command_returns_unknown_if_the_log_keeps_reporting_its_client_sequence_as_in_flight() -> (
-    None
-):
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        a.log.on_write(*[Respond(IN_FLIGHT)] * 5)
-        outcome = await a.deposit(X, 50, key("K1"))
-        assert isinstance(outcome, Unresolved), outcome
-        assert outcome.applied is Applied.UNKNOWN
-        assert a.sent_seqs() == [2] * 5

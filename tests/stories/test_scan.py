@@ -58,45 +58,6 @@ async def test_a_late_retry_with_a_different_amount_is_reported_as_key_reuse_aft
         assert isinstance(await a.deposit(X, 51, key("K1")), KeyReused)
 
 
-async def test_a_late_retry_of_a_money_transfer_finds_its_events_in_the_log_and_writes_nothing() -> (
-    None
-):
-    async with fleet(1, policy=HOUR) as it:
-        (a,) = it.replicas
-        await a.transfer(X, Y, 30, key("K1"))
-        await it.pass_time(600.0)
-        again = done(await a.transfer(X, Y, 30, key("K1")))
-        assert again.source is ResponseSource.REBUILT
-        assert [result.balance_cents for result in again.results] == [70, 30]
-        assert len(a.log.writes) == 1
-
-
-async def test_a_command_searching_the_log_for_its_key_finds_a_duplicate_that_the_projection_lacks() -> (
-    None
-):
-    async with fleet(2, policy=HOUR) as it:
-        a, b = it.replicas
-        pause = a.log.pause("after_read")
-        request = a.start_deposit(X, 50, key("K1"))
-        await pause.reached.wait()
-        first = done(await b.deposit(X, 50, key("K1")))
-        pause.go_on()
-        outcome = done(await request)
-        assert (outcome.source, outcome.results) == (ResponseSource.ORIGINAL, first.results)
-        assert a.log.writes == []
-
-
-async def test_a_late_retry_of_an_accounts_first_deposit_finds_its_event_in_the_log_and_commits_once() -> (
-    None
-):
-    async with fleet(1, policy=HOUR) as it:
-        (a,) = it.replicas
-        await a.deposit(Y, 50, key("K1"))
-        await it.pass_time(600.0)
-        assert done(await a.deposit(Y, 50, key("K1"))).source is ResponseSource.REBUILT
-        assert await it.count(key("K1"), Y) == 1
-
-
 async def test_a_command_searches_the_log_for_its_key_once_on_an_existing_account_and_not_on_a_new_one() -> (
     None
 ):

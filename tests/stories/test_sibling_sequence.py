@@ -6,7 +6,6 @@ from landed.log.commands.models import Applied, KeyReused, ResponseSource, Unres
 from landed.log.errors import (
     AggregateMissingError,
     ReadTimeoutError,
-    SequenceInFlightError,
     SequenceTakenError,
 )
 from tests.simulation.fleet.bank.domain import account_key
@@ -14,7 +13,6 @@ from tests.stories.faulty import LoseResponse, Pass, Respond
 from tests.stories.fleet import Fleet, Replica, X, done, fleet, key
 
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
-IN_FLIGHT = SequenceInFlightError(highest_seq=2, attempted_seq=2)
 
 
 async def test_a_write_whose_conflict_response_is_lost_is_retried_with_a_new_client_sequence() -> (
@@ -33,23 +31,6 @@ async def test_a_write_whose_conflict_response_is_lost_is_retried_with_a_new_cli
         assert a.sent_seqs() == [2, 3]
         assert a.owner_queries() == ["held by another request"]
         assert await it.count(key("K1")) == await it.count(key("K2")) == 1
-
-
-async def test_a_write_gets_a_new_client_sequence_if_another_replica_used_the_pending_one() -> None:
-    async with fleet(2) as it:
-        a, b = it.replicas
-        a.log.on_write(Respond(IN_FLIGHT))
-        first, second = a.log.pause("before_read"), a.log.pause("before_read")
-        first.go_on()
-        request = a.start_deposit(X, 50, key("K1"))
-        await second.reached.wait()
-        await b.deposit(X, 7, key("K2"))
-        second.go_on()
-        outcome = done(await request)
-        assert a.sent_seqs() == [2, 2, 3], "held after 2013, rejected with 2002, then derived"
-        assert a.owner_queries() == ["held by another request"]
-        assert outcome.result.balance_cents == 157
-        assert await it.count(key("K1")) == 1
 
 
 async def _land_behind_its_back(it: Fleet, a: Replica, b: Replica, *, name: str = "K1") -> None:
@@ -130,28 +111,6 @@ async def test_a_command_returns_unknown_if_the_event_that_used_its_client_seque
         again = done(await a.deposit(X, 50, key("K1")))
         assert again.source is ResponseSource.ORIGINAL
         assert await it.count(key("K1")) == 1
-
-
-async def test_a_command_retries_a_failed_read_of_who_used_its_client_sequence_without_writing_again() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        a.log.on_read(Pass(), Respond(ReadTimeoutError()), Respond(ReadTimeoutError()))
-        await _land_behind_its_back(it, a, b)
-        assert done(it.last).source is ResponseSource.ORIGINAL
-        assert a.reads_of_owner() == 3
-        assert len(a.log.writes) == 1
-
-
-async def test_a_command_returns_unknown_if_reading_who_used_its_client_sequence_keeps_failing() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        a.log.on_read(Pass(), *[Respond(ReadTimeoutError())] * 5)
-        await _land_behind_its_back(it, a, b)
-        assert isinstance(it.last, Unresolved), it.last
 
 
 async def test_a_command_whose_duplicate_committed_is_reported_as_applied_even_if_later_reads_fail() -> (

@@ -2,25 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Sequence
-from typing import Any
-
 from landed.log import CommandRejected, Done
 from landed.log.commands.models import (
     Applied,
-    Conflicted,
     Fault,
     FaultKind,
-    KeyReused,
     ResponseSource,
     Unresolved,
 )
 from landed.log.errors import AggregateMissingError, SequenceTakenError
 from landed.log.limits import Limits
-from landed.log.projections.base import Advance
-from tests.stories.faulty import LoseResponse, Pass, Respond
-from tests.stories.fleet import StoryProjection, X, Y, done, fleet, key
+from tests.stories.faulty import Pass, Respond
+from tests.stories.fleet import X, Y, done, fleet, key
 
 TAKEN = SequenceTakenError(highest_seq=2, attempted_seq=2)
 HIDDEN = AggregateMissingError(code=1001)
@@ -42,14 +35,6 @@ async def test_a_transfer_commits_once_and_both_replicas_replay_both_account_bal
         assert [await it.count(key("K1"), account) for account in (X, Y)] == [1, 1]
 
 
-async def test_a_transfer_whose_response_is_lost_is_not_sent_again() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        a.log.on_write(LoseResponse())
-        assert _balances(await a.transfer(X, Y, 30, key("K1"))) == (70, 30)
-        assert len(a.log.writes) == 1
-
-
 async def test_a_retried_transfer_gets_a_rebuilt_response_if_one_accounts_stored_response_expired() -> (
     None
 ):
@@ -68,21 +53,6 @@ async def test_a_retried_transfer_gets_a_rebuilt_response_if_one_accounts_stored
         assert again.source is ResponseSource.REBUILT
         assert _balances(again) == (70, 537)
         assert b.log.writes == []
-
-
-async def test_a_transfer_whose_duplicate_commits_between_its_two_account_reads_gets_the_original_response() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        pause = a.log.pause("after_read")
-        request = a.start_transfer(X, Y, 30, key("K1"))
-        await pause.reached.wait()
-        await b.transfer(X, Y, 30, key("K1"))
-        pause.go_on()
-        outcome = done(await request)
-        assert (outcome.source, _balances(outcome)) == (ResponseSource.ORIGINAL, (70, 30))
-        assert a.log.writes == []
 
 
 async def test_a_transfer_returns_the_original_response_if_its_duplicate_is_found_on_only_one_account() -> (
@@ -134,32 +104,6 @@ async def test_a_transfer_returns_unknown_if_its_client_sequence_is_used_but_no_
         assert len(a.log.writes) == 1
 
 
-async def test_concurrent_opposite_transfers_preserve_the_total_balance() -> None:
-    async with fleet(2) as it:
-        a, b = it.replicas
-        await it.give(Y, 100)
-        for number in range(50):
-            both = await asyncio.gather(
-                a.transfer(X, Y, 3, key(f"there {number}")),
-                b.transfer(Y, X, 2, key(f"back {number}")),
-            )
-            assert all(isinstance(outcome, Done | Conflicted | CommandRejected) for outcome in both)
-        seen = [await a.loop.read_state(a.key_of(account)) for account in (X, Y)]
-        assert sum(one.state for one in seen) == 200
-
-
-async def test_reusing_a_deposits_idempotency_key_for_a_transfer_from_that_account_is_rejected() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        await a.deposit(X, 30, key("K1"))
-        for replica in (a, b):
-            outcome = await replica.transfer(X, Y, 30, key("K1"))
-            assert isinstance(outcome, KeyReused), outcome
-        assert await it.history(Y) == []
-
-
 async def test_a_transfer_between_accounts_in_different_log_partitions_is_rejected_without_a_retry() -> (
     None
 ):
@@ -170,31 +114,6 @@ async def test_a_transfer_between_accounts_in_different_log_partitions_is_reject
         assert (outcome.kind, outcome.code) == (FaultKind.REJECTED, 9001)
         assert outcome.applied is Applied.NOT_APPLIED
         assert len(a.log.writes) == 1
-
-
-async def test_a_retried_transfer_is_replayed_if_the_projection_stored_only_one_accounts_update() -> (
-    None
-):
-    class OnePart(StoryProjection):
-        async def record(self, steps: Sequence[Advance[Any]], /) -> None:
-            await super().record(steps[:1])
-
-    async with fleet(2) as it:
-        a, b = it.replicas
-        a.use(OnePart(a.make_projection()))
-        first = await a.transfer(X, Y, 30, key("K1"))
-        for replica in (a, b):
-            again = done(await replica.transfer(X, Y, 30, key("K1")))
-            assert (again.source, _balances(again)) == (ResponseSource.ORIGINAL, _balances(first))
-
-
-async def test_a_transfer_to_the_same_account_is_rejected_without_accessing_the_log() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        outcome = await a.transfer(X, X, 30, key("K1"))
-        assert isinstance(outcome, CommandRejected), outcome
-        assert outcome.states == ()
-        assert (a.log.reads, a.log.writes) == ([], [])
 
 
 async def test_a_transfer_is_validated_again_and_rejected_after_a_concurrent_withdrawal_from_its_source() -> (

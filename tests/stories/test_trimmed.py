@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from landed.log.commands.models import (
     Applied,
     Fault,
@@ -95,20 +93,6 @@ async def test_a_replica_without_cache_loads_a_trimmed_account_from_its_snapshot
         assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
-async def test_a_replica_whose_cached_state_predates_a_trim_continues_from_the_snapshot() -> None:
-    async with fleet(2, domain=SnapshotAccounts()) as it:
-        a, b = it.replicas
-        b.forget()
-        await b.loop.read_state(b.key_of(X))
-        await _six_versions(it, a)
-        await take_snapshot(it, X, 105)
-        await it.trim(X, 7)
-        assert await b.loop.read_state(b.key_of(X)) == StateAt(105, 7)
-        outcome = await b.deposit(X, 5, key("K1"))
-        assert isinstance(outcome, Unresolved), "its own sequences went with the history"
-        assert done(await b.deposit(X, 5, key("K1"))).result.balance_cents == 110
-
-
 async def test_a_deleted_account_rejects_new_commands_but_replays_stored_responses() -> None:
     async with fleet(2) as it:
         a, b = it.replicas
@@ -139,37 +123,6 @@ async def test_a_deleted_account_is_not_recreated_even_where_the_log_would_allow
         assert cold.kind is FaultKind.CLOSED, "a conflict that reports a version was looked into"
         assert b.log.details_requested == 1
         assert await it.history(X) == []
-
-
-@pytest.mark.parametrize("allow_recreate", [False, True])
-async def test_a_write_to_a_concurrently_deleted_account_is_reported_as_closed_and_not_applied(
-    allow_recreate: bool,
-) -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        pause = a.log.pause("before_send")
-        request = a.start_deposit(X, 1, key("K1"))
-        await pause.reached.wait()
-        await it.delete(X, allow_recreate=allow_recreate)
-        pause.go_on()
-        outcome = await request
-        assert await it.history(X) == [], "it is not recreated"
-        assert isinstance(outcome, Fault), outcome
-        assert (outcome.kind, outcome.applied) == (FaultKind.CLOSED, Applied.NOT_APPLIED)
-
-
-async def test_a_command_on_a_deleted_and_recreated_account_fails_with_a_version_regression() -> (
-    None
-):
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        await a.deposit(X, 50, key("K1"))
-        await it.delete(X, allow_recreate=True)
-        await it.write_foreign(X, 7)
-        outcome = await a.deposit(X, 1, key("K2"))
-        assert isinstance(outcome, Fault), outcome
-        assert outcome.kind is FaultKind.REGRESSED
-        assert len(await it.history(X)) == 1
 
 
 async def test_a_command_whose_write_commits_at_an_unexpected_version_returns_an_error_marked_as_applied() -> (

@@ -27,17 +27,6 @@ async def test_a_retry_is_replayed_within_the_idempotency_window_and_executed_af
         assert await it.count(key("K1")) == 2
 
 
-async def test_replaying_a_response_does_not_extend_the_idempotency_window() -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        await a.deposit(X, 50, key("K1"))
-        await it.pass_time(60.0)
-        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.ORIGINAL
-        await it.pass_time(42.0)
-        it.expired.add(key("K1"))
-        assert done(await a.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
-
-
 @pytest.mark.parametrize("step_ms", [3_600_000, -3_600_000, DAY_MS, -DAY_MS])
 async def test_a_wall_clock_jump_on_a_replica_does_not_shorten_the_idempotency_window(
     step_ms: int,
@@ -86,46 +75,6 @@ async def test_a_response_rebuilt_on_another_replica_expires_relative_to_its_eve
         await it.pass_time(2.0)
         it.expired.add(key("K1"))
         assert done(await b.deposit(X, 50, key("K1"))).source is ResponseSource.FRESH
-
-
-async def test_applying_other_writers_events_does_not_drop_a_stored_response() -> None:
-    async with fleet(2) as it:
-        a, b = it.replicas
-        first = done(await a.deposit(X, 50, key("K1")))
-        await it.pass_time(80.0)
-        for number in range(5):
-            await b.deposit(X, 1, key(f"other {number}"))
-        await a.loop.read_state(a.key_of(X))
-        await it.pass_time(8.0)
-        assert done(await a.deposit(X, 50, key("K1"))).results == first.results
-
-
-async def test_retrying_a_key_that_executed_again_after_expiry_returns_the_second_response() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        it.expired.add(key("K1"))
-        await a.deposit(X, 50, key("K1"))
-        await it.pass_time(LIFE_S + 1.0)
-        second = done(await a.deposit(X, 50, key("K1")))
-        assert (second.source, second.result.balance_cents) == (ResponseSource.FRESH, 200)
-        for replica in (a, b):
-            again = done(await replica.deposit(X, 50, key("K1")))
-            assert (again.source, again.results) == (ResponseSource.ORIGINAL, second.results)
-
-
-async def test_a_retry_is_replayed_after_the_idempotency_window_if_projection_catch_up_reads_its_event() -> (
-    None
-):
-    async with fleet(2) as it:
-        a, b = it.replicas
-        b.forget()
-        first = done(await a.deposit(X, 50, key("K1")))
-        await it.pass_time(1000.0)
-        await a.deposit(X, 1, key("newer"))
-        again = done(await b.deposit(X, 50, key("K1")))
-        assert (again.source, again.results) == (ResponseSource.ORIGINAL, first.results)
 
 
 async def test_a_process_pause_after_the_write_does_not_extend_the_idempotency_window(

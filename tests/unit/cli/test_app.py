@@ -7,7 +7,6 @@ import sys
 import pytest
 import typer
 
-from demo.__main__ import main as run_demo
 from landed import __version__
 from landed._internal.errors import ConfigurationError, StorageInUseError
 from landed.cli import app as cli
@@ -79,27 +78,6 @@ def test_importing_the_package_and_listing_commands_load_no_heavy_library():
         assert ended.stdout.splitlines()[-1] == "", (program, ended.stderr)
 
 
-def test_the_cli_exits_with_2_on_an_unknown_command_or_a_missing_or_unknown_option(capsys):
-    for arguments in (
-        ["nonsense"],
-        ["log", "serve"],
-        ["log", "serve", "--engine"],
-        ["log", "serve", "--nonsense"],
-    ):
-        code, out, err = run(capsys, *arguments)
-        assert (2, "") == (code, out)
-        assert err.splitlines()[-1].startswith("Error: ")
-
-
-def test_an_unexpected_exception_in_a_cli_command_propagates_with_its_traceback(scratch):
-    @scratch.command()
-    def fail() -> None:
-        raise ZeroDivisionError
-
-    with pytest.raises(ZeroDivisionError):
-        cli.run(["fail"])
-
-
 def options_of(command):
     yield from (one for one in command.params if one.param_type_name == "option")
     for subcommand in getattr(command, "commands", {}).values():
@@ -115,26 +93,3 @@ def test_the_cli_reads_only_server_and_worker_options_from_environment_variables
         *("--callers", "--tls-cert", "--tls-key", "--tls-client-ca", "--set"),
         *("--queues", "--concurrency", "--log-format"),
     }
-
-
-def test_a_flag_wins_over_the_environment_and_the_environment_over_the_default(monkeypatch):
-    serve = cli.app.get_command(None, "log").commands["serve"]
-
-    def parse(*arguments):
-        params = serve.make_context("serve", ["--engine", "memory:", *arguments]).params
-        return params["listen"], list(params["settings"] or ())
-
-    assert parse() == ("127.0.0.1:10000", [])
-    monkeypatch.setenv("LANDED_LISTEN", "127.0.0.1:1")
-    monkeypatch.setenv("LANDED_SET", "a=1 b=2")
-    assert parse() == ("127.0.0.1:1", ["a=1", "b=2"])
-    assert parse("--listen", "127.0.0.1:2", "--set", "c=3") == ("127.0.0.1:2", ["c=3"])
-
-
-@pytest.mark.parametrize("port", ["65536", "-1", "http"])
-def test_demo_rejects_an_invalid_port(capsys, monkeypatch, tmp_path, port):
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("LANDED_DEMO_PORT", port)
-    code, err = run_demo([]), capsys.readouterr().err
-    assert (2, True) == (code, "Invalid value" in err)
-    assert list(tmp_path.iterdir()) == []

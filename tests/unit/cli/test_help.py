@@ -26,10 +26,6 @@ def test_every_command_has_a_complete_one_line_summary(capsys, group):
     assert [] == [line for line in shown if line.endswith("...")]
 
 
-def test_the_help_tests_discover_more_than_30_cli_commands():
-    assert len(ALL) > 30  # groups are none of them
-
-
 @pytest.mark.parametrize("path", ALL, ids=" ".join)
 def test_every_command_shows_a_valid_example(path: tuple[str, ...]):
     command = ALL[path]

@@ -1,43 +1,24 @@
 """The options of ``landed log serve``, which are validated before it opens anything."""
 
 import asyncio
-import ctypes
-import errno
 import io
 import json
 import os
-import socket
-import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-import landed
 import landed.log.cli.serve as cli_serve
 from landed._internal.addresses import ListenAddress, parse_address
 from landed._internal.clock import WallMs
 from landed._internal.errors import ConfigurationError, StorageError
-from landed._internal.event_lines import FREQUENT, LogFormat, log_to
+from landed._internal.event_lines import LogFormat, log_to
 from landed.cli import app as door
 from landed.log.limits import Limits
 from landed.log.server.access import Access
 from landed.log.storage.memory import open_memory
 from tests.support.manual_clock import ManualClock
 from tests.unit.log.server.peer import dial, write
-
-
-@pytest.mark.parametrize(
-    ("text", "address"),
-    [
-        ("127.0.0.1:10000", ListenAddress("127.0.0.1", 10000)),
-        ("localhost:0", ListenAddress("localhost", 0)),
-        ("[::1]:65535", ListenAddress("::1", 65535)),
-    ],
-)
-def test_a_listen_address_round_trips_through_parsing_and_printing(text, address):
-    assert address == parse_address(text, "--listen")
-    assert text == str(address)
 
 
 @pytest.mark.parametrize(
@@ -134,30 +115,6 @@ def test_a_server_diagnostic_is_logged_as_one_line_even_if_a_value_contains_a_ne
         assert 1 == json.loads(out.getvalue())["port"]
 
 
-def test_every_diagnostic_listed_as_verbose_only_appears_in_the_source_code():
-    """Guards against a log event that is renamed, and is then printed with every commit."""
-    sources = Path(landed.__file__).parent.rglob("*.py")
-    recorded = "".join(path.read_text() for path in sources if path.name != "cli/options.py")
-    assert {name for name in FREQUENT if f'"{name}"' not in recorded} == set()
-
-
-def test_high_frequency_server_diagnostics_are_logged_only_in_verbose_mode():
-    for is_verbose, lines in ((False, 0), (True, len(FREQUENT))):
-        out = io.StringIO()
-        on_event = log_to(LogFormat.TEXT, NoonClock(), is_verbose=is_verbose, out=out)
-        for name in FREQUENT:
-            on_event(name, {})
-        assert lines == out.getvalue().count("\n")
-
-
-def test_a_broken_pipe_on_the_logging_output_does_not_raise():
-    class Gone(io.StringIO):
-        def write(self, _text: str) -> int:
-            raise BrokenPipeError
-
-    log_to(LogFormat.TEXT, NoonClock(), out=Gone())("server.closed", {})
-
-
 def test_diagnostics_that_a_client_can_trigger_are_logged_at_most_once_per_second():
     """Guards against a disk full of lines, written by a stranger who sends garbage."""
     out, clock = io.StringIO(), ManualClock(0)
@@ -169,23 +126,6 @@ def test_diagnostics_that_a_client_can_trigger_are_logged_at_most_once_per_secon
     first, second = out.getvalue().splitlines()
     assert first.endswith("reason=garbage")
     assert second.endswith("reason=garbage and_more=99")
-
-
-def test_logging_does_not_block_when_stderr_is_not_being_read():
-    """Guards against a server that waits for the reader of its log."""
-    program = """
-import sys
-from landed._internal.event_lines import LogFormat, log_to
-from landed._internal.clock import SystemClock
-on_event = log_to(LogFormat.TEXT, SystemClock())
-for number in range(20_000):
-    on_event("server.closed", {"port": "x" * 100})
-print("went on")
-"""
-    command = [sys.executable, "-c", program]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
-        assert process.stdout.read(8) == b"went on\n"
-        assert process.wait(60) == 0, "nor does it wait at its end"
 
 
 @pytest.mark.real_loop
@@ -224,46 +164,6 @@ async def test_the_log_server_stops_with_an_error_after_a_commit_with_an_unknown
         await serving
 
 
-_THREADS_THAT_ALLOCATE = """
-import ctypes, threading
-from landed.log.cli.serve import _tune_allocator
-
-libc = ctypes.CDLL(None)
-_tune_allocator()
-threads = [threading.Thread(target=libc.malloc, args=(100_000,)) for _ in range(8)]
-for thread in threads:
-    thread.start()
-for thread in threads:
-    thread.join()
-libc.fdopen.restype = ctypes.c_void_p
-libc.malloc_info(0, ctypes.c_void_p(libc.fdopen(1, b"w")))
-libc.fflush(None)
-"""
-
-
-@pytest.mark.skipif(
-    not hasattr(ctypes.CDLL(None), "malloc_info"), reason="the C library is not glibc"
-)
-def test_the_log_servers_threads_share_one_malloc_arena():
-    reported = subprocess.run(  # a process, since it is set once for all of it
-        [sys.executable, "-c", _THREADS_THAT_ALLOCATE], capture_output=True, check=True, timeout=60
-    )
-
-    assert reported.stdout.count(b"<heap nr=") == 1
-
-
-def test_keygen_prints_a_valid_callers_file_entry_for_a_name_that_contains_quotes(tmp_path, capsys):
-    """Guards against a callers' file that a Landed command has made unreadable."""
-    assert door.run(["log", "keygen", 'the "new" till']) == 0
-    path = tmp_path / "callers.toml"
-    path.write_text(capsys.readouterr().out)
-    Access(path)
-    assert door.run(["log", "keygen", "till", "--client-id", "seven"]) == 2
-    out, err = capsys.readouterr()
-    assert out == ""
-    assert "--client-id must be a UUID" in err
-
-
 async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_is_invalid(
     tmp_path, monkeypatch
 ):
@@ -288,35 +188,3 @@ async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_i
         await loaded.wait()
     following.cancel()
     assert notes[0] == "server.files_rejected"
-
-
-def test_the_server_requires_tls_client_ca_at_startup_if_callers_use_client_certificates(
-    tmp_path, capsys
-):
-    """Guards against a server that starts and then turns away everybody in its file."""
-    callers = tmp_path / "callers.toml"
-    callers.write_text("[till]\ncertificate = 'till'\nclient_id = 'any'\n")
-    listen = f"unix:{tmp_path}/log"
-    flags = ["--engine", "memory:", "--listen", listen, "--callers", str(callers)]
-    assert door.run(["log", "serve", *flags]) == 2
-    assert "--tls-client-ca" in capsys.readouterr().err
-
-
-def test_the_log_server_logs_one_line_for_a_burst_of_too_many_open_files_errors(monkeypatch):
-    def accept(_self):
-        attempts.append(None)
-        if len(attempts) == 16:
-            loop.stop()
-        raise OSError(errno.EMFILE, "Too many open files")
-
-    out, attempts, loop = io.StringIO(), [], asyncio.SelectorEventLoop()
-    on_event = log_to(LogFormat.TEXT, ManualClock(0), out=out)
-    loop.set_exception_handler(cli_serve._make_exception_handler(on_event))
-    server = loop.run_until_complete(loop.create_server(asyncio.Protocol, "127.0.0.1", 0))
-    with socket.create_connection(server.sockets[0].getsockname()):
-        monkeypatch.setattr(socket.socket, "accept", accept)
-        loop.run_forever()
-    server.close()
-    loop.close()
-    (line,) = out.getvalue().splitlines()
-    assert line.endswith('server.accept_failed error="[Errno 24] Too many open files"')

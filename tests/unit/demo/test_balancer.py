@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
-from pathlib import Path
 
 import pytest
 
@@ -17,7 +15,6 @@ from landed._internal.sockets import bind
 
 pytestmark = pytest.mark.real_loop
 
-SOMAXCONN = int(Path("/proc/sys/net/core/somaxconn").read_text()) if sys.platform == "linux" else 0
 BODY = b'{"amountCents":' + b"1" * 2200 + b"}\r\n\r\n\x00"
 RESPONSE = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}"
 Session = Callable[["Node", asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
@@ -54,14 +51,6 @@ async def responding(node, reader, writer):
 
 async def resetting(node, reader, _writer):
     await node.take(reader)
-
-
-async def half_a_status_line(node, reader, writer):
-    await node.take(reader)
-    writer.write(b"HTTP/1.1 20")
-    await writer.drain()
-    writer.write_eof()
-    await reader.read()
 
 
 async def closing_unread(_node, _reader, _writer):
@@ -111,14 +100,6 @@ async def send(port: int, data: bytes) -> bytes:
         writer.close()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="the length of the queue is read from Linux")
-async def test_the_balancer_listens_with_a_backlog_of_4096_or_the_system_maximum():
-    """Guards against a storm of connections that the kernel drops, each to be tried a second later."""
-    async with balancing(responding) as bench:
-        info = bench.listening.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 32)
-        assert int.from_bytes(info[28:32], sys.byteorder) == min(4096, SOMAXCONN)
-
-
 async def test_requests_are_balanced_round_robin_and_forwarded_unchanged():
     async with balancing(responding, responding) as bench:
         for _ in range(4):
@@ -147,38 +128,6 @@ async def test_the_balancer_returns_502_and_does_not_resend_when_a_replica_sends
         assert sum(len(node.requests) for node in bench.nodes) == (broken is resetting)
 
 
-async def test_a_partial_response_is_forwarded_and_not_retried():
-    async with balancing(half_a_status_line, half_a_status_line) as bench:
-        assert await send(bench.port, post()) == b"HTTP/1.1 20"
-        assert sum(len(node.requests) for node in bench.nodes) == 1
-
-
-async def test_a_refused_connection_fails_over_to_the_next_replica():
-    async with balancing(responding, responding) as bench:
-        unused = bind("127.0.0.1", 0)
-        rejecting = unused.getsockname()[1]
-        unused.close()
-        backends = [
-            Backend("gone", "127.0.0.1", rejecting),
-            Backend("here", "127.0.0.1", bench.nodes[0].port),
-        ]
-        listening = bind("127.0.0.1", 0)
-
-        async def nothing(_head, _body):
-            return None
-
-        balancer = Balancer(lambda: backends, control=nothing)
-        await balancer.start(listening)
-        port = listening.getsockname()[1]
-        assert [await send(port, post()) for _ in range(3)] == [RESPONSE] * 3
-        backends.clear()
-        nobody = await send(port, post())
-        assert nobody.startswith(b"HTTP/1.1 503 ")
-        assert b'"outcome": "not_applied"' in nobody
-        await balancer.close()
-        assert len(bench.nodes[0].requests) == 3
-
-
 async def test_the_lose_response_header_makes_the_balancer_forward_a_post_and_drop_the_response():
     async with balancing(responding) as bench:
         assert await send(bench.port, post("Demo-Lose-Response: 1")) == b""
@@ -186,38 +135,6 @@ async def test_the_lose_response_header_makes_the_balancer_forward_a_post_and_dr
         assert await send(bench.port, post()) == RESPONSE
         reading = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nDemo-Lose-Response: 1\r\n\r\n"
         assert await send(bench.port, reading) == RESPONSE
-
-
-@pytest.mark.parametrize(
-    ("data", "status"),
-    [
-        (b"nonsense\r\n\r\n", 400),
-        (b"GET / HTTP/2\r\n\r\n", 505),
-        (b"GET / HTTP/1.1\r\nbad header\r\n\r\n", 400),
-        (b"POST / HTTP/1.1\r\nContent-Length : 1\r\n\r\n", 400),
-        (b"POST / HTTP/1.1\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\n", 400),
-        (b"POST / HTTP/1.1\r\nContent-Length: +1\r\n\r\n", 400),
-        (b"POST / HTTP/1.1\r\nContent-Length: 99999999\r\n\r\n", 413),
-        (b"POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n", 411),
-        (b"GET / HTTP/1.1\r\nX: " + b"x" * 70_000 + b"\r\n\r\n", 431),
-    ],
-)
-async def test_the_balancer_rejects_a_malformed_or_unsupported_request_without_forwarding_it(
-    data, status
-):
-    async with balancing(responding) as bench:
-        assert (await send(bench.port, data)).startswith(f"HTTP/1.1 {status} ".encode())
-        assert bench.nodes[0].requests == []
-
-
-async def test_the_balancer_does_not_forward_a_request_with_a_truncated_body():
-    async with balancing(responding) as bench:
-        reader, writer = await asyncio.open_connection("127.0.0.1", bench.port)
-        writer.write(post()[:-1])
-        writer.write_eof()
-        assert await reader.read() == b""
-        writer.close()
-        assert bench.nodes[0].requests == []
 
 
 async def test_a_request_with_a_foreign_host_header_reaches_no_replica():

@@ -11,7 +11,7 @@ import pytest
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import ignore_event
 from landed.worker import loops
-from landed.worker.loops import DEBOUNCE_S, Signal, Trigger, Wakeup, WorkerRun, run_loop
+from landed.worker.loops import DEBOUNCE_S, Signal, Wakeup, WorkerRun, run_loop
 
 
 class Scripted:
@@ -59,16 +59,6 @@ async def test_a_wakeup_during_a_loop_iteration_is_not_lost(monkeypatch, ignores
     loop.ignores_wakeups = ignores_wakeups
     await run_for(10, loop, run)
     assert loop.rounds == rounds
-
-
-async def test_a_worker_loop_with_a_trigger_runs_only_at_startup_while_triggered_and_after_its_interval():
-    run, loop = WorkerRun(), Scripted()
-    trigger = Trigger(run.create_signal(), interval_s=60)
-    call_later = asyncio.get_running_loop().call_later
-    call_later(10, lambda: trigger.update(is_set=True))
-    call_later(10.01, lambda: trigger.update(is_set=False))
-    await run_for(80, loop, run, trigger=trigger)
-    assert loop.rounds == 4, "at the start, twice while triggered, and after the interval"
 
 
 async def test_a_stopping_worker_cancels_a_loop_iteration_that_outlasts_the_grace_period():

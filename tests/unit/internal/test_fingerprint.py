@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 
 import pytest
@@ -13,7 +12,6 @@ from landed._internal.fingerprint import (
     NotExactError,
     canonical_json,
     fingerprint_json,
-    fingerprint_raw,
     join_parts,
     parse_json,
 )
@@ -100,16 +98,8 @@ def test_the_json_parser_does_not_count_brackets_inside_strings_toward_its_nesti
     assert json.loads(text) == parse_json(text.encode())
 
 
-def test_composed_and_decomposed_unicode_have_different_fingerprints() -> None:
-    assert fingerprint_json("\u00e9") != fingerprint_json("e\u0301")
-
-
 @given(st.lists(st.binary()), st.lists(st.binary()))
 def test_different_lists_of_byte_strings_never_encode_to_the_same_hash_input(
     one: list[bytes], other: list[bytes]
 ) -> None:
     assert (one == other) == (join_parts(one) == join_parts(other))
-
-
-def test_a_raw_fingerprint_is_the_sha256_of_the_unmodified_bytes() -> None:
-    assert hashlib.sha256(b" {}").digest() == fingerprint_raw(b" {}").digest

@@ -18,13 +18,11 @@ from landed.log.offline.models import QueueLimits
 from landed.log.offline.store import QueueStore
 from landed.log.storage.memory import open_memory
 from tests.stories.faulty import FaultyLog
-from tests.support.simulated import HostClock, on_host, sim_loop
+from tests.support.simulated import sim_loop
 
 NOTES = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 OTHERS = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=4))
 CLIENT = UUID("de71ce00-0000-4000-8000-000000000001")
-
-__all__ = ["CLIENT", "NOTES", "OTHERS", "Device", "HostClock", "on_host", "sim_loop", "world"]
 
 
 class Device:

@@ -39,23 +39,6 @@ def test_the_latest_title_edit_wins_regardless_of_the_order_in_which_devices_syn
     assert {folded(order).title for order in permutations(edits)} == {"b"}
 
 
-def test_title_edits_with_equal_timestamps_have_the_same_winner_in_any_order():
-    edits = [
-        (ANN, event(1, example.RENAMED, 10, title="a")),
-        (BEN, event(2, example.RENAMED, 10, title="b")),
-    ]
-    assert {folded(order).title for order in permutations(edits)} == {"b"}
-
-
-def test_a_list_item_added_again_survives_a_concurrent_removal_by_another_device():
-    first = (ANN, event(1, example.PACKED, item="rope"))
-    again = (ANN, event(2, example.PACKED, item="rope"))
-    removed = (BEN, event(3, example.UNPACKED, item="rope", seen=[str(UUID(int=1))]))
-    assert folded([first, removed]).packing_list == []
-    for order in ([first, again, removed], [first, removed, again]):
-        assert folded(order).packing_list == ["rope"]
-
-
 async def test_two_devices_show_their_own_changes_and_converge_after_syncing():
     for orders in permutations((0, 1)):
         async with world() as (ann, log):

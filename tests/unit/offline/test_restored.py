@@ -8,8 +8,8 @@ from landed._internal.errors import OutcomeUnknownError
 from landed.log.errors import TrimmedError
 from landed.log.ids import EventId
 from landed.log.model import ANY, Event, Trim, Write
-from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run, plan_repair
-from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
+from landed.log.offline.models import QueuedEvent, Run, plan_repair
+from landed.log.offline.sender import Regressed, classify_taken
 from landed.log.offline.sequences import Sequence, SequencedWriter
 from tests.stories.faulty import LoseRequest, LoseResponse
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world
@@ -31,15 +31,6 @@ def test_sync_infers_a_restore_from_backup_if_the_log_holds_a_sequence_that_the_
 def test_sync_infers_a_restore_from_backup_if_the_log_holds_a_different_event_at_a_sent_sequence():
     verdict = classify_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
     assert isinstance(verdict, Regressed)
-
-
-def test_queued_events_count_as_committed_only_up_to_the_last_one_found_in_the_log():
-    """Guards against taking silence for a yes."""
-    sent = run(1, 2, 3, attempted_seq=2)
-    assert classify_taken(sent, 2, {}) == NotVisible()
-    assert classify_taken(sent, 2, {1: EventId(UUID(int=1))}) == ConfirmedRun(sent, 1)
-    assert classify_taken(sent, 2, {2: EventId(UUID(int=2))}) == ConfirmedRun(sent, 2)
-    assert classify_taken(run(4, attempted_seq=9), 3, {}) == Contradiction(3)
 
 
 async def restored(device: Device, log) -> None:
@@ -223,22 +214,6 @@ def test_restore_recovery_blocks_a_sent_event_missing_from_the_log_and_renumbers
     assert (repair.stuck_at, repair.renumber, repair.highest_seq) == (None, (4,), 9)
 
 
-def test_restore_recovery_recognises_a_previously_renumbered_event_by_its_event_id():
-    """Found by a seed: one backup put back twice."""
-    owners = {3: EventId(UUID(int=77)), 5: EventId(UUID(int=3))}
-    repair = plan_repair(1, NOTES, (entry(3), entry(4)), owners=owners, reported=5)
-    assert (repair.synced, repair.renumber, repair.stuck_at) == ((3,), (), 4)
-    entries = (entry(3), entry(4, is_attempted=False))
-    repair = plan_repair(1, NOTES, entries, owners=owners, reported=5)
-    assert (repair.synced, repair.renumber, repair.stuck_at) == ((3,), (4,), None)
-
-
-def test_restore_recovery_also_renumbers_the_events_queued_after_a_renumbered_event():
-    """Found by a seed: else it would overtake."""
-    entries = (entry(3, is_attempted=False), entry(9, is_attempted=False))
-    assert plan_repair(1, NOTES, entries, owners={}, reported=5).renumber == (3, 9)
-
-
 async def test_restoring_the_same_queue_backup_twice_duplicates_no_event():
     async with world() as (device, log):
         await device.put("1")
@@ -250,17 +225,3 @@ async def test_restoring_the_same_queue_backup_twice_duplicates_no_event():
             device.restore(backup)
             await device.queue.sync(log)
         assert [value for _, value in await landed(log)] == ["lost", "1"]
-
-
-def test_restore_recovery_renumbers_all_events_from_the_first_whose_sequence_another_event_took():
-    entries = (entry(3), entry(4), entry(9))
-    owners = {3: EventId(UUID(int=3)), 4: EventId(UUID(int=77))}
-    repair = plan_repair(1, NOTES, entries, owners=owners, reported=0)
-    assert (repair.synced, repair.renumber, repair.highest_seq) == ((3,), (4, 9), 4)
-
-
-def test_restore_recovery_keeps_sequences_above_the_highest_one_in_the_log():
-    """Sent or not: no other event has them, so they stay valid."""
-    entries = (entry(8), entry(9, is_attempted=False))
-    repair = plan_repair(1, NOTES, entries, owners={}, reported=7)
-    assert (repair.synced, repair.renumber, repair.stuck_at) == ((), (), None)

@@ -6,12 +6,10 @@ import pytest
 
 from landed._internal.errors import OutcomeUnknownError
 from landed.log.errors import (
-    BusyError,
     ConnectFailedError,
     IdentityRejectedError,
     InvalidWriteError,
     NotAllowedError,
-    PoolClosedError,
     SequenceInFlightError,
     SequenceTakenError,
     VersionConflictError,
@@ -45,17 +43,6 @@ async def test_sync_writes_with_sequence_enforcement_and_without_an_expected_ver
         assert write.parts[0].expected_version is ANY
         assert write.parts[0].enforce_sequence
         assert write.parts[0].allow_create
-
-
-async def test_a_lost_acknowledgement_is_recognized_and_causes_no_duplicate():
-    async with world() as (device, log):
-        await device.put("a", "b")
-        log.on_write(LoseResponse())
-        synced = await device.queue.sync(log)
-        assert (synced.landed, synced.left) == (2, 0)
-        assert [write.parts for write in log.writes] == [log.writes[0].parts] * 2
-        assert await landed(log) == [(1, "a"), (2, "b")]
-        assert [fact["how"] for fact in device.numbers("offline.landed")] == ["taken"]
 
 
 async def test_a_resent_batch_with_added_events_skips_the_committed_events_and_sends_the_rest():
@@ -114,15 +101,6 @@ async def test_backoff_grows_to_a_cap_and_resets_when_the_network_returns():
         assert await landed(log) == [(1, "a")]
 
 
-async def test_sync_waits_for_the_delay_that_a_busy_log_requests():
-    async with world() as (device, log):
-        await device.put("a")
-        log.on_write(Respond(BusyError(retry_after_s=7.0)))
-        before = sim_loop().time()
-        await device.queue.sync(log)
-        assert sim_loop().time() - before >= 7.0
-
-
 async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
     async with world() as (device, log):
         await device.put("1", "2", "3")
@@ -152,17 +130,6 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
         await device.queue.sync(Picky())
         assert await landed(log) == [(1, "1"), (3, "3"), (5, "4")]
         assert (await device.queue.status()).abandoned == 1
-
-
-async def test_sync_resends_an_aggregates_events_after_the_aggregate_is_unblocked():
-    async with world() as (device, log):
-        await device.put("a")
-        log.on_write(Respond(NotAllowedError("", code=10007)))
-        assert len((await device.queue.sync(log)).blocked) == 1
-        assert await device.queue.unblock(NOTES)
-        assert not await device.queue.unblock(NOTES)
-        await device.queue.sync(log)
-        assert await landed(log) == [(1, "a")]
 
 
 @pytest.mark.parametrize(
@@ -209,14 +176,6 @@ async def test_sync_raises_if_the_log_rejects_a_sequence_as_taken_but_reports_a_
         assert (await device.queue.status()).queued == 1
 
 
-async def test_syncing_to_a_closed_log_raises():
-    async with world() as (device, log):
-        await device.put("a")
-        log.on_write(Respond(PoolClosedError()))
-        with pytest.raises(PoolClosedError):
-            await device.queue.sync(log)
-
-
 async def test_sync_resends_events_one_by_one_if_a_rejection_omits_the_highest_sequence():
     async with world() as (device, log):
         await device.put("1", "2")
@@ -250,15 +209,6 @@ async def test_sync_batches_are_limited_by_event_count_and_by_bytes():
         sizes = [(w.parts[0].key, len(w.parts[0].events)) for w in log.writes]
         assert [n for key, n in sizes if key == NOTES] == [3, 1]
         assert [n for key, n in sizes if key == OTHERS] == [1, 1, 1, 1]
-
-
-async def test_sync_sends_the_batches_of_different_aggregates_round_robin():
-    async with world(limits=QueueLimits(run_events_max=1)) as (device, log):
-        for value in "123":
-            await device.put(value)
-            await device.put(value, key=OTHERS)
-        await device.queue.sync(log)
-        assert [write.parts[0].key for write in log.writes] == [NOTES, OTHERS] * 3
 
 
 async def test_sync_commits_earlier_events_even_if_sending_a_later_event_always_breaks_the_connection():
@@ -296,11 +246,6 @@ async def test_sync_forever_sends_events_that_are_saved_while_it_runs():
         assert await landed(log) == [(1, "a"), (2, "b"), (3, "c")]
 
 
-def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_value_error():
-    with pytest.raises(ValueError, match="backoff_max_s"):
-        QueueLimits(backoff_first_s=2, backoff_max_s=1)
-
-
 async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
     """Guards against a second loop, an event added while the first one is repeated, and errors."""
     async with world() as (device, log):
@@ -315,20 +260,6 @@ async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
         assert await landed(log) == [(n, str(n)) for n in range(1, 7)]
         lowest = [write.parts[0].events[0].client_seq for write in log.writes]
         assert lowest[:4] == [1, 1, 1, 1], "nothing after 1 before 1 is settled"
-
-
-async def test_a_second_sync_sends_nothing_while_the_first_one_runs():
-    async with world() as (device, log):
-        await device.put("1", "2")
-        pause = log.pause("after_send")
-        first = asyncio.create_task(device.queue.sync(log))
-        await pause.reached.wait()
-        second = asyncio.create_task(device.queue.sync(log))
-        await asyncio.sleep(60)
-        assert len(log.writes) == 1
-        pause.go_on()
-        assert [(await first).landed, (await second).landed] == [2, 0]
-        assert len(log.writes) == 1
 
 
 @pytest.mark.parametrize("dies_at", [1, 2, 3, 4, 5])

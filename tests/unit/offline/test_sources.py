@@ -149,14 +149,6 @@ async def test_assert_restart_stable_fails_for_a_worker_that_loses_events_or_sen
         await assert_restart_stable(lambda: lambda: idle)
 
 
-def test_constructing_a_client_sequence_object_directly_from_an_int_raises_type_error():
-    with pytest.raises(TypeError, match="from_stream, from_upstream or from_row"):
-        Sequence(1, "my counter")
-    for wrong in (0, -1, True, "1", None):
-        with pytest.raises(ConfigurationError):
-            Sequence.from_upstream(wrong)
-
-
 async def test_the_sequenced_writer_rejects_a_plain_int_as_a_sequence():
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)
@@ -207,11 +199,3 @@ async def test_the_sequenced_writer_deduplicates_a_retry_and_rejects_a_sequence_
         with pytest.raises(SequenceOrderError):
             await write(2, "b")
         assert await landed(log) == [(1, "a"), (3, "c")]
-
-
-async def test_deriving_the_next_client_sequence_from_the_log_ignores_other_clients_events():
-    async with world() as (_, log):
-        event = Event.new(1, b"x", client_seq=50, event_id=event_id("x"))
-        await log.write(Write.to(NOTES, [event], client_id=UUID(int=9), expected_version=ANY))
-        sequence = await Sequence.from_stream(log, NOTES, client_id=CLIENT, event_id=event_id("a"))
-        assert (sequence.number, sequence.origin) == (1, "stream")

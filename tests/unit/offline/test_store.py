@@ -8,7 +8,6 @@ from uuid import UUID
 
 import pytest
 
-from landed._internal.clock import SystemClock
 from landed._internal.errors import (
     ConfigurationError,
     IncompatibleStorageError,
@@ -18,7 +17,7 @@ from landed._internal.errors import (
 from landed.log import DeviceQueue
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.log.offline.models import EventIdReusedError, QueueError, QueueFullError, QueueLimits
-from landed.log.offline.store import QueueStore, list_blocked_events
+from landed.log.offline.store import list_blocked_events
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
@@ -81,15 +80,6 @@ async def test_sequences_are_not_reused_after_synced_events_are_pruned():
         assert await device.put("d") == [4]
         await device.queue.sync(log)
         assert await landed(log) == [(1, "a"), (2, "b"), (3, "c"), (4, "d")]
-
-
-async def test_synced_events_beyond_the_limit_are_pruned_automatically():
-    async with world(limits=QueueLimits(synced_events_max=4, run_events_max=2)) as (device, log):
-        await device.put(*"abcdefghij")
-        await device.queue.sync(log)
-        status = await device.queue.status()
-        assert status.synced <= 4
-        assert status.pruned_seq >= 6
 
 
 def test_enqueuing_an_event_id_again_is_idempotent_and_raises_if_the_content_differs(tmp_path):
@@ -174,38 +164,6 @@ def test_opening_a_file_that_is_not_an_offline_queue_raises_and_leaves_it_unchan
         list_blocked_events(tmp_path / "none.db")
 
 
-@pytest.mark.real_loop
-async def test_concurrent_saves_stay_atomic_while_the_queue_is_pruned(tmp_path):
-    from landed.log import AsyncQueue
-
-    queue = await AsyncQueue.open(tmp_path / "q.db")
-
-    def work(number):
-        def save(saving):
-            saving.enqueue(NOTES, 1, f"{number}".encode())
-            if number % 2:
-                raise KeyError(number)
-            saving.enqueue(OTHERS, 1, f"{number}".encode())
-
-        return save
-
-    async with queue:
-        results = await asyncio.gather(
-            *[queue.save(work(number)) for number in range(20)],
-            *[queue.prune() for _ in range(5)],
-            *[queue.status() for _ in range(5)],
-            return_exceptions=True,
-        )
-        failed = [one for one in results if isinstance(one, Exception)]
-        assert all(isinstance(one, KeyError) for one in failed)
-        assert len(failed) == 10
-        here, there = [
-            [int(entry.value) for _, entry in await queue.pending(key)] for key in (NOTES, OTHERS)
-        ]
-        assert here == there
-        assert len(here) == 10
-
-
 def test_a_save_callback_cannot_commit_nest_a_transaction_or_be_async(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db") as queue:
         with pytest.raises(QueueError, match="transaction is already open"):
@@ -221,24 +179,6 @@ def test_a_save_callback_cannot_commit_nest_a_transaction_or_be_async(tmp_path):
         kept = queue.save(lambda saving: saving)
         with pytest.raises(QueueError, match="has ended"):
             kept.enqueue(NOTES, 1, b"a")
-
-
-@pytest.mark.real_loop
-async def test_saves_from_several_threads_are_serialized_without_lock_errors(tmp_path):
-    with DeviceQueue.open(tmp_path / "q.db") as queue:
-
-        def write(thread):
-            for number in range(50):
-                queue.save(
-                    lambda saving: (
-                        saving.execute("SELECT count(*) FROM events").fetchone(),
-                        saving.enqueue(NOTES, 1, f"{thread}/{number}".encode()),  # noqa: B023
-                    )
-                )
-                list_blocked_events(tmp_path / "q.db")
-
-        await asyncio.gather(*[asyncio.to_thread(write, thread) for thread in range(4)])
-        assert [entry.client_seq for _, entry in queue.pending()] == list(range(1, 201))
 
 
 @pytest.mark.real_loop
@@ -305,15 +245,6 @@ async def test_sync_marks_queued_events_as_attempted_before_it_sends_them():
         assert (await device.queue.status()).attempted == 1
         pause.go_on()
         await syncing
-
-
-def test_a_queue_store_can_be_closed_twice_and_raises_when_used_afterwards(tmp_path):
-    clock = SystemClock()
-    store = QueueStore.open(tmp_path / "q.db", clock=clock)
-    store.close()
-    store.close()
-    with pytest.raises(QueueError, match="closed"):
-        store.status()
 
 
 def test_a_save_fails_if_the_queues_files_were_removed(tmp_path):

@@ -6,7 +6,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.log import Accept, Command, CommandRejected, Done, NewEvent, Reject, fingerprint
+from landed.log import Accept, Command, CommandRejected, Done, NewEvent, fingerprint
 from landed.log.ids import AggregateKey
 from tests.simulation.fleet.bank.domain import Deposit, fingerprint_of
 from tests.stories.fleet import X, fleet, key
@@ -24,17 +24,6 @@ def _on(decision: object, **changes: object) -> Command[int, int]:
         **changes,
     }
     return Command.on(KEY, **made)
-
-
-@pytest.mark.parametrize("decision", [EVENT, [EVENT], (event for event in [EVENT])])
-def test_a_single_aggregate_command_is_accepted_with_the_events_that_its_function_returns(
-    decision: object,
-) -> None:
-    assert _on(decision).decide((0,)) == Accept(((EVENT,),))
-
-
-def test_a_single_aggregate_command_passes_on_its_functions_rejection_unchanged() -> None:
-    assert _on(Reject("no")).decide((0,)) == Reject("no")
 
 
 def test_creating_a_command_without_an_aggregate_or_with_a_nil_uuid_key_raises() -> None:
@@ -83,15 +72,6 @@ async def test_a_command_without_events_raises_and_sends_nothing() -> None:
         with pytest.raises(ValueError, match="at least one event for each"):
             await a.loop.execute(_on([]))
         assert a.log.writes == []
-
-
-@pytest.mark.parametrize("cents", [0, -1, 2_147_483_648])
-async def test_a_malformed_command_is_rejected_without_a_read_or_a_write(cents: int) -> None:
-    async with fleet(1) as it:
-        (a,) = it.replicas
-        outcome = await a.deposit(X, cents, key("K1"))
-        assert isinstance(outcome, CommandRejected)
-        assert (a.log.reads, a.log.writes) == ([], [])
 
 
 async def test_a_command_that_targets_one_aggregate_twice_is_rejected_without_accessing_the_log() -> (

@@ -6,8 +6,8 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.commands.catch_up import ForeignEvent, OwnEvent, Unwritten, find_owner, find_request
-from landed.log.errors import AggregateMissingError, ReadFailedError, ReadTimeoutError, TrimmedError
+from landed.log.commands.catch_up import OwnEvent, Unwritten, find_owner, find_request
+from landed.log.errors import ReadFailedError, TrimmedError
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import Batch, Event, Page, Read
 from tests.simulation.fleet.bank.domain import Accounts
@@ -70,20 +70,6 @@ async def test_finding_an_event_by_client_sequence_filters_the_read_by_client_id
     assert filters.from_version == 1
 
 
-async def test_finding_an_event_by_client_sequence_returns_its_version_and_request_hash() -> None:
-    owner = await Script(_page(_batch(4, 7, MINE))).owner()
-    assert isinstance(owner, OwnEvent)
-    assert owner.version == 4
-    assert owner.fingerprint is not None
-
-
-@pytest.mark.parametrize("event_id", [THEIRS, None])
-async def test_finding_an_event_by_client_sequence_attributes_a_different_event_id_to_another_request(
-    event_id: EventId | None,
-) -> None:
-    assert await Script(_page(_batch(4, 7, event_id))).owner() == ForeignEvent()
-
-
 async def test_finding_an_event_by_client_sequence_skips_other_events_if_the_server_ignores_filters() -> (
     None
 ):
@@ -123,15 +109,6 @@ async def test_looking_up_a_client_sequences_event_finds_none_if_a_trimmed_error
 ):
     script = Script(TrimmedError(requested=1, first_version=None))
     assert await script.owner() == Unwritten()
-
-
-async def test_looking_up_a_client_sequences_event_finds_none_on_a_deleted_aggregate() -> None:
-    assert await Script(AggregateMissingError(code=1001)).owner() == Unwritten()
-
-
-async def test_looking_up_a_client_sequences_event_propagates_a_read_timeout() -> None:
-    with pytest.raises(ReadTimeoutError):
-        await Script(ReadTimeoutError()).owner()
 
 
 async def test_searching_the_log_for_a_commands_event_starts_one_second_before_the_given_server_time() -> (

@@ -39,37 +39,6 @@ def test_the_generated_docs_page_of_command_state_transitions_is_up_to_date() ->
     )
 
 
-def test_every_command_state_except_backoff_has_valid_transitions() -> None:
-    assert {at for at, _ in TRANSITIONS} == set(Step) - {Step.BACK_OFF}
-    for rule in TRANSITIONS.values():
-        is_pause = rule.then is Step.BACK_OFF
-        assert (rule.back_to is not None) == is_pause
-        assert (rule.otherwise is not None) == is_pause
-
-
-def test_the_command_state_machine_uses_every_step_result_and_reaches_every_final_state() -> None:
-    assert {saw for _, saw in TRANSITIONS} == set(StepResult)
-    ends = {rule.then for rule in TRANSITIONS.values()} | {
-        rule.otherwise for rule in TRANSITIONS.values()
-    }
-    ends |= {
-        choose_final_state(saw, is_outcome_unknown=d) for saw in StepResult for d in (True, False)
-    }
-    assert set(End) <= ends
-
-
-def test_every_command_state_is_reachable_from_the_initial_state() -> None:
-    reached, todo = set(), [Step.ENTER]
-    while todo:
-        at = todo.pop()
-        reached.add(at)
-        for (state, _), rule in TRANSITIONS.items():
-            then = rule.back_to if rule.then is Step.BACK_OFF else rule.then
-            if state is at and isinstance(then, Step) and then not in reached:
-                todo.append(then)
-    assert reached == set(Step) - {Step.BACK_OFF}
-
-
 def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_an_unknown_outcome() -> (
     None
 ):

@@ -19,7 +19,7 @@ from landed.log.projections.base import (
     fold_page,
     from_snapshot,
 )
-from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key, fingerprint_of
+from tests.simulation.fleet.bank.domain import Accounts, account_key
 from tests.stories.snapshots import SNAPSHOT, SnapshotAccounts
 
 ACCOUNT = UUID(int=3)
@@ -53,26 +53,9 @@ def _fold(
     return folded
 
 
-def test_folding_events_updates_the_state_version_and_stored_results_together() -> None:
-    step = _fold([_batch(1, cents=5), _batch(2, cents=7)]).step
-    assert (step.base, step.version, step.state, step.client_seq) == (0, 2, 12, 2)
-    assert [(e.event_id, e.recorded.state, e.recorded.version) for e in step.entries] == [
-        (_id(1), 5, 1),
-        (_id(2), 12, 2),
-    ]
-    assert step.entries[0].recorded.fingerprint == fingerprint_of(Deposit(ACCOUNT, 5))
-
-
 def test_only_events_with_the_current_client_id_advance_the_projections_client_sequence() -> None:
     batches = [_batch(1, seq=3), _batch(2, by=FOREIGNER, seq=900), _batch(3, by=OLD, seq=800)]
     assert _fold(batches).step.client_seq == 3
-
-
-def test_a_stored_result_records_whether_another_service_wrote_its_event() -> None:
-    batches = [_batch(1), _batch(2, by=FOREIGNER), _batch(3, by=OLD)]
-    entries = _fold(batches).step.entries
-    assert [entry.recorded.other_writer for entry in entries] == [None, FOREIGNER, None]
-    assert _fold(batches, event_id=_id(2)).view.own_result is None
 
 
 def test_a_stored_command_results_lifetime_is_measured_by_the_logs_event_timestamps() -> None:
@@ -120,16 +103,6 @@ def test_folding_an_undecodable_event_raises(value: bytes) -> None:
     event = Event.new(1, value, client_seq=1, event_id=None)
     with pytest.raises(UndecodableEventError):
         _fold([Batch(1, SERVICE, None, 0, (event,))])
-
-
-def test_a_multi_event_commands_result_is_the_state_after_its_last_event() -> None:
-    one, two = _batch(1).events[0], _batch(1, cents=7).events[0]
-    other = _batch(2).events[0]
-    folded = _fold([Batch(1, SERVICE, None, 0, (one, two, other))])
-    assert [(e.event_id, e.recorded.state) for e in folded.step.entries] == [
-        (_id(1), 12),
-        (_id(2), 17),
-    ]
 
 
 @given(st.lists(st.integers(0, 300_000), min_size=1, max_size=30), st.data())

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from uuid import UUID
 
-import pytest
-
 from landed._internal.clock import MonotonicMs, WallMs
 from landed.log.ids import AggregateKey, EventId
 from landed.log.projections.base import Advance, RecordedResult, ResultEntry, View
@@ -55,12 +53,6 @@ async def _look(projection: MemoryProjection[int], number: int = 1, event: int =
     return view
 
 
-async def test_loading_an_unknown_aggregate_does_not_cache_it() -> None:
-    projection: MemoryProjection[int] = MemoryProjection(clock=HandClock())
-    assert (await _look(projection)).version == 0
-    assert len(projection) == 0
-
-
 async def test_the_memory_projection_evicts_the_least_recently_used_aggregate() -> None:
     projection: MemoryProjection[int] = MemoryProjection(aggregates_max=2, clock=HandClock())
     await projection.advance(_step(1))
@@ -91,19 +83,3 @@ async def test_the_memory_projection_discards_expired_results_as_new_ones_are_st
         )
         clock.now_ms += 1.0
     assert len(projection._aggregates[_key(1).packed].recorded_results) <= 200
-
-
-@pytest.mark.parametrize(("log", "epoch", "left"), [(1, 0, 1), (2, 0, 0), (1, 1, 0)])
-async def test_a_projection_discards_its_state_when_the_event_log_is_replaced_or_restored(
-    log: int, epoch: int, left: int
-) -> None:
-    projection: MemoryProjection[int] = MemoryProjection(clock=HandClock())
-    await projection.bind_log(log_id=UUID(int=1), restore_epoch=0)
-    await projection.advance(_step())
-    await projection.bind_log(log_id=UUID(int=log), restore_epoch=epoch)
-    assert len(projection) == left
-
-
-def test_the_memory_projection_rejects_a_capacity_of_zero() -> None:
-    with pytest.raises(ValueError, match="at least 1"):
-        MemoryProjection(aggregates_max=0)

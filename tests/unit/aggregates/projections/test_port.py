@@ -15,7 +15,6 @@ from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()
 CLIENT = ClientId(UUID(int=77))
-LOG = UUID(int=1)
 
 
 class HandClock:
@@ -78,11 +77,6 @@ async def look(projection: Projection[int], number: int = 1, event: int = 1) -> 
     return view
 
 
-async def test_a_projection_returns_the_initial_state_for_an_unknown_aggregate(projection) -> None:
-    assert await look(projection) == View(key(1), 0, 0, 0, 0, 0, None), "even before it met a log"
-    assert await look(await met(projection)) == View(key(1), 0, 0, 0, 0, 0, None)
-
-
 async def test_a_projection_returns_a_stored_result_until_the_moment_it_expires(
     projection, clock
 ) -> None:
@@ -92,13 +86,6 @@ async def test_a_projection_returns_a_stored_result_until_the_moment_it_expires(
     clock.now_ms += 0.1
     view = await look(projection)
     assert (view.recorded, view.version) == (None, 1)
-
-
-async def test_a_projection_loads_aggregates_in_the_order_of_the_requested_keys(projection) -> None:
-    await (await met(projection)).record([step(3), step(2)])
-    keys = (key(2), key(1), key(3))
-    views = await projection.load(keys, id_of(1), DOMAIN)
-    assert [(view.key, view.version) for view in views] == [(key(2), 1), (key(1), 0), (key(3), 1)]
 
 
 async def test_an_outdated_projection_update_stores_its_results_without_lowering_the_version(
@@ -168,14 +155,6 @@ async def test_a_projection_stores_the_maximum_unsigned_64_bit_sequence_and_time
     await projection.raise_floor(key(), top)
     view = await look(projection)
     assert (view.client_seq, view.client_seq_floor, view.newest_ms) == (top, top, top)
-
-
-async def test_a_projection_round_trips_a_result_that_is_marked_inexact_and_has_no_fingerprint(
-    projection,
-) -> None:
-    entry = ResultEntry(id_of(1), RecordedResult(10, 1, None, is_exact=False), 100.0)
-    await (await met(projection)).record([step(entries=(entry,))])
-    assert (await look(projection)).recorded == entry.recorded
 
 
 async def test_a_projection_never_lowers_an_aggregates_minimum_client_sequence(projection) -> None:

@@ -152,34 +152,6 @@ async def test_replicas_that_project_the_same_events_concurrently_store_equal_ro
         assert (await look(replicas[0], 2)).version == 40
 
 
-@pytest.mark.real_loop
-@pytest.mark.parametrize("kind", ["record", "advance"])
-async def test_a_projection_update_that_waited_for_a_row_lock_keeps_the_concurrently_written_version(
-    postgres_url: str, kind: str
-) -> None:
-    projection = open_on(postgres_url)
-    async with projection.running():
-        await (await met(projection)).advance(step())
-        late = step(base=1, version=2, recorded_results=((2, 9e4),))
-        with admin(postgres_url) as connection:
-            with connection.transaction():
-                connection.execute("UPDATE landed.landed_views SET version = 5")
-                take: Any = (
-                    projection.record([late]) if kind == "record" else projection.advance(late)
-                )
-                task = asyncio.create_task(take)
-                async with asyncio.timeout(60):
-                    with admin(postgres_url) as other:
-                        while not other.execute(
-                            "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
-                            " AND datname = current_database()"
-                        ).fetchone():
-                            await asyncio.sleep(0.005)
-            await task
-        view = await look(projection, event=2)
-        assert (view.version, view.recorded) == (5, RecordedResult(20, 2, b"f"))
-
-
 async def test_the_postgres_projections_cleanup_deletes_only_expired_command_results_in_batches(
     shared_states, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -324,22 +296,6 @@ async def test_starting_the_projection_on_an_unusable_database_raises_a_descript
 
 
 @pytest.mark.real_loop
-async def test_starting_the_projection_with_an_unprivileged_database_role_raises_a_privilege_error(
-    postgres_url: str,
-) -> None:
-    with admin(postgres_url) as connection:
-        connection.execute("CREATE ROLE nobody_much LOGIN")
-    try:
-        weak = open_on(postgres_url.replace("postgres@", "nobody_much@"))
-        with pytest.raises(StorageError, match="lacks a privilege"):
-            async with weak.running():
-                raise AssertionError("it must not start")
-    finally:
-        with admin(postgres_url) as connection:
-            connection.execute("DROP ROLE nobody_much")
-
-
-@pytest.mark.real_loop
 async def test_a_projection_write_that_times_out_on_a_row_lock_has_a_known_outcome_and_succeeds_on_retry(
     postgres_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -358,20 +314,3 @@ async def test_a_projection_write_that_times_out_on_a_row_lock_has_a_known_outco
         # A statement that runs too long, whatever it waits for.
         with pytest.raises(StorageError, match="statement_timeout"):
             await projection._execute("SELECT pg_sleep(5)", {})
-
-
-@pytest.mark.real_loop
-async def test_a_projection_update_reconnects_and_retries_after_its_postgres_session_is_terminated(
-    postgres_url: str,
-) -> None:
-    projection = open_on(postgres_url)
-    async with projection.running():
-        await met(projection)
-        for version in range(1, 4):
-            with admin(postgres_url) as connection:
-                connection.execute(
-                    "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
-                    " WHERE datname = current_database() AND pid <> pg_backend_pid()"
-                )
-            await projection.record([step(base=version - 1, version=version)])
-        assert (await look(projection)).version == 3

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
 from uuid import UUID, uuid5
@@ -26,18 +26,11 @@ X = uuid5(CLIENT_ID, "account X")
 Y = uuid5(CLIENT_ID, "account Y")
 
 
-class Stage:
-    """Where the replicas of the test that runs now keep what they folded."""
-
-    put: Callable[[AccountService, HostClock], None] = staticmethod(lambda _service, _clock: None)
-
-
 class Shared:
     """A log that outlives the replicas that use it; its faults can be scripted."""
 
     def __init__(self, log: Log) -> None:
         self._log = log
-        self.is_down = False
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._log, name)
@@ -129,7 +122,6 @@ async def replicas(count: int = 1, **settings: Any) -> AsyncIterator[Replicas]:
                 **settings,
             }
             service = AccountService(open_log, Settings(**options), clock=clock)
-            Stage.put(service, clock)
             await stack.enter_async_context(service.running())
             services.append(service)
         fleet = Replicas(log, clock, services)

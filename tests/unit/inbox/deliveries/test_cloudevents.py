@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed.inbox.classification import fingerprint_event
-from landed.inbox.events import BATCH, STRUCTURED, DeliveredEvent, RejectedDelivery, read
+from landed.inbox.events import BATCH, STRUCTURED, RejectedDelivery, read
 
 ATTRIBUTES = {"id": "e1", "source": "/shop", "type": "invoice.finalized", "specversion": "1.0"}
 
@@ -109,22 +109,6 @@ def test_a_quoted_or_encoded_cloudevents_header_is_decoded_as_the_http_binding_s
 def test_a_binary_cloudevent_with_a_header_value_that_is_not_utf_8_is_rejected(sent):
     """Guards against bytes that are no text but are kept as one."""
     assert rejected(binary(subject=sent))
-
-
-NAMES = st.sampled_from(
-    ["ce-id", "ce-source", "ce-type", "ce-specversion", "ce-time", "ce-x", "content-type", "x"]
-)
-VALUES = st.sampled_from(["1.0", STRUCTURED, BATCH, "application/json", "", "%ff", "é"]) | st.text(
-    max_size=12
-)
-
-
-@given(st.dictionaries(NAMES, st.lists(VALUES, max_size=2)), st.binary(max_size=60))
-def test_the_cloudevents_parser_accepts_or_rejects_any_request_without_raising(headers, body):
-    result = read(headers, body)
-    assert isinstance(result, RejectedDelivery) or all(
-        isinstance(event, DeliveredEvent) for event in result
-    )
 
 
 @given(

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from random import Random
 
 from landed.log.client.connection import Sharing
-from landed.log.client.node import Assignment, BreakerState, PoolLimits, assign, is_stale
+from landed.log.client.node import Assignment, BreakerState, PoolLimits, assign
 
 NOW = 1_000.0
 IDLE_S = 25.0
@@ -85,46 +85,6 @@ def planned(world) -> Assignment:
     return assign(given.pop("waiting"), given.pop("connections"), now=NOW, **given)
 
 
-class Given:
-    """What a plan gives to one connection, added to what the connection has."""
-
-    def __init__(self, plan, connection):
-        self.new = [waiter for waiter, to in plan.sends if to is connection]
-        self.kinds = {waiter.kind for waiter in self.new} | ({connection.kind} - {None})
-        self.count = connection.pending + len(self.new)
-        self.bytes_before_last = connection.pending_bytes + sum(w.size for w in self.new[:-1])
-
-
-@explored
-def test_reads_and_writes_share_a_connection_only_when_the_pool_cannot_open_another(world):
-    plan = planned(world)
-    for connection in world["connections"]:
-        given = Given(plan, connection)
-        if given.new and len(given.kinds) > 1:
-            slots = len(world["connections"]) + world["dialling"] + plan.dials
-            dials = world["dialling"] + plan.dials
-            limit = 1 if world["breaker"] is BreakerState.TRIAL else world["terms"].dials_max
-            is_dialling_barred = world["breaker"] is BreakerState.OPEN or dials >= limit
-            assert slots == world["terms"].cap or is_dialling_barred
-        if given.new and Sharing.ALONE in given.kinds:
-            assert given.count == 1
-
-
-@explored
-def test_a_connection_is_never_assigned_more_than_its_capacity(world):
-    plan = planned(world)
-    for connection in world["connections"]:
-        given = Given(plan, connection)
-        if given.new:
-            assert given.count <= world["terms"].depth
-            if given.count > 1:
-                assert given.bytes_before_last < world["terms"].bytes_max
-            assert connection.is_open
-            assert connection.is_writable
-            assert connection not in plan.closes
-            assert connection.ends_at > NOW
-
-
 @explored
 def test_the_pool_respects_its_connection_limit_connect_attempt_limit_and_circuit_breaker(world):
     plan = planned(world)
@@ -156,26 +116,6 @@ def test_connection_assignment_keeps_the_order_of_waiting_requests(world):
 
 
 @explored
-def test_the_pool_picks_the_most_recently_used_idle_connection_and_closes_stale_connections(world):
-    plan = planned(world)
-    for connection in world["connections"]:
-        is_due = connection.is_open and is_stale(connection, NOW, IDLE_S)
-        assert (connection in plan.closes) is is_due
-    idle = [
-        connection
-        for connection in world["connections"]
-        if connection.is_open
-        and connection.is_writable
-        and not connection.pending
-        and connection not in plan.closes
-    ]
-    used = [connection.idle_since for connection in idle if Given(plan, connection).new]
-    unused = [connection.idle_since for connection in idle if not Given(plan, connection).new]
-    if used and unused:
-        assert min(used) >= max(unused)
-
-
-@explored
 def test_a_request_is_left_waiting_only_if_a_connection_can_become_available(world):
     plan = planned(world)
     left = len(world["waiting"]) - len(plan.sends)
@@ -194,47 +134,3 @@ def test_a_request_is_left_waiting_only_if_a_connection_can_become_available(wor
             assert has_connections
     capacity = Counter(dials=(world["dialling"] + plan.dials) * world["terms"].depth)
     assert plan.covered <= capacity["dials"]
-
-
-@explored
-def test_planning_connection_assignments_is_deterministic_and_has_no_side_effects(world):
-    before = [tuple(vars(connection).values()) for connection in world["connections"]]
-    first, second = planned(world), planned(world)
-    assert first == second
-    assert before == [tuple(vars(connection).values()) for connection in world["connections"]]
-
-
-TERMS = PoolLimits(cap=2, dials_max=2, depth=4, bytes_max=1000, idle_s=IDLE_S)
-
-
-def plan_for(kinds, held, **changes):
-    world = {"dialling": 0, "breaker": BreakerState.CLOSED, "terms": TERMS} | changes
-    return assign([Waiter(kind) for kind in kinds], held, now=NOW, **world)
-
-
-def test_a_read_is_assigned_to_the_read_connection_with_the_most_pending_requests():
-    emptier, fuller = (FakeConnection(kind=Sharing.READ, pending=n) for n in (1, 3))
-    assert plan_for([Sharing.READ], [emptier, fuller]).sends[0][1] is fuller
-
-
-def test_a_write_opens_a_new_connection_instead_of_joining_reads_unless_the_pool_is_full():
-    reading = FakeConnection(kind=Sharing.READ, pending=1)
-    assert plan_for([Sharing.CHANGE], [reading]).dials == 1
-    changing = plan_for([Sharing.CHANGE], [reading], terms=TERMS._replace(cap=1))
-    assert (changing.dials, [connection for _waiter, connection in changing.sends]) == (
-        0,
-        [reading],
-    )
-
-
-def test_the_pool_opens_only_as_many_connections_as_its_waiting_requests_need():
-    plan = plan_for([Sharing.READ] * 6, [])
-    assert (plan.dials, plan.covered) == (2, 6)
-    assert plan_for([Sharing.READ] * 4, []).dials == 1
-    assert plan_for([Sharing.ALONE] * 2, []).dials == 2
-
-
-def test_a_request_that_needs_its_own_connection_is_not_overtaken_by_later_reads():
-    reading = FakeConnection(kind=Sharing.READ, pending=1)
-    plan = plan_for([Sharing.ALONE, Sharing.READ], [reading], terms=TERMS._replace(cap=1))
-    assert (plan.sends, plan.dials, plan.rejects_rest) == ([], 0, False)

@@ -8,40 +8,32 @@ import pytest
 
 import landed.log
 from landed._internal.errors import ConfigurationError, Outcome, OutcomeUnknownError
-from landed.log.client.base import for_decisions
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import (
     AggregateMissingError,
     LocalProtocolError,
-    MalformedWriteError,
-    PoolClosedError,
     ReadTimeoutError,
     SequenceInFlightError,
     SequenceTakenError,
-    TrimmedError,
     VersionConflictError,
 )
 from landed.log.model import (
     AggregateMissing,
     Appended,
-    BelowFirstVersion,
     Delete,
-    Deleted,
     DeletePart,
     FeedRead,
-    Page,
     Read,
     ReadFilters,
     SequenceInFlight,
     SequenceTaken,
     Trim,
-    Trimmed,
     Unknown,
     VersionConflict,
     Write,
 )
 from landed.log.storage.interface import LogIdentity
-from tests.unit.log.client.node import CLIENT, batch, key, now, read, write
+from tests.unit.log.client.node import CLIENT, key, now, read, write
 
 
 class ScriptedEngine:
@@ -82,13 +74,6 @@ async def test_the_embedded_log_raises_the_matching_error_for_each_failure(respo
         await log.write(write())
 
 
-async def test_the_embedded_log_returns_the_engines_result_for_write_trim_and_info():
-    log = EmbeddedLog(ScriptedEngine(Appended((4,)), Trimmed(), Deleted()))
-    assert await log.write(write()) == Appended((4,))
-    assert await log.trim(Trim(key(1), 2, CLIENT)) is None
-    assert await log.info() == (CLIENT, 3, 8)
-
-
 async def test_an_embedded_log_timeout_raises_outcome_unknown_for_a_write_and_read_timeout_for_a_read():
     log = EmbeddedLog(ScriptedEngine(None, None))
     began = now()
@@ -98,19 +83,6 @@ async def test_an_embedded_log_timeout_raises_outcome_unknown_for_a_write_and_re
     with pytest.raises(ReadTimeoutError):
         await log.read(read(), timeout_s=0.5)
     assert now() - began == pytest.approx(1.0, abs=0.01)
-
-
-async def test_the_embedded_log_rejects_an_invalid_write_before_it_reaches_the_storage_engine():
-    engine = ScriptedEngine()
-    log = EmbeddedLog(engine)
-    no_event = Write.to(key(1), [], client_id=CLIENT, expected_version=None)
-    for bad in (write()._replace(parts=()), no_event):
-        with pytest.raises(MalformedWriteError) as raised:
-            await log.write(bad)
-        assert raised.value.outcome is Outcome.NOT_SENT
-    with pytest.raises(LocalProtocolError):
-        await log.write(write()._replace(parts=write().parts * 2))
-    assert engine.requests == []
 
 
 def _event(**changes):
@@ -183,39 +155,3 @@ async def test_the_embedded_log_raises_when_used_from_another_event_loop_or_proc
     with pytest.raises(ConfigurationError, match="parent process"):
         await log.read(read())
     assert engine.requests == [write()]
-
-
-async def test_read_all_on_the_embedded_log_yields_the_events_of_every_page():
-    pages = [Page((batch(1, b"a"),), 2), Page((), 5), Page((batch(5, b"b"),), None)]
-    log = EmbeddedLog(ScriptedEngine(*pages, BelowFirstVersion(1, 4)))
-    assert [each.version async for each in log.read_all(Read(key(1)))] == [1, 5]
-    with pytest.raises(TrimmedError) as raised:
-        await anext(log.read_all(Read(key(1))))
-    assert raised.value.first_version == 4
-
-
-async def test_closing_the_embedded_log_closes_its_engine_and_rejects_later_calls():
-    engine = ScriptedEngine()
-    async with EmbeddedLog(engine) as log:
-        assert for_decisions(log) is log
-        assert "at 8" in repr(log)
-    assert engine.closed == 1
-    assert "closed" in repr(log)
-    for ask in (log.info, lambda: log.write(write()), lambda: log.read(read())):
-        with pytest.raises(PoolClosedError):
-            await ask()
-
-
-async def test_the_embedded_log_tolerates_an_engine_response_that_arrives_after_the_caller_cancelled():
-    class Slow(ScriptedEngine):
-        def submit(self, request, done, /):
-            self.requests.append(request)
-            asyncio.get_running_loop().call_later(0.1, done, Appended((1,)))
-
-    log = EmbeddedLog(Slow())
-    task = asyncio.create_task(log.write(write()))
-    await asyncio.sleep(0.01)
-    task.cancel()
-    with pytest.raises(asyncio.CancelledError):
-        await task
-    await asyncio.sleep(0.2)

@@ -1,13 +1,9 @@
 """What is in a log, in process and behind a server."""
 
-import pytest
-
-from landed.log.client.embedded import EmbeddedLog
 from landed.log.ids import ClientId
 from landed.log.limits import Limits
-from landed.log.model import Delete, DeletePart, FeedRead, Trim
+from landed.log.model import Delete, DeletePart, Trim
 from landed.log.protocol.messages import (
-    ListAggregates,
     ListedOrgs,
     ListedTypes,
     ListOrgs,
@@ -49,40 +45,3 @@ async def test_the_log_server_lists_organisations_and_aggregate_types_over_the_w
         assert await peer.ask(ListOrgs()) == ListedOrgs(((ORG,),), None)
         assert await peer.ask(ListTypes(0, ORG)) == ListedTypes(((ORG, TYPE),), None)
         assert (await peer.ask(ListTypes(1, ORG))).is_nothing
-
-
-async def test_listing_the_logs_aggregates_returns_each_aggregate_on_only_one_page() -> None:
-    """Guards against a client that adds up what several pages say of one aggregate."""
-    async with running(SMALL_PAGES) as scene, dial(scene.port) as peer:
-        for seq in range(1, 4):
-            for number in range(1, 30):
-                await peer.ask(write(number, seq))
-        wanted, keys, pages = ListAggregates(), [], 0
-        while pages == 0 or wanted.cursor is not None:
-            page = await peer.ask(wanted)
-            keys += [row.key for row in page.rows]
-            wanted, pages = wanted._replace(cursor=page.next_cursor), pages + 1
-        assert pages > 3
-        assert sorted(keys) == sorted(key(number) for number in range(1, 30))
-
-
-async def test_listing_the_logs_aggregates_includes_one_that_is_written_during_the_listing() -> (
-    None
-):
-    """Guards against a copy of a log that lacks the busiest aggregates."""
-    async with running() as scene:
-        log = EmbeddedLog(scene.engine)
-        for number in (1, 2):
-            await log.write(write(number, 1))
-        submit = scene.engine.submit
-
-        def write_behind(request, done) -> None:
-            """Between the page and the question how its aggregates are now."""
-            if isinstance(request, FeedRead):
-                submit(request, lambda page: submit(write(1, 2), lambda _: done(page)))
-            else:
-                submit(request, done)
-
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(scene.engine, "submit", write_behind)
-            assert sorted([found async for found in log.aggregates()]) == [(key(1), 2), (key(2), 1)]

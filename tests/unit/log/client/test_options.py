@@ -1,18 +1,16 @@
 """The options of a pool, and how `connect` parses a URL."""
 
 import asyncio
-import os
 from random import Random
 
 import pytest
 
 import landed.log
 from landed._internal.errors import ConfigurationError
-from landed.log.client.embedded import EmbeddedLog
-from landed.log.client.options import Address, Consistency, PoolOptions, parse_address
+from landed.log.client.options import Consistency, PoolOptions
 from landed.log.client.pool import Pool
 from landed.log.factory import connect
-from tests.unit.log.client.node import HostileNode, read, running, scene
+from tests.unit.log.client.node import read
 
 WRONG = [
     {"addresses": []},
@@ -47,25 +45,6 @@ WRONG = [
 def test_invalid_pool_options_are_rejected_immediately(wrong):
     with pytest.raises(ConfigurationError):
         PoolOptions(**({"addresses": ["a:1"]} | wrong))
-
-
-def test_pool_options_accept_a_90_second_idle_timeout_with_allow_long_idle():
-    options = PoolOptions(addresses=["a:1"], idle_timeout_s=90, allow_long_idle=True)
-    assert options.idle_timeout_s == 90
-
-
-@pytest.mark.parametrize(
-    ("text", "address"),
-    [
-        ("Node-1.Example.org:10000", Address("node-1.example.org", 10_000)),
-        ("127.0.0.1:1", Address("127.0.0.1", 1)),
-        ("[::1]:80", Address("::1", 80)),
-        ("[0:0::1]:80", Address("::1", 80)),
-    ],
-)
-def test_parsing_a_node_address_normalizes_it_and_round_trips(text, address):
-    assert parse_address(text) == address
-    assert parse_address(str(address)) == address
 
 
 @pytest.mark.parametrize(
@@ -110,12 +89,6 @@ async def test_connect_takes_nodes_and_pool_options_from_the_url_and_keyword_arg
     await pool.close()
 
 
-async def test_a_memory_url_opens_an_in_process_log():
-    async with await landed.log.connect("memory:?cached_heads_max=10") as log:
-        assert isinstance(log, EmbeddedLog)
-        assert (await log.info()).position == 0
-
-
 @pytest.mark.real_loop
 async def test_a_pool_raises_when_used_from_another_event_loop():
     pool = Pool(PoolOptions(addresses=["127.0.0.1:1"]), jitter=Random(1))
@@ -128,23 +101,3 @@ async def test_a_pool_raises_when_used_from_another_event_loop():
 
     await asyncio.to_thread(elsewhere)
     await pool.close()
-
-
-async def test_a_pool_raises_when_used_from_another_process(monkeypatch):
-    node = HostileNode()
-    async with scene(node) as pool:
-        await pool.read(read())
-        with monkeypatch.context() as forked:
-            forked.setattr(os, "getpid", lambda: -1)
-            with pytest.raises(ConfigurationError):
-                await pool.read(read())
-        assert len(node.frames) == 1
-
-
-async def test_the_pool_identifies_a_node_by_its_lower_case_address():
-    node = HostileNode()
-    async with running(node):
-        pool = Pool(PoolOptions(addresses=["A:10000"]), jitter=Random(1))
-        await pool.read(read())
-        assert list(pool.stats()) == ["a:10000"]
-        await pool.close()

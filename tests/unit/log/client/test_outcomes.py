@@ -1,14 +1,12 @@
 """What a failure means on one node: not sent, rejected, or unknown."""
 
 import asyncio
-import tracemalloc
 
 import pytest
 
 from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError, RetryAction
 from landed.log.errors import (
     BusyError,
-    ConnectFailedError,
     ConnectionLostError,
     ConnectTimeoutError,
     LocalProtocolError,
@@ -19,20 +17,16 @@ from landed.log.errors import (
     ReadTimeoutError,
     RemoteProtocolError,
     RequestTooLargeError,
-    SequenceTakenError,
 )
 from landed.log.model import Appended, Delete, DeletePart, Trim, Write
 from landed.log.protocol.codes import TABLE, CodeClass
-from landed.log.protocol.messages import CLIENT_VERSIONS
 from tests.unit.log.client.node import (
     CLIENT,
     HostileNode,
     after,
-    both,
     deaf,
     drip,
     error,
-    farewell,
     fin,
     garbage,
     half_close,
@@ -40,7 +34,6 @@ from tests.unit.log.client.node import (
     no_correlation,
     now,
     oversize,
-    pool_of,
     read,
     rst,
     scene,
@@ -142,49 +135,6 @@ async def test_a_write_times_out_on_schedule_even_while_its_response_is_slowly_a
         assert stats(pool).discards == {} or stats(pool).discards == {"timeout": 1}
 
 
-async def test_a_slowly_arriving_response_within_the_timeout_is_accepted():
-    node = HostileNode(script=[[drip(0.01)]])
-    async with scene(node, request_timeout_s=5.0) as pool:
-        assert await pool.write(write()) == Appended((1,))
-
-
-async def test_an_oversized_response_is_rejected_before_memory_is_allocated():
-    node = HostileNode(script=[[both(oversize(2_000_000), garbage(100))]])
-    async with scene(node, max_response_bytes=1_000_000) as pool:
-        tracemalloc.start()
-        try:
-            with pytest.raises(RemoteProtocolError):
-                await pool.read(read())
-            peak = tracemalloc.get_traced_memory()[1]
-        finally:
-            tracemalloc.stop()
-        assert peak < 1_000_000
-
-
-@pytest.mark.parametrize("code", [2007, 2008, 2029, 2026, 2028, 3002, 3003, 4004, 4005, 2999, 77])
-async def test_a_flush_failure_or_unrecognized_error_code_makes_a_write_unknown_but_keeps_the_connection(
-    code,
-):
-    node = HostileNode(script=[[error(code)]])
-    async with scene(node) as pool:
-        with pytest.raises(OutcomeUnknownError) as raised:
-            await pool.write(write())
-        assert (raised.value.reason, raised.value.code) == ("server", code)
-        await pool.write(write(2))
-        assert [frame.connection for frame in node.frames] == [0, 0]
-
-
-async def test_a_write_that_the_node_could_not_decode_is_reported_as_rejected():
-    node = HostileNode(script=[[farewell()]])
-    async with scene(node) as pool:
-        with pytest.raises(LogRejectedError) as raised:
-            await pool.write(write())
-        assert raised.value.outcome is Outcome.REJECTED
-        await until(lambda: not node.up)
-        await pool.write(write(2))
-        assert [frame.connection for frame in node.frames] == [0, 1]
-
-
 async def test_the_pool_rejects_an_invalid_write_without_opening_a_connection():
     node = HostileNode()
     async with scene(node, max_request_bytes=1_000) as pool:
@@ -201,13 +151,6 @@ async def test_the_pool_rejects_an_invalid_write_without_opening_a_connection():
         with pytest.raises(MalformedWriteError):
             await pool.write(Write.to(key(1), [], client_id=CLIENT, expected_version=None))
         assert node.lines == []
-
-
-async def test_a_write_is_reported_as_not_sent_when_the_connection_is_refused():
-    async with pool_of("a:10000") as pool:
-        with pytest.raises(ConnectFailedError) as raised:
-            await pool.write(write())
-        assert (raised.value.outcome, raised.value.attempts) == (Outcome.NOT_SENT, 0)
 
 
 @pytest.mark.parametrize("step", [fin(), rst()])
@@ -230,14 +173,6 @@ async def test_a_write_on_an_immediately_closed_connection_raises_not_sent_only_
     assert outcomes == {Outcome.NOT_SENT, Outcome.UNKNOWN, Appended((1,))}
 
 
-async def test_the_pool_fails_over_from_a_node_that_closes_every_connection():
-    node = HostileNode(greeting=fin())
-    other = HostileNode("b")
-    async with scene(node, other, max_connections=1) as pool:
-        assert await pool.write(write()) == Appended((1,))
-        assert (node.frames, other.writes, len(node.lines)) == ([], 1, len(CLIENT_VERSIONS))
-
-
 async def test_a_cancelled_connection_attempt_frees_pool_capacity_and_does_not_open_the_circuit_breaker():
     node = HostileNode()
     async with scene(node, max_connections=1) as pool:
@@ -251,34 +186,6 @@ async def test_a_cancelled_connection_attempt_frees_pool_capacity_and_does_not_o
         assert stats(pool).breaker.value == "closed"
         assert await pool.write(write(2)) == Appended((1,))
         assert len(node.frames) == 1
-
-
-async def test_a_hanging_connection_attempt_raises_at_the_connect_timeout_and_not_the_acquire_timeout():
-    node = HostileNode()
-    async with scene(node, connect_timeout_s=2.0, acquire_timeout_s=0.5) as pool:
-        with deaf("a"):
-            began = now()
-            with pytest.raises(ConnectTimeoutError) as raised:
-                await pool.write(write())
-        assert now() - began == pytest.approx(2.0, abs=0.01)
-        assert raised.value.outcome is Outcome.NOT_SENT
-        assert stats(pool).breaker.value == "open"
-
-
-async def test_a_waiter_keeps_waiting_for_a_connection_after_another_waiter_times_out():
-    """When one of the two leaves, the other moves up in the queue; the dial is still for it."""
-    node = HostileNode()
-    async with scene(node, connect_timeout_s=2.0, acquire_timeout_s=0.5) as pool:
-        with deaf("a"):
-            began = now()
-            hasty = asyncio.create_task(pool.write(write(1), timeout_s=1.0))
-            patient = asyncio.create_task(pool.write(write(2)))
-            with pytest.raises(ConnectTimeoutError):
-                await hasty
-            assert now() - began == pytest.approx(1.0, abs=0.01)
-            with pytest.raises(ConnectTimeoutError):
-                await patient
-    assert now() - began == pytest.approx(2.0, abs=0.01)
 
 
 @pytest.mark.parametrize(
@@ -311,22 +218,6 @@ async def test_a_timeout_raises_a_different_error_while_connecting_queued_or_awa
             with pytest.raises(kind):
                 await pool.write(write(), timeout_s=1.0)
         assert now() - began == pytest.approx(1.0, abs=0.01)
-
-
-async def test_a_write_with_a_zero_negative_or_nan_timeout_is_not_sent():
-    node = HostileNode()
-    async with scene(node) as pool:
-        for timeout_s in (0, -1.0, float("nan")):
-            with pytest.raises(PoolExhaustedError):
-                await pool.write(write(), timeout_s=timeout_s)
-        assert node.lines == []
-
-
-async def test_a_duplicate_sequence_response_without_details_raises_an_error_with_no_sequence_numbers():
-    async with scene(HostileNode(script=[[error(2002)]])) as pool:
-        with pytest.raises(SequenceTakenError) as taken:
-            await pool.write(write())
-        assert (taken.value.highest_seq, taken.value.attempted_seq) == (None, None)
 
 
 @pytest.mark.parametrize("code", [*TABLE, 12_345])

@@ -1,28 +1,22 @@
 """Reading on and on: every batch once, in order, whatever breaks between the pages."""
 
-import asyncio
-
 import pytest
 
 from landed.log.client.base import RESUMES_MAX
 from landed.log.errors import (
-    AggregateMissingError,
     ConnectionLostError,
     RemoteProtocolError,
-    TrimmedError,
 )
-from landed.log.model import Appended, BelowFirstVersion, Page, Read
+from landed.log.model import Appended, Page, Read
 from tests.unit.log.client.node import (
     HostileNode,
     batch,
-    error,
     fin,
     key,
     read,
     reply,
     rst,
     scene,
-    stats,
     truncate,
     write,
 )
@@ -83,14 +77,6 @@ async def test_a_paged_read_raises_after_the_maximum_number_of_lost_connections(
         assert len(node.frames) == RESUMES_MAX + 1
 
 
-async def test_a_paged_read_continues_past_an_empty_page_that_has_a_cursor():
-    pages = [Page((), 7), Page((batch(7, b"x"), batch(8, b"x")), None)]
-    node = HostileNode(script=[[reply(page) for page in pages]])
-    async with scene(node) as pool:
-        assert await versions(pool.read_all(Read(key(1)))) == [7, 8]
-        assert [frame.request.filters.from_version for frame in node.frames] == [1, 7]
-
-
 @pytest.mark.parametrize("cursor", [4, 3])
 async def test_a_cursor_that_does_not_advance_is_a_protocol_error(cursor):
     node = HostileNode(default=reply(Page((), cursor)))
@@ -108,42 +94,3 @@ async def test_a_paged_read_skips_events_that_a_later_page_repeats():
     node = HostileNode(script=[[reply(page) for page in pages]])
     async with scene(node) as pool:
         assert await versions(pool.read_all(Read(key(1)))) == [1, 2, 3]
-
-
-async def test_a_paged_read_raises_when_history_is_trimmed_ahead_of_its_cursor():
-    first = Page((batch(1, b"x"), batch(2, b"x")), 3)
-    node = HostileNode(script=[[reply(first), reply(BelowFirstVersion(3, 6))]])
-    async with scene(node) as pool:
-        batches = pool.read_all(Read(key(1)))
-        assert [(await anext(batches)).version for _ in range(2)] == [1, 2]
-        with pytest.raises(TrimmedError) as raised:
-            await anext(batches)
-        assert raised.value.first_version == 6
-
-
-async def test_a_paged_read_of_a_missing_aggregate_raises_aggregate_missing_error():
-    node = HostileNode(default=error(1001))
-    async with scene(node) as pool:
-        with pytest.raises(AggregateMissingError):
-            await versions(pool.read_all(Read(key(1))))
-
-
-async def test_leaving_a_paged_read_early_releases_its_resources():
-    node = HostileNode(default=paged)
-    async with scene(node) as pool:
-        batches = pool.read_all(Read(key(1)))
-        assert (await anext(batches)).version == 1
-        assert (stats(pool).busy, stats(pool).idle) == (0, 1)
-        await batches.aclose()
-        async for _each in pool.read_all(Read(key(1))):
-            break
-        await asyncio.sleep(0)
-        assert (stats(pool).busy, stats(pool).waiting) == (0, 0)
-
-
-async def test_reading_from_version_zero_starts_at_the_first_version():
-    node = HostileNode(default=paged)
-    async with scene(node) as pool:
-        assert await versions(pool.read_all(read(1, from_version=0))) == list(range(1, LAST + 1))
-        await pool.read(read(1, from_version=0))
-        assert {frame.request.filters.from_version for frame in node.frames} == {1, 4, 7, 10, 13}

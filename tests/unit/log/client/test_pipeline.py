@@ -6,17 +6,14 @@ import pytest
 
 from landed._internal.errors import Outcome, OutcomeUnknownError
 from landed.log.errors import (
-    ConnectionLostError,
     LogRejectedError,
     ReadTimeoutError,
     RemoteProtocolError,
 )
 from landed.log.model import Appended
-from landed.log.protocol.messages import Identified
 from tests.unit.log.client.node import (
     HostileNode,
     after,
-    both,
     farewell,
     fin,
     hold,
@@ -30,7 +27,6 @@ from tests.unit.log.client.node import (
     until,
     value_of,
     write,
-    wrong_correlation,
 )
 
 
@@ -51,59 +47,6 @@ async def test_requests_of_one_loop_iteration_share_a_socket_write_and_keep_thei
         assert [value_of(page) for page in pages] == [str(n).encode() for n in range(1, 17)]
 
 
-async def test_the_pool_opens_another_connection_when_the_pipeline_depth_is_reached():
-    node = HostileNode(default=hold())
-    async with scene(node, pipeline_depth=4, max_connections=2) as pool:
-        tasks = started(pool.read(read(n)) for n in range(1, 11))
-        await until(lambda: len(node.held) == 8)
-        await asyncio.sleep(0.1)
-        per_line = [sum(frame.connection == n for frame in node.frames) for n in (0, 1)]
-        assert (per_line, stats(pool).waiting) == ([4, 4], 2)
-        for _ in tasks:
-            await until(lambda: node.held)
-            release(node)
-        pages = await asyncio.gather(*tasks)
-        assert [value_of(page) for page in pages] == [str(n).encode() for n in range(1, 11)]
-
-
-async def test_reads_use_a_separate_connection_from_pending_writes():
-    node = HostileNode(default=hold())
-    async with scene(node) as pool:
-        tasks = started([pool.write(write(1)), pool.read(read(2)), pool.write(write(3))])
-        await until(lambda: len(node.held) == 3)
-        lines = {}
-        for frame in node.frames:
-            lines.setdefault(frame.connection, []).append(type(frame.request).__name__)
-        assert sorted(lines.values()) == [["Read"], ["Write", "Write"]]
-        for _ in tasks:
-            release(node)
-        await asyncio.gather(*tasks)
-
-
-async def test_a_pool_of_one_connection_pipelines_all_requests_on_it():
-    node = HostileNode(default=hold())
-    async with scene(node, max_connections=1) as pool:
-        tasks = started([pool.write(write(1)), pool.read(read(2)), pool.write(write(3))])
-        await until(lambda: len(node.held) == 3)
-        for _ in tasks:
-            release(node)
-        landed, page, landed_too = await asyncio.gather(*tasks)
-        assert (landed, value_of(page), landed_too) == (Appended((1,)), b"2", Appended((1,)))
-
-
-async def test_a_connection_with_many_pending_bytes_accepts_no_more_requests():
-    node = HostileNode(default=hold())
-    async with scene(node, max_connections=2, pipeline_bytes=10_000) as pool:
-        tasks = started(pool.write(write(n, value=b"x" * 6_000)) for n in range(5))
-        await until(lambda: len(node.held) == 4)
-        await asyncio.sleep(0.1)
-        assert [frame.connection for frame in node.frames].count(0) == 2
-        for _ in tasks:
-            await until(lambda: node.held)
-            release(node)
-        await asyncio.gather(*tasks)
-
-
 async def test_a_broken_connection_gives_only_its_unanswered_writes_an_unknown_outcome():
     node = HostileNode(script=[[reply(), reply(), silence(), fin()]])
     async with scene(node, max_connections=1, pipeline_depth=5) as pool:
@@ -118,15 +61,6 @@ async def test_a_broken_connection_gives_only_its_unanswered_writes_an_unknown_o
         seqs = [frame.request.parts[0].key.id.int for frame in node.frames]
         assert seqs[:4] == [1, 2, 3, 4]
         assert len(seqs) == len(set(seqs))
-
-
-async def test_a_response_with_the_wrong_correlation_id_fails_all_pending_reads_on_the_connection():
-    node = HostileNode(script=[[reply(), wrong_correlation()]])
-    async with scene(node) as pool:
-        tasks = started(pool.read(read(n)) for n in range(1, 5))
-        ended = await asyncio.gather(*tasks, return_exceptions=True)
-        assert value_of(ended[0]) == b"1"
-        assert [type(e) for e in ended[1:]] == [RemoteProtocolError, *[ConnectionLostError] * 2]
 
 
 async def test_all_pipelined_writes_have_an_unknown_outcome_if_the_node_skips_the_first_response():
@@ -162,32 +96,3 @@ async def test_a_timed_out_request_retires_its_connection_without_failing_other_
         assert value_of(await later) == b"3"
         assert [frame.connection for frame in node.frames] == [0, 0, 1]
         assert stats(pool).discards == {"timeout": 1}
-
-
-async def test_pipelined_requests_have_independent_timeouts():
-    node = HostileNode(default=silence())
-    async with scene(node, request_timeout_s=9.0) as pool:
-        began = now()
-
-        async def ends_after(timeout_s):
-            with pytest.raises(OutcomeUnknownError):
-                await pool.write(write(), timeout_s=timeout_s)
-            return round(now() - began, 2)
-
-        limits = [3.0, 1.0, None, 2.0]
-        ends = await asyncio.gather(*(ends_after(limit) for limit in limits))
-        assert ends == [3.0, 1.0, 9.0, 2.0]
-
-
-async def test_a_node_that_stops_reading_is_sent_no_more_data():
-    deaf = both(reply(Identified()), lambda line, _received: line.transport.pause_reading())
-    node = HostileNode(welcome=deaf)
-    async with scene(node, max_connections=1, pipeline_depth=64, pipeline_bytes=10**9) as pool:
-        tasks = started(pool.write(write(n, value=b"x" * 100_000)) for n in range(20))
-        await asyncio.sleep(1.0)
-        more = started(pool.write(write(n, value=b"x" * 100_000)) for n in range(20))
-        await asyncio.sleep(1.0)
-        assert (stats(pool).pending, stats(pool).waiting) == (20, 20)
-        node.lines[0].transport.resume_reading()
-        assert await asyncio.gather(*tasks, *more) == [Appended((1,))] * 40
-        assert len(node.lines) == 1

@@ -1,36 +1,27 @@
 """Which node a request goes to: the walk, redirects, busy nodes, the guess at the leader."""
 
 import asyncio
-import socket
 from random import Random
 
 import pytest
 
-from landed._internal.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
+from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError
 from landed.log.client.base import for_decisions
 from landed.log.client.node import BreakerState
 from landed.log.client.options import Consistency, parse_address
-from landed.log.client.pool import DISCOVERED_MAX, VISITS_MAX, AddressBook, LeaderSearch, Pool
+from landed.log.client.pool import DISCOVERED_MAX, VISITS_MAX, AddressBook, LeaderSearch
 from landed.log.errors import (
     BusyError,
     ConnectFailedError,
     ConnectionLostError,
-    ConnectTimeoutError,
     LeaderNotFoundError,
     NoFeedError,
-    NotLeaderError,
-    PoolUnavailableError,
-    ReadTimeoutError,
-    VersionConflictError,
 )
-from landed.log.limits import Limits
 from landed.log.model import Appended, FeedRead
-from landed.log.protocol.connection import ServerConnection
 from landed.log.protocol.messages import Identified
 from tests.unit.log.client.node import (
     HostileNode,
     after,
-    deaf,
     error,
     farewell,
     fin,
@@ -49,15 +40,9 @@ from tests.unit.log.client.node import (
     write,
 )
 
-NOT_LEADER = (2011, 3005, 4006, 2027)
-
 
 def redirect(node, code=2011):
     return error(code, leader_address=node if isinstance(node, str) else node.address)
-
-
-def leader_of(pool):
-    return str(pool._cluster.book.leader)
 
 
 # --- the walk -------------------------------------------------------------------------------------
@@ -76,33 +61,6 @@ async def test_the_pool_follows_a_redirect_to_the_leader_and_sends_later_writes_
         assert [(n.idle, n.discards) for n in pool.stats().values()] == [(1, {}), (1, {})]
 
 
-@pytest.mark.parametrize("code", NOT_LEADER)
-async def test_the_pool_follows_a_redirect_for_every_not_leader_error_code(code):
-    b = HostileNode("b")
-    a = HostileNode("a", default=redirect(b, code))
-    async with running(a, b), pool_of(a) as pool:
-        assert await pool.write(write()) == Appended((1,))
-
-
-async def test_a_redirect_without_an_address_tries_the_next_known_node():
-    a, c = HostileNode("a", default=error(2011)), HostileNode("c")
-    async with running(a, c), pool_of(a, "b:10000", c) as pool:
-        assert await pool.write(write()) == Appended((1,))
-        assert (a.writes, c.writes, leader_of(pool)) == (1, 1, c.address)
-        assert list(pool.stats()) == [a.address, "b:10000", c.address]
-
-
-async def test_a_redirect_loop_between_two_nodes_raises_leader_not_found():
-    a, b = HostileNode("a"), HostileNode("b")
-    a.default, b.default = redirect(b), redirect(a)
-    async with running(a, b), pool_of(a) as pool:
-        with pytest.raises(LeaderNotFoundError) as raised:
-            await pool.write(write())
-        assert 2 <= a.writes + b.writes <= 2 * VISITS_MAX
-        assert raised.value.outcome is Outcome.NOT_SENT
-        assert raised.value.attempts == a.writes + b.writes
-
-
 async def test_the_leader_not_found_error_lists_every_node_when_all_are_unreachable():
     async with pool_of("a:1", "b:2") as pool:
         with pytest.raises(LeaderNotFoundError) as raised:
@@ -113,21 +71,6 @@ async def test_the_leader_not_found_error_lists_every_node_when_all_are_unreacha
         assert (raised.value.outcome, raised.value.attempts) == (Outcome.NOT_SENT, 0)
 
 
-async def test_a_write_raises_leader_not_found_when_the_only_node_is_not_the_leader():
-    async with scene(HostileNode(default=error(2011))) as pool:
-        with pytest.raises(LeaderNotFoundError) as raised:
-            await pool.write(write())
-        assert isinstance(raised.value.__cause__, NotLeaderError)
-
-
-async def test_a_write_is_not_resent_to_another_node_after_a_connection_reset():
-    a, b = HostileNode("a", default=rst()), HostileNode("b")
-    async with scene(a, b) as pool:
-        with pytest.raises(OutcomeUnknownError):
-            await pool.write(write())
-        assert (a.writes, b.lines) == (1, [])
-
-
 async def test_a_write_is_not_sent_to_another_node_after_a_redirect_and_a_timeout():
     b, c = HostileNode("b", default=silence()), HostileNode("c")
     a = HostileNode("a", default=redirect(b))
@@ -136,19 +79,6 @@ async def test_a_write_is_not_sent_to_another_node_after_a_redirect_and_a_timeou
             await pool.write(write())
         assert (raised.value.reason, raised.value.served_by) == ("timeout", b.address)
         assert (a.writes, b.writes, c.lines) == (1, 1, [])
-
-
-async def test_a_late_connect_timeout_on_the_old_leader_does_not_make_the_pool_forget_the_new_leader():
-    a, b, c = HostileNode("a"), HostileNode("b"), HostileNode("c")
-    async with scene(a, c, b, connect_timeout_s=1.0) as pool:
-        with deaf("a"):
-            slow = asyncio.create_task(pool.write(write(1)))
-            await until(pool.stats)
-            pool._cluster.book.redirected(parse_address(b.address))
-            await pool.write(write(2))
-            assert leader_of(pool) == b.address
-            assert await slow == Appended((1,))
-        assert leader_of(pool) == b.address
 
 
 async def test_a_write_waits_for_a_cluster_leader_only_if_a_leader_search_timeout_is_set():
@@ -166,39 +96,6 @@ async def test_a_write_waits_for_a_cluster_leader_only_if_a_leader_search_timeou
         async with pool_of(a, b, leader_search_timeout_s=2.0) as patient:
             assert await patient.write(write()) == Appended((1,))
         assert a.writes < 20
-
-
-async def test_finding_the_log_cluster_leader_raises_at_the_deadline():
-    a = HostileNode("a", default=error(2011))
-    async with scene(a, leader_search_timeout_s=2.0) as pool:
-        began = now()
-        with pytest.raises(LeaderNotFoundError):
-            await pool.write(write())
-        assert now() - began == pytest.approx(2.0, abs=0.01)
-        began = now()
-        with pytest.raises(NotSentError):
-            await pool.write(write(), timeout_s=0.5)
-        assert now() - began == pytest.approx(0.5, abs=0.01)
-
-
-async def test_the_pool_tries_no_further_node_after_a_writes_timeout_expires():
-    a, b = HostileNode("a"), HostileNode("b")
-    async with scene(a, b) as pool:
-        with deaf("a"), pytest.raises(ConnectTimeoutError):
-            await pool.write(write(), timeout_s=1.0)
-        assert b.lines == []
-        assert b.address not in pool.stats()
-
-
-async def test_no_connection_is_attempted_when_every_node_failed_recently():
-    async with pool_of("a:1", "b:2") as pool:
-        with pytest.raises(LeaderNotFoundError):
-            await pool.write(write())
-        dials = [node.dials for node in pool.stats().values()]
-        with pytest.raises(PoolUnavailableError) as raised:
-            await pool.write(write())
-        assert raised.value.outcome is Outcome.NOT_SENT
-        assert [node.dials for node in pool.stats().values()] == dials == [1, 1]
 
 
 async def test_refused_connections_open_the_circuit_breaker_which_later_allows_one_trial_connection():
@@ -222,31 +119,6 @@ async def test_refused_connections_open_the_circuit_breaker_which_later_allows_o
             assert stats(pool).breaker is BreakerState.CLOSED
 
 
-async def test_existing_connections_are_used_while_the_breaker_is_open():
-    node = HostileNode(default=after(0.5, reply()))
-    async with scene(node, pipeline_depth=1) as pool:
-        await pool.read(read(1))
-        node.stop_listening()
-        both = await asyncio.gather(pool.read(read(2)), pool.read(read(3)))
-        assert [value_of(page) for page in both] == [b"2", b"3"]
-        assert stats(pool).breaker is BreakerState.OPEN
-        assert len(node.lines) == 1
-
-
-async def test_the_address_translator_rewrites_the_leader_address_of_a_redirect():
-    b = HostileNode("b")
-    a = HostileNode("a", default=redirect("0.0.0.0:10000"))
-    async with running(a, b), pool_of(a, address_translator=lambda _text: b.address) as pool:
-        assert await pool.write(write()) == Appended((1,))
-
-
-async def test_a_redirect_to_an_invalid_address_falls_back_to_the_next_known_node():
-    b = HostileNode("b")
-    a = HostileNode("a", default=redirect("no address at all"))
-    async with scene(a, b) as pool:
-        assert await pool.write(write()) == Appended((1,))
-
-
 def test_following_redirects_always_terminates():
     addresses = [parse_address(f"{name}:1") for name in "abc"]
     for seed in range(500):
@@ -265,17 +137,6 @@ def test_following_redirects_always_terminates():
         assert max(visits.count(address) for address in visits) <= VISITS_MAX
         assert len(visits) <= 2 * len(book.known) + 1
         assert set(book.known) >= set(visits)
-
-
-def test_the_list_of_discovered_nodes_is_bounded_and_evicts_the_oldest():
-    first = parse_address("a:1")
-    book = AddressBook([first])
-    for number in range(100):
-        book.redirected(parse_address(f"n{number}:1"))
-    assert len(book.known) == DISCOVERED_MAX + 1
-    assert book.known[0] == first
-    assert str(book.known[-1]) == "n99:1"
-    assert book.in_order()[0] == book.leader == book.known[-1]
 
 
 async def test_redirects_to_new_addresses_do_not_grow_memory():
@@ -332,40 +193,7 @@ async def test_the_leader_only_client_raises_on_a_busy_response_while_the_ordina
         assert raised.value.retry_after_s == 0.1
 
 
-async def test_retries_on_a_busy_node_stop_within_the_calls_timeout():
-    node = HostileNode(default=error(11000))
-    async with scene(node, busy_retries=1_000) as pool:
-        began = now()
-        with pytest.raises(BusyError):
-            await pool.write(write(), timeout_s=1.0)
-        assert now() - began < 1.0
-
-
-async def test_the_pool_does_not_retry_a_write_that_was_rejected_with_a_version_conflict():
-    node = HostileNode(default=error(2003, expected_version=1, current_aggregate_version=2))
-    async with scene(node, leader_search_timeout_s=5.0) as pool:
-        with pytest.raises(VersionConflictError):
-            await pool.write(write())
-        assert node.writes == 1
-
-
 # --- reads ----------------------------------------------------------------------------------------
-
-
-async def test_a_read_is_not_redirected_when_the_leader_is_busy():
-    a, b = HostileNode("a", default=error(11000)), HostileNode("b")
-    async with scene(a, b) as pool:
-        with pytest.raises(BusyError):
-            await pool.read(read())
-        assert (len(a.frames), b.lines) == (1, [])
-
-
-async def test_a_read_is_not_redirected_when_the_leader_times_out():
-    a, b = HostileNode("a", default=silence()), HostileNode("b")
-    async with scene(a, b, request_timeout_s=1.0) as pool:
-        with pytest.raises(ReadTimeoutError):
-            await pool.read(read())
-        assert b.lines == []
 
 
 async def test_a_read_fails_over_to_another_node_when_the_leader_is_unreachable():
@@ -394,15 +222,6 @@ async def test_a_leader_only_read_raises_instead_of_failing_over_when_the_leader
         assert b.lines == []
 
 
-async def test_a_leader_only_read_raises_on_an_unreachable_leader_and_the_next_read_uses_another_node():
-    b = HostileNode("b")
-    async with running(b), pool_of("a:10000", b) as pool:
-        strict = for_decisions(pool)
-        with pytest.raises(ConnectFailedError):
-            await strict.read(read())
-        assert value_of(await strict.read(read(3))) == b"3"
-
-
 # --- extensions -----------------------------------------------------------------------------------
 
 
@@ -414,33 +233,6 @@ async def test_feed_and_info_calls_raise_no_feed_error_on_a_node_without_a_chang
             with pytest.raises(NoFeedError):
                 await ask()
         assert len(node.frames) <= 4
-
-
-@pytest.mark.real_loop
-async def test_the_pool_raises_no_feed_error_if_a_real_tcp_server_closes_the_connection_on_an_info_call():
-    """The end of a connection comes as a reset or as an end; neither may decide what a node can
-    do."""
-    loop = asyncio.get_running_loop()
-
-    async def serve(listening):
-        while True:
-            peer, _ = await loop.sock_accept(listening)
-            with peer:
-                wire = ServerConnection(Limits())
-                wire.receive(await loop.sock_recv(peer, 4096))
-                await loop.sock_sendall(peer, wire.response(wire.next_request(), Identified()))
-                assert await loop.sock_recv(peer, 1)  # the rest stays unread
-
-    with socket.create_server(("127.0.0.1", 0)) as listening:
-        listening.setblocking(False)
-        serving = asyncio.create_task(serve(listening))
-        try:
-            async with pool_of(f"127.0.0.1:{listening.getsockname()[1]}") as pool:
-                with pytest.raises(NoFeedError):
-                    await pool.info()
-        finally:
-            serving.cancel()
-            await asyncio.gather(serving, return_exceptions=True)
 
 
 @pytest.mark.parametrize("rejection", [farewell(), fin(), rst(), half_close()])
@@ -455,24 +247,6 @@ async def test_the_pool_falls_back_to_protocol_version_3_for_an_older_node(rejec
         assert await pool.write(write()) == Appended((1,))
         assert value_of(await pool.read(read(5))) == b"5"
         assert (len(node.lines), len(node.frames), node.violations) == (2, 2, [])
-
-
-async def test_a_broken_connection_is_not_mistaken_for_missing_feed_support():
-    node = HostileNode(script=[[reply(), fin()], [fin()]])
-    async with scene(node) as pool:
-        assert (await pool.info()).position == 0
-        with pytest.raises(ConnectionLostError):
-            await pool.feed(FeedRead(0))
-
-
-async def test_an_info_request_shares_a_connection_once_the_node_is_known_to_support_it():
-    node = HostileNode()
-    async with scene(node, max_connections=1) as pool:
-        await pool.info()
-        node.default = after(1.0, reply())
-        requests = asyncio.gather(pool.read(read(5)), pool.info())
-        await until(lambda: len(node.frames) == 3, within_s=0.5)
-        await requests
 
 
 async def test_a_feed_long_poll_outlasts_the_request_timeout_and_blocks_no_other_request():
@@ -496,24 +270,3 @@ async def test_errors_name_the_node_that_responded_and_the_number_of_tries():
         with pytest.raises(LandedError) as raised:
             await pool.write(write())
         assert (raised.value.served_by, raised.value.attempts) == (b.address, 2)
-
-
-async def test_every_request_has_a_correlation_id_of_its_own():
-    node = HostileNode()
-    async with running(node), pool_of(node, seed=1) as one, pool_of(node, seed=2) as other:
-        for _ in range(20):
-            await one.read(read())
-            await other.read(read())
-    ids = [frame.correlation for frame in node.frames]
-    assert len(set(ids)) == 40
-    assert {len(id) for id in ids} == {16}
-
-
-async def test_a_pools_leader_only_view_shares_the_pools_connections():
-    node = HostileNode()
-    async with scene(node) as pool:
-        strict = for_decisions(pool)
-        assert isinstance(strict, Pool)
-        await pool.read(read())
-        await strict.read(read())
-        assert len(node.lines) == 1

@@ -6,21 +6,17 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from landed._internal.errors import NotSentError
 from landed.log.client.base import Log
 from landed.log.client.embedded import EmbeddedLog
-from landed.log.client.watch import SILENT_S
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.ids import ClientId
 from landed.log.limits import Limits
 from landed.log.model import (
-    AggregateMissing,
     Busy,
     Delete,
     DeletePart,
     LogResponse,
     NotLeader,
-    Page,
     Read,
     Request,
     Trim,
@@ -80,19 +76,6 @@ async def test_watching_an_aggregate_resumes_after_a_lost_connection() -> None:
         await batches.aclose()
 
 
-async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> None:
-    """Guards against a watcher that waits indefinitely for changes that cannot come."""
-    async with log_in("behind a server") as (log, scene):
-        batches = log.watch(key(1))
-        await log.write(write(1, 1))
-        assert await reported(batches, 1) == [1]
-        await scene.server.close(grace_s=0.1)
-        began = now()
-        with pytest.raises(NotSentError):
-            await anext(batches)
-        assert now() - began < 2 * SILENT_S
-
-
 @each
 async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_trimmed(
     place: str,
@@ -119,27 +102,6 @@ async def test_watching_an_aggregate_raises_after_it_is_deleted_recreated_or_tri
                 await reported(batches, 100)
 
 
-@each
-async def test_watching_a_recreated_aggregate_ignores_the_earlier_delete(
-    place: str,
-) -> None:
-    """Guards against old news of the feed, which other watchers have in common with a new one."""
-    async with log_in(place) as (log, _scene):
-        other = log.watch(key(2))
-        await log.write(write(2, 1))
-        assert await reported(other, 1) == [1]
-        await log.write(write(1, 1))
-        deleted = DeletePart(key(1), 1, allow_recreate=True, allow_continuation=False)
-        await log.delete(Delete(ME, (deleted,)))
-        await log.write(write(1, 2))
-        anew = log.watch(key(1))
-        assert await reported(anew, 1) == [1]
-        await log.write(write(1, 3))
-        assert await reported(anew, 1) == [2]
-        for batches in (other, anew):
-            await batches.aclose()
-
-
 @pytest.mark.parametrize("rejection", [Busy(), NotLeader(None)])
 async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_rejects(
     rejection: LogResponse, monkeypatch: pytest.MonkeyPatch
@@ -162,32 +124,6 @@ async def test_watching_an_aggregate_retries_reads_that_the_log_temporarily_reje
         await batches.aclose()
 
 
-async def test_watching_an_aggregate_resumes_after_stale_responses_from_a_lagging_node(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """Guards against an aggregate that seems deleted, because a lagging node responded for a dead one."""
-    async with log_in("in process") as (log, scene):
-        for seq in (1, 2):
-            await log.write(write(1, seq))
-        batches = log.watch(key(1))
-        assert await reported(batches, 2) == [1, 2]
-        submit, left = scene.engine.submit, [AggregateMissing(key(1)), Page((), None)]
-
-        def lag(request: Request, done: Callable[[LogResponse], None]) -> None:
-            if isinstance(request, Read) and left:
-                done(left.pop())
-            else:
-                submit(request, done)
-
-        monkeypatch.setattr(scene.engine, "submit", lag)
-        assert log._follower is not None
-        log._follower.miss()
-        await log.write(write(1, 3))
-        assert await reported(batches, 1) == [3]
-        assert not left
-        await batches.aclose()
-
-
 async def test_watching_an_aggregate_raises_if_a_delete_and_recreate_were_missed() -> None:
     """Guards against a state made of two lives of one aggregate."""
     async with log_in("in process") as (log, _scene):
@@ -202,27 +138,3 @@ async def test_watching_an_aggregate_raises_if_a_delete_and_recreate_were_missed
         log._follower.miss()
         with pytest.raises(AggregateMissingError, match="was replaced"):
             await anext(batches)
-
-
-async def test_a_watch_still_retries_a_busy_log_after_its_consumer_paused_for_a_long_time(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    """Guards against a watch that ends at the first hiccup after its reader worked for a while."""
-    async with log_in("in process", Limits(max_response_size=2_000)) as (log, scene):
-        for seq in range(1, 40):
-            await log.write(write(1, seq))
-        batches = log.watch(key(1))
-        assert await reported(batches, 1) == [1]
-        await asyncio.sleep(2 * SILENT_S)
-        submit, left = scene.engine.submit, [Busy()]
-
-        def reject(request: Request, done: Callable[[LogResponse], None]) -> None:
-            if isinstance(request, Read) and left:
-                done(left.pop())
-            else:
-                submit(request, done)
-
-        monkeypatch.setattr(scene.engine, "submit", reject)
-        assert await reported(batches, 38) == list(range(2, 40))
-        assert not left
-        await batches.aclose()

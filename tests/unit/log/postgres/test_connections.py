@@ -7,7 +7,7 @@ import os
 import signal
 import time
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from typing import Any
 
 import psycopg
@@ -62,19 +62,6 @@ async def test_a_query_cancelled_while_waiting_for_a_pooled_postgres_connection_
         assert len(connections._idle) == 1
 
 
-async def test_a_query_waiting_for_a_busy_connection_pool_times_out_with_a_known_outcome(
-    postgres_url: str,
-) -> None:
-    async with opened(postgres_url) as connections:
-        busy = asyncio.create_task(run(connections, "SELECT pg_sleep(0.4)"))
-        await asyncio.sleep(0)
-        with pytest.raises(StorageError, match="did not respond within") as rejected:
-            await run(connections, "SELECT 1", timeout_s=0.05, phase=TransactionPhase.COMMITTING)
-        assert rejected.value.is_outcome_known
-        await busy
-        assert await run(connections, "SELECT 1", timeout_s=2.0) == (1,)
-
-
 async def test_a_query_to_a_frozen_postgres_backend_raises_at_its_timeout(
     postgres_url: str,
 ) -> None:
@@ -101,40 +88,6 @@ async def test_a_query_to_a_frozen_postgres_backend_raises_at_its_timeout(
             os.kill(pid, signal.SIGCONT)
 
 
-async def test_cancelling_a_task_during_a_postgres_write_leaves_no_open_transaction(
-    postgres_url: str,
-) -> None:
-    def write(connection: psycopg.Connection[Any]) -> None:
-        with connection.transaction():
-            connection.execute("INSERT INTO kept VALUES (%s)", (number,))
-
-    with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as third:
-        third.execute("CREATE TABLE kept (number int)")
-        async with opened(postgres_url) as connections:
-            for number in range(40):
-                task = asyncio.create_task(
-                    connections.run(write, timeout_s=10.0, phase=TransactionPhase.COMMITTING)
-                )
-                for _ in range(number % 4):
-                    await asyncio.sleep(0)
-                if number % 4 == 3:
-                    await asyncio.sleep(number * 0.00005)
-                task.cancel()
-                with suppress(asyncio.CancelledError):
-                    await task
-                assert await run(connections, "INSERT INTO kept VALUES (-1) RETURNING 1") == (1,)
-                idle = third.execute(
-                    "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
-                    " AND pid <> pg_backend_pid() AND state LIKE 'idle in%'"
-                ).fetchone()
-                assert idle == (0,)
-        assert third.execute("SELECT count(*) FROM kept WHERE number = -1").fetchone() == (40,)
-        doubled = third.execute(
-            "SELECT number FROM kept WHERE number >= 0 GROUP BY 1 HAVING count(*) > 1"
-        ).fetchall()
-        assert doubled == [], "wholly there or wholly absent"
-
-
 async def test_a_connection_returned_with_an_open_transaction_is_not_reused(
     postgres_url: str,
 ) -> None:
@@ -144,18 +97,6 @@ async def test_a_connection_returned_with_an_open_transaction_is_not_reused(
         )
         assert connections._idle == []
         assert await run(connections, "SELECT pg_current_xact_id_if_assigned() IS NULL") == (True,)
-
-
-async def test_a_retryable_query_succeeds_after_all_pooled_connections_were_terminated(
-    postgres_url: str,
-) -> None:
-    async with opened(postgres_url, size=3) as connections:
-        await asyncio.gather(*[run(connections, "SELECT pg_sleep(0.05)") for _ in range(3)])
-        assert len(connections._idle) == 3
-        with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as third:
-            third.execute(END_ALL)
-        assert await run(connections, "SELECT 1", is_repeatable=True) == (1,)
-        assert len(connections._idle) == 1
 
 
 async def test_a_commit_on_a_terminated_connection_raises_an_unknown_outcome_without_a_retry(

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
-
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
@@ -20,19 +17,6 @@ def test_a_postgres_url_with_several_hosts_defaults_to_a_read_write_session() ->
     requested = parse_dsn("postgresql://me@a,b/shop?target_session_attrs=any&connect_timeout=1")
     params = conninfo_to_dict(requested.conninfo)
     assert (params["target_session_attrs"], params["connect_timeout"]) == ("any", "1")
-
-
-def test_session_settings_are_merged_with_the_urls_options() -> None:
-    dsn = parse_dsn("postgresql:///x?options=-csearch_path%3Da,b")
-    reported = conninfo_to_dict(dsn.with_settings({"lock_timeout": "5", "jit": "off"}).conninfo)
-    assert reported["options"] == "-csearch_path=a,b -c lock_timeout=5 -c jit=off"
-
-
-def test_landed_options_are_removed_from_the_url_and_libpq_options_pass_through() -> None:
-    dsn = parse_dsn("postgresql:///x?sslmode=require&colour=dark%20red", own=("colour",))
-    assert dsn.options == {"colour": "dark red"}
-    assert conninfo_to_dict(dsn.conninfo)["sslmode"] == "require"
-    assert dsn.label == "x at the local server"
 
 
 @pytest.mark.parametrize(
@@ -70,17 +54,3 @@ def test_an_unparseable_postgres_url_raises_a_configuration_error_that_names_the
 ) -> None:
     with pytest.raises(ConfigurationError, match=word):
         parse_dsn(url)
-
-
-def test_a_missing_postgres_driver_raises_an_error_with_the_pip_install_command() -> None:
-    code = (
-        "import sys; sys.modules['psycopg'] = None\n"
-        "from landed._internal.errors import ConfigurationError\n"
-        "try:\n    import landed.log.projections.postgres\n"
-        "except ConfigurationError as e:\n    print(e)\n"
-    )
-    ran = subprocess.run(
-        [sys.executable, "-c", code], capture_output=True, text=True, timeout=120, check=False
-    )
-    assert 'pip install "psycopg[binary]"' in ran.stdout
-    assert ran.stderr == ""

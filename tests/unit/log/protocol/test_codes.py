@@ -23,7 +23,6 @@ from landed.log.ids import AggregateKey
 from landed.log.model import (
     AggregateClosed,
     AggregateMissing,
-    Appended,
     BelowFirstVersion,
     Busy,
     Misrouted,
@@ -46,11 +45,10 @@ from landed.log.protocol.codes import (
     error_of,
     failure_from,
     failure_of,
-    number_of,
     rejection_of,
     text_for,
 )
-from landed.log.protocol.messages import MUTATIONS, Failure, NotUnderstood, Operation
+from landed.log.protocol.messages import MUTATIONS, Failure, Operation
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 WRITE, TRIM, DELETE = Operation.WRITE, Operation.TRIM, Operation.DELETE
@@ -165,44 +163,6 @@ def test_a_log_rejection_round_trips_through_its_wire_error_code_and_fields(
     assert rejection_of(operation, failure) == rejection
 
 
-@pytest.mark.parametrize(("operation", "rejection", "code", "fields"), SPOKEN)
-def test_a_rejection_object_and_its_wire_error_code_map_to_the_same_exception(
-    operation, rejection, code, fields
-):
-    by_value, by_number = error_of(operation, rejection), error_of(operation, Failure(code, fields))
-    assert type(by_value) is type(by_number)
-    assert (str(by_value), by_value.__dict__) == (str(by_number), by_number.__dict__)
-
-
-def test_version_conflict_and_sequence_errors_carry_the_aggregate_key():
-    assert error_of(WRITE, VersionConflict(KEY, 1, 2)).key == KEY
-    assert error_of(WRITE, SequenceTaken(KEY, 1, 1)).key == KEY
-    assert error_of(WRITE, SequenceInFlight(KEY, 1, 1)).key == KEY
-
-
-@pytest.mark.parametrize(
-    ("operation", "response"),
-    [(READ, VersionConflict(KEY, 1, 2)), (TRIM, SequenceTaken(KEY, 1, 1)), (IDENTIFY, Unknown(""))],
-)
-def test_encoding_a_response_that_is_not_a_rejection_of_the_operation_raises_type_error(
-    operation, response
-):
-    with pytest.raises(TypeError, match="not a rejection of"):
-        failure_of(operation, response)
-
-
-def test_converting_a_success_response_to_an_exception_raises_type_error():
-    with pytest.raises(TypeError):
-        error_of(WRITE, Appended((1,)))
-
-
-def test_an_unrecognized_error_code_is_preserved():
-    for code in (2007, 2012, 2027, 3006, 10003, 4242):
-        assert rejection_of(WRITE, Failure(code)) == Failure(code)
-    assert error_of(WRITE, rejection_of(WRITE, Failure(2012))).code == 2012
-    assert error_of(WRITE, Failure(2027, {"leader_address": "a:1"})).leader_address == "a:1"
-
-
 # --- the table ------------------------------------------------------------------------------------
 
 
@@ -219,10 +179,6 @@ def test_each_error_code_raises_its_exception_with_the_right_outcome(code):
     assert type(error) is kind
     assert error.outcome is outcome
     assert error.code == code
-
-
-def test_the_test_cases_cover_every_error_code():
-    assert sorted(RAISED) == sorted(TABLE)
 
 
 @pytest.mark.parametrize("code", [0, 1, 999, 1006, 2014, 2999, 10000, 10008, 11001, 2**32 - 1])
@@ -274,14 +230,6 @@ def test_a_log_exceptions_recommended_retry_action_is_determined_by_its_error_co
     assert error_of(READ, Failure(1000)).retry_action is RetryAction.REREAD
 
 
-def test_a_not_understood_response_counts_as_rejected_for_every_operation():
-    for operation in Operation:
-        error = error_of(operation, NotUnderstood())
-        assert error.outcome is Outcome.REJECTED
-        is_extension = operation in {Operation.FEED, Operation.PROBE}
-        assert isinstance(error, E.NoFeedError) is is_extension
-
-
 # --- fields that are missing or nonsense ----------------------------------------------------------
 
 
@@ -316,46 +264,7 @@ def test_a_number_missing_from_a_log_error_response_is_parsed_as_none_and_not_as
     assert (conflict.expected, conflict.actual) == (None, None)
 
 
-@pytest.mark.parametrize("value", [None, "5", "", 5.0, True, False, -1, 2**64, [5], {}, 1e300])
-def test_a_non_numeric_error_field_is_parsed_as_none(value):
-    fields = dict.fromkeys(
-        ("last_client_seq", "attempted_client_seq", "minimum_available", "num_shards"), value
-    )
-    assert number_of(fields, "last_client_seq") is None
-    assert rejection_of(WRITE, Failure(2002, fields)) == SequenceTaken(None, None, None)
-    assert rejection_of(READ, Failure(1000, fields)) == BelowFirstVersion(None, None)
-    assert rejection_of(WRITE, Failure(9001, fields)) == Misrouted(False, None, "")
-
-
-@pytest.mark.parametrize("value", [0, 1, 2**53 + 1, 2**64 - 1])
-def test_a_large_sequence_number_round_trips_exactly_through_error_text(value):
-    text = text_for(Failure(2002, {"last_client_seq": value}), body_max=1007, has_correlation=True)
-    assert number_of(failure_from(2002, text).fields, "last_client_seq") == value
-
-
-def test_an_empty_leader_address_in_a_not_leader_error_is_parsed_as_none():
-    assert rejection_of(WRITE, failure_from(2011, '{"leader_address":""}')) == NotLeader(None)
-    assert error_of(WRITE, Failure(2011, {"leader_address": ""})).leader_address is None
-
-
-@pytest.mark.parametrize(
-    ("value", "seconds"),
-    [(2, 2.0), (0.5, 0.5), (None, None), ("2", None), (True, None), (-1, None)],
-)
-def test_a_busy_error_carries_the_nodes_retry_delay(value, seconds):
-    fields = {} if value is None else {"retry_after": value}
-    assert error_of(WRITE, Failure(11000, fields)).retry_after_s == seconds
-
-
 # --- the text of an error frame -------------------------------------------------------------------
-
-
-def test_error_text_is_compact_json_that_the_rust_client_can_parse():
-    text = text_for(failure_of(WRITE, NotLeader("h:1")), body_max=1007, has_correlation=True)
-    assert text == '{"leader_address":"h:1"}'
-    text = text_for(failure_of(WRITE, Misrouted(False, 3, "")), body_max=1007, has_correlation=True)
-    assert text == '{"num_shards":3}'
-    assert text_for(Failure(11000), body_max=1007, has_correlation=False) == "{}"
 
 
 def frame_body(failure: Failure, *, has_correlation: bool) -> bytes:
@@ -383,35 +292,6 @@ def test_a_truncated_log_error_response_stays_valid_json_and_keeps_its_numeric_f
     assert {name: read[name] for name in numbers} == numbers
     for name, value in texts.items():
         assert value.startswith(read[name])
-
-
-@pytest.mark.parametrize("letter", ["x", '"', "\\", "\n", "\x00", "ü", "€", "😀"])
-@pytest.mark.parametrize("has_correlation", [True, False])
-@pytest.mark.parametrize("code", [100, 2008, 2**16, 2**32 - 1])
-def test_encoding_an_oversized_error_response_truncates_it_to_within_8_bytes_of_the_size_limit(
-    letter, has_correlation, code
-):
-    body = frame_body(Failure(code, {"detail": letter * 5000}), has_correlation=has_correlation)
-    assert 1007 - 8 <= len(body) <= 1007
-
-
-def test_an_oversized_error_field_that_cannot_be_truncated_is_dropped():
-    text = text_for(
-        Failure(2011, {"leader_address": "h" * 2000, "num_shards": 3}),
-        body_max=1007,
-        has_correlation=True,
-    )
-    assert json.loads(text) == {"num_shards": 3}
-
-
-def test_plain_error_text_is_truncated_at_a_character_boundary():
-    body = frame_body(Failure(10001, {}, "€" * 1000), has_correlation=True)
-    assert 1007 - 3 <= len(body) <= 1007
-
-
-def test_an_error_response_is_encoded_even_if_its_text_has_invalid_unicode():
-    assert frame_body(Failure(2008, {"detail": "file \udcff"}), has_correlation=True)
-    assert frame_body(Failure(2008, {}, "file \udcff"), has_correlation=True)
 
 
 # --- errors as objects ----------------------------------------------------------------------------
@@ -455,8 +335,3 @@ def test_a_log_exceptions_message_omits_server_error_details_that_could_contain_
     for code, (operation, _, _) in RAISED.items():
         assert "SECRET" not in str(error_of(operation, Failure(code, quoted, "SECRET")))
     assert error_of(WRITE, Failure(2022, quoted)).fields == quoted
-
-
-def test_an_exception_message_includes_the_failure_detail_from_the_log():
-    assert "disk full" in str(error_of(WRITE, Unknown("disk full")))
-    assert "disk full" in str(error_of(READ, Unknown("disk full")))

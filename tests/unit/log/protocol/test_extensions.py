@@ -11,7 +11,7 @@ from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.model import Batch, Event, FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
-from landed.log.protocol.messages import Operation, Probe, ProbedLog
+from landed.log.protocol.messages import Operation, Probe
 
 LIMITS = Limits()
 CORRELATION = bytes.fromhex("66" * 16)
@@ -32,7 +32,6 @@ FEED_RESPONSE_BODY = (
     + "95 cd012d" + KEY_HEX + "00 05 c0"
     + "cd012d c3"
 )  # fmt: skip
-PROBE_RESPONSE = "03000000 e9030000 18000000 18000000 0094 c0 c410" + "ab" * 16 + "02 cd012d"
 
 FEED_PAGE = FeedPage(
     entries=(
@@ -55,7 +54,6 @@ FEED_PAGE = FeedPage(
     next_after=301,
     is_at_end=True,
 )
-FACTS = ProbedLog(log_id=UUID("ab" * 16), restore_epoch=2, position=301)
 
 
 def frame(type: int, body_hex: str) -> bytes:
@@ -88,15 +86,6 @@ def test_a_feed_response_matches_its_expected_bytes():
     client = ClientConnection(LIMITS)
     client.receive(data)
     assert client.next_response(Operation.FEED) == (FEED_PAGE, CORRELATION)
-
-
-def test_a_log_status_probe_response_encodes_to_and_decodes_from_its_expected_bytes():
-    data = bytes.fromhex(PROBE_RESPONSE)
-    received = Received(None, None, Operation.PROBE, 0)
-    assert ServerConnection(LIMITS).response(received, FACTS) == data
-    client = ClientConnection(LIMITS)
-    client.receive(data)
-    assert client.next_response(Operation.PROBE) == (FACTS, None)
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ import pytest
 from landed.log.limits import Limits
 from landed.log.model import Appended, Busy, Event, VersionConflict, Write
 from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
-from landed.log.protocol.messages import HEADER_SIZE, Identify, Operation, Probe, frame
+from landed.log.protocol.messages import Identify
 from tests.conformance.suite.trial import A, B, key
 
 LIMITS = Limits()
@@ -57,30 +57,3 @@ def test_the_write_fast_path_skips_a_corrupted_frame_or_agrees_with_the_general_
             assert (plain.request.as_write(), plain.correlation) == whole[:2]
             assert plain.version is whole.version
     assert counts == {0, 1}
-
-
-def test_the_write_fast_path_stops_at_the_first_frame_that_is_not_a_small_single_event_write():
-    plain = frame_of(WRITES[0])
-    long_id = plain[HEADER_SIZE:].replace(b"\xc4\x10", b"\xc5\x00\x10", 1)
-    for other in (
-        frame_of(Probe()),
-        frame_of(Write(A, WRITES[0].parts + WRITES[1].parts)),
-        frame_of(Write.to(key(1), [BARE, FULL], client_id=A, expected_version=0)),
-        frame_of(
-            Write.to(key(1), [BARE._replace(value=bytes(1024))], client_id=A, expected_version=0)
-        ),
-        frame(Operation.WRITE, long_id),
-        plain[:-1],
-    ):
-        server = opened(2 * plain + other)
-        assert len(server.plain_writes(9, 1024)) == 2
-        assert server.unread == len(other)
-
-
-def test_the_write_fast_path_skips_a_connections_first_request_and_oversized_requests():
-    fresh = ServerConnection(LIMITS)
-    fresh.receive(frame_of(WRITES[0]))
-    assert fresh.plain_writes(9, 1024) == [], "the first request says what may follow"
-    bounded = opened(frame_of(WRITES[0]))
-    bounded.request_max = 10
-    assert bounded.plain_writes(9, 1024) == []

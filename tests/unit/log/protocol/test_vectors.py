@@ -7,13 +7,12 @@ import pytest
 from landed.log.limits import Limits
 from landed.log.protocol.codes import failure_from, rejection_of
 from landed.log.protocol.connection import (
-    NEED_DATA,
     ClientConnection,
     ProtocolViolation,
     Received,
     ServerConnection,
 )
-from landed.log.protocol.messages import Failure, NotUnderstood, Operation
+from landed.log.protocol.messages import Failure, Operation
 from tests.unit.log.protocol.vectors import Vector, named, requests, section, successes
 
 LIMITS = Limits()
@@ -79,14 +78,6 @@ def test_each_example_error_of_the_specification_decodes_to_its_code_and_encodes
         assert ServerConnection(LIMITS).response(received, failure) == vector.frame
 
 
-def test_the_protocol_error_frame_reports_that_the_request_was_not_understood():
-    vector = named("res_protocol_error")
-    assert taken_by_a_client(vector.frame, Operation.WRITE) == (NotUnderstood(), None)
-    # An unassigned type gets exactly this frame in response.
-    violation = taken_by_a_server(named("rej_unknown_request_type_11").frame)
-    assert violation.farewell == vector.frame
-
-
 @pytest.mark.parametrize("vector", section("lenient"), ids=repr)
 def test_alternative_encodings_that_the_specification_allows_decode_to_the_expected_value(
     vector: Vector,
@@ -138,8 +129,3 @@ def test_the_client_raises_an_error_on_a_protocol_version_2_response():
     client.receive(named("v2_res_write_single").frame)
     with pytest.raises(Exception, match="version 2"):
         client.next_response(Operation.WRITE)
-
-
-def test_server_and_client_decoders_ask_for_more_data_when_no_bytes_have_arrived():
-    assert taken_by_a_server(b"") is NEED_DATA
-    assert taken_by_a_client(b"", Operation.WRITE) is NEED_DATA

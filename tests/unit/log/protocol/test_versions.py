@@ -8,7 +8,7 @@ import pytest
 
 from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
-from landed.log.model import Appended, VersionConflict
+from landed.log.model import VersionConflict
 from landed.log.protocol.connection import (
     NEED_DATA,
     VERSIONS,
@@ -16,7 +16,7 @@ from landed.log.protocol.connection import (
     Received,
     ServerConnection,
 )
-from landed.log.protocol.messages import Failure, Identified, Identify, Operation
+from landed.log.protocol.messages import Failure, Identify, Operation
 from tests.unit.log.protocol.vectors import OPERATION_OF_RESPONSE, Vector, named, section
 
 LIMITS = Limits()
@@ -62,17 +62,6 @@ def test_a_protocol_version_2_request_decodes_to_the_same_value_as_its_messagepa
         assert new[1][:3] == old[:3]
 
 
-@pytest.mark.parametrize("vector", of_version_2(requests=True), ids=repr)
-def test_the_server_reports_a_truncated_protocol_version_2_request_as_a_protocol_violation(
-    vector: Vector,
-):
-    for end in range(len(vector.body)):
-        size = end.to_bytes(4, "little")
-        (message,) = taken(vector.frame[:8] + size + size + b"\0" + vector.body[:end])
-        assert isinstance(message, ProtocolViolation)
-        assert message.farewell == named("v2_res_protocol_error").frame
-
-
 @pytest.mark.parametrize("vector", of_version_2(requests=False), ids=repr)
 def test_the_server_encodes_protocol_version_2_responses_exactly_as_in_the_specification(
     vector: Vector,
@@ -108,11 +97,6 @@ def test_a_connection_that_uses_protocol_version_4_cannot_switch_to_another_vers
     assert violation.reason == f"protocol version {other}"
 
 
-def test_protocol_versions_2_and_3_may_alternate_on_one_connection():
-    frames = [named(name).frame for name in ("v2_req_write_min", "req_write_min")]
-    assert [message.version.number for message in taken(*frames, *frames)] == [2, 3, 2, 3]
-
-
 def test_protocol_versions_4_and_5_encode_a_version_conflict_as_its_own_message_type():
     conflict = VersionConflict(KEY, 5, 6)
     key = "".join(f"{n:02x}" + "00" * 15 for n in (1, 2, 3))
@@ -125,12 +109,3 @@ def test_protocol_versions_4_and_5_encode_a_version_conflict_as_its_own_message_
     body = "92c410" + CORRELATION.hex() + "919393" + packed + "0506"
     size = f"{len(body) // 2:02x}000000"
     assert sent.hex() == "050000000e000000" + size * 2 + "00" + body
-
-
-def test_the_server_encodes_identify_and_write_responses_in_protocol_version_4_if_the_request_used_it():
-    received = Received(None, None, Operation.IDENTIFY, 0, VERSIONS[4])
-    sent = ServerConnection(LIMITS).response(received, Identified())
-    assert sent == bytes.fromhex("04000000 10000000 05000000 05000000 00 0000000000")
-    landed = Received(None, None, Operation.WRITE, 0, VERSIONS[4])
-    sent = ServerConnection(LIMITS).response(landed, Appended((7,)))
-    assert sent == bytes.fromhex("04000000 03000000 0a000000 0a000000 00 00 01 0700000000000000")

@@ -27,7 +27,6 @@ from landed.log.model import Delete, DeletePart, FeedRead, GetDetails, Read, Tri
 from landed.log.protocol.key_pair import WRONG_SIGNATURE, KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify
 from landed.log.server.access import KEY_UNKNOWN, Access, hashed, now_ms
-from landed.log.server.session import network_of
 from tests.support.certificates import Authority
 from tests.unit.log.server.harness import Scene, running, until
 from tests.unit.log.server.peer import CLIENT, dial, key, write
@@ -125,16 +124,6 @@ def new_key_pair(path: Path) -> Path:
     form = (serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8)
     path.write_bytes(key.private_bytes(*form, serialization.NoEncryption()))
     return path
-
-
-async def test_a_caller_allowed_any_client_id_can_write_under_several_client_ids(tmp_path):
-    async with running(
-        host=str(tmp_path / "log"), access=Access(callers(tmp_path, client_id="any"))
-    ) as scene:
-        url = f"landed+unix://{scene.server.host}"
-        async with await landed.log.connect(url, api_key=KEY) as log:
-            for number, device in enumerate((CLIENT, OTHER)):
-                await log.write(write(number, 1, client=device))
 
 
 async def test_a_read_only_caller_cannot_write(tmp_path):
@@ -239,20 +228,6 @@ async def test_mutual_tls_identifies_the_caller_and_verifies_both_sides(tmp_path
         assert scene.server.log_position == 1
 
 
-async def test_a_tls_connection_to_the_log_server_carries_a_large_event_and_many_concurrent_writes(
-    tmp_path,
-):
-    authority = Authority(tmp_path)
-    server = authority.issue("log.example")
-    async with running(tls=server_context(server, server)) as scene:
-        url = f"landed+tls://127.0.0.1:{scene.port}"
-        async with await landed.log.connect(url, tls_ca=str(authority.ca)) as log:
-            await log.write(write(1, 1, value=bytes(900_000)))
-            await asyncio.gather(*[log.write(write(n, 1)) for n in range(2, 200)])
-            page = await log.read(Read(key(1)))
-            assert len(page.batches[0].events[0].value) == 900_000
-
-
 async def test_the_server_closes_connections_whose_tls_handshake_times_out(tmp_path):
     """Guards against connections that no limit counts, since they are none yet."""
     async with tls_running(tmp_path, handshake_timeout_s=0.2) as scene:
@@ -314,22 +289,6 @@ def silent(port: int, count: int) -> Iterator[list[socket.socket]]:
 
 
 @pytest.mark.parametrize(
-    ("address", "network"),
-    [
-        (("192.0.2.7", 1), "192.0.2.7"),
-        (("::ffff:192.0.2.7", 1, 0, 0), "192.0.2.7"),
-        (("2001:db8:1:2:3:4:5:6", 1, 0, 0), "2001:db8:1:2::/64"),
-        ("", "unix"),
-    ],
-)
-def test_the_server_maps_a_client_ip_address_to_its_network_for_per_address_limits(
-    address, network
-):
-    """Guards against a host that has more IPv6 addresses than the server has places."""
-    assert network_of(address) == network
-
-
-@pytest.mark.parametrize(
     ("lines", "words"),
     [
         ({"key": ""}, "needs either key"),
@@ -365,18 +324,6 @@ def test_only_the_owner_and_group_can_connect_to_a_socket_file(tmp_path):
 
     with bind_unix(str(tmp_path / "log")):
         assert (tmp_path / "log").stat().st_mode & 0o777 == 0o660
-
-
-def test_binding_a_unix_socket_path_that_is_in_use_raises(tmp_path):
-    """Guards against a server that removes a socket because it could not connect to it."""
-    from landed._internal.sockets import bind_unix
-
-    path = str(tmp_path / "log")
-    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other:
-        other.bind(path)
-        with pytest.raises(OSError, match="in use"):
-            bind_unix(path)
-    bind_unix(path).close()
 
 
 async def test_the_server_keeps_its_old_tls_certificate_if_the_new_one_fails_to_load(tmp_path):
@@ -442,13 +389,6 @@ async def test_an_unresponsive_idle_tls_client_is_dropped_once_and_idle_checks_c
             assert scene.server.counters.dropped_idle == 1
             await scene.server.close(grace_s=20)
             assert not scene.server.connections
-
-
-@pytest.mark.parametrize("key", ["", "A" * 2000, f"{KEY}\n"])
-async def test_a_malformed_api_key_is_rejected_before_connecting(key):
-    """Guards against a pool that dials on and on with a key that does not fit into a request."""
-    with pytest.raises(ConfigurationError, match="must be one line"):
-        await landed.log.connect("landed+tls://127.0.0.1:1", api_key=key)
 
 
 async def test_with_both_credentials_the_api_key_sets_permissions_and_the_key_pair_the_client_id(

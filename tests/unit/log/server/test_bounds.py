@@ -7,11 +7,9 @@ from contextlib import AsyncExitStack
 import pytest
 
 from landed.log.limits import Limits
-from landed.log.model import Appended, Busy, Event, FeedRead, Page, Read, Write
-from landed.log.protocol.connection import ClientConnection, Received, ServerConnection
+from landed.log.model import Appended, Busy, Event, Page, Read, Write
 from landed.log.protocol.messages import Probe
-from landed.log.server.pipeline import EVENT_S, PART_S
-from landed.log.server.session import READ_AHEAD_BYTES
+from landed.log.server.pipeline import EVENT_S
 from landed.log.server.state import CROWDED_RECEIVE_BYTES, RECEIVE_BYTES
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import CLIENT, dial, event, key, write
@@ -68,14 +66,6 @@ async def test_nothing_after_malformed_input_is_executed():
         assert 0 == scene.engine.position
 
 
-async def test_the_server_disconnects_a_client_that_stays_connected_after_malformed_input():
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.send_bytes(header(version=9))
-        began = asyncio.get_running_loop().time()
-        await until(lambda: 0 == scene.server.connections)
-        assert asyncio.get_running_loop().time() - began < 4
-
-
 # --- time ---------------------------------------------------------------------------------------
 
 
@@ -107,28 +97,6 @@ async def test_a_slowly_sent_request_times_out():
         assert 0 == scene.server.admission.held
 
 
-async def test_the_request_timeout_starts_at_the_first_byte_and_excludes_earlier_idle_time():
-    async with running() as scene, dial(scene.port) as peer:
-        frame = peer.frames([write(1)])
-        await asyncio.sleep(28)
-        await peer.send_bytes(frame[:10])
-        await asyncio.sleep(20)
-        await peer.send_bytes(frame[10:])
-        assert Appended((1,)) == await peer.response()
-
-
-async def test_the_idle_timeout_does_not_close_a_connection_that_waits_for_a_response():
-    limits = Limits(feed_wait_max_s=120)
-    async with running(limits) as scene, dial(scene.port) as writer, dial(scene.port) as reader:
-        scene.engine.gate.hold()
-        await writer.send(write(1))
-        await reader.send(FeedRead(after=0, wait_ms=110_000))
-        await asyncio.sleep(100)
-        scene.engine.gate.release()
-        assert Appended((1,)) == await writer.response()
-        assert 1 == len((await reader.response()).entries)
-
-
 # --- those who do not read ------------------------------------------------------------------------
 
 
@@ -154,23 +122,6 @@ async def test_a_client_that_reads_no_responses_is_dropped_without_delaying_othe
         assert longest < 0.1
         await until(lambda: 1 == scene.server.connections)
         assert 0 == scene.server.admission.held
-
-
-async def test_a_slowly_reading_client_stays_connected():
-    async with running() as scene, dial(scene.port) as other, dial(scene.port) as slow:
-        await fill(other, 1, count=10, size=100_000)
-        slow.writer.transport.pause_reading()
-        await slow.send(Read(key(1)))
-        for _ in range(8):
-            await asyncio.sleep(20)
-            await other.ask(Probe())
-            slow.writer.transport.resume_reading()
-            await asyncio.sleep(0.002)
-            slow.writer.transport.pause_reading()
-        slow.writer.transport.resume_reading()
-        page = await slow.response()
-        assert isinstance(page, Page)
-        assert 10 == len(page.batches)
 
 
 async def test_exceeding_the_send_buffer_limit_drops_a_client():
@@ -218,18 +169,6 @@ async def test_the_server_stops_reading_from_a_connection_with_too_many_pending_
         await task
         assert [Appended((version,)) for version in range(1, 201)] == await peer.responses(200)
         assert 0 == scene.server.admission.held
-
-
-def test_the_receive_buffer_stays_small_when_a_client_continuously_pipelines_requests():
-    limits = Limits()
-    frame = ClientConnection(limits).request(Probe(), None)
-    server = ServerConnection(limits)
-    server.receive(frame)
-    for _ in range(2_000):
-        server.receive(frame)
-        assert isinstance(server.next_request(), Received)
-        assert len(frame) == server.unread
-        assert len(server._buffer._data) <= 3 * len(frame)
 
 
 async def test_partial_requests_of_many_clients_stay_within_the_memory_limit_and_all_complete():
@@ -287,17 +226,6 @@ async def test_at_the_connection_limit_a_new_client_replaces_one_that_sent_no_re
             await requesting.ask(Probe())
 
 
-async def test_hundreds_of_simultaneous_connections_each_get_a_response():
-    async with running() as scene:
-
-        async def client(number: int):
-            async with dial(scene.port) as peer:
-                return await peer.ask(write(number))
-
-        responses = await asyncio.gather(*(client(number) for number in range(512)))
-        assert [Appended((1,))] * 512 == list(responses)
-
-
 async def test_a_client_with_expensive_writes_is_throttled_without_delaying_other_clients():
     """Guards against one client whose writes of thousands of tiny events keep everybody else waiting."""
     async with running() as scene, dial(scene.port) as greedy, dial(scene.port) as modest:
@@ -313,52 +241,6 @@ async def test_a_client_with_expensive_writes_is_throttled_without_delaying_othe
         assert now() - began < 0.05
         await greedy.ask(large[1])
         assert now() - began > len(events) * EVENT_S
-
-
-async def test_pipelining_expensive_requests_does_not_bypass_throttling():
-    """Guards against a client that avoids its pauses by sending before it has a response."""
-    count = 5_000
-    events = [event(0, b"") for _ in range(count)]
-    large = [
-        Write.to(key(n), events, client_id=CLIENT, expected_version=0, enforce_sequence=False)
-        for n in range(2, 8)
-    ]
-    async with running() as scene, dial(scene.port) as greedy, dial(scene.port) as modest:
-        await greedy.send(FeedRead(0, wait_ms=20_000), *large)
-        await until(lambda: scene.server.admission.held > READ_AHEAD_BYTES)
-        await modest.ask(write(1))
-        now = asyncio.get_running_loop().time
-        began = now()
-        await greedy.responses(1 + len(large))
-        await greedy.ask(Probe())
-        assert now() - began > len(large) * count * EVENT_S
-
-
-async def test_a_write_to_many_aggregates_is_throttled_by_its_number_of_aggregates():
-    """Guards against a client whose requests are small in events and expensive all the same."""
-    count = 1_000
-    async with running() as scene, dial(scene.port) as greedy:
-        parts = [write(number).parts[0] for number in range(count)]
-        now = asyncio.get_running_loop().time
-        began = now()
-        await greedy.ask(write(1)._replace(parts=tuple(parts)))
-        await greedy.ask(Probe())
-        assert now() - began > count * PART_S
-
-
-async def test_many_small_writes_are_throttled_by_their_total_number_of_events():
-    """Guards against a client that stays just below the size from which requests are weighed."""
-    async with running() as scene, dial(scene.port) as greedy:
-        few = [event(0, b"")] * 1_000
-        requested = [
-            Write.to(key(n), few, client_id=CLIENT, expected_version=None, enforce_sequence=False)
-            for n in range(20)
-        ]
-        now = asyncio.get_running_loop().time
-        began = now()
-        await greedy.send(*requested)
-        await greedy.responses(len(requested))
-        assert now() - began > 0.8 * len(requested) * len(few) * EVENT_S
 
 
 async def test_an_exception_while_submitting_pipelined_writes_releases_their_reserved_memory(

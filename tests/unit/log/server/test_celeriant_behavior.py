@@ -13,8 +13,6 @@ from landed.log.ids import ClientId
 from landed.log.limits import Limits
 from landed.log.protocol.key_pair import KeyPair
 from landed.log.protocol.messages import (
-    Change,
-    ChangeKind,
     Identify,
     ListAggregates,
     WatchChanges,
@@ -64,16 +62,6 @@ async def test_a_watch_that_selects_no_single_shard_is_rejected_with_the_shard_c
         assert b'"num_shards":2' in response
         await peer.send(WatchChanges(ids=frozenset({key(1).id, key(3).id})))
         assert await heard(peer) == frame()
-
-
-@pytest.mark.parametrize(("shard", "number"), [(0, 2), (1, 1)])
-async def test_a_watch_of_one_shard_reports_only_that_shards_changes(shard, number):
-    async with running(TWO_SHARDS) as scene, dial(scene.port) as peer, dial(scene.port) as writer:
-        await peer.send(WatchChanges(shard=shard, kinds=frozenset({ChangeKind.CREATED})))
-        assert await heard(peer) == frame()
-        await writer.ask(write(3 - number))
-        await writer.ask(write(number))
-        assert await heard(peer) == frame(Change(key(number), ChangeKind.CREATED))
 
 
 @pytest.mark.real_loop

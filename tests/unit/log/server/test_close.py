@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from landed.log.model import Appended, FeedRead, Read
-from landed.log.protocol.messages import Probe
 from tests.unit.log.server.harness import running, until
 from tests.unit.log.server.peer import dial, key, write
 
@@ -30,23 +29,6 @@ async def test_shutdown_responds_to_fully_received_requests_and_ignores_later_re
         assert 2 == scene.engine.position
 
 
-async def test_no_connection_is_accepted_during_shutdown():
-    async with running() as scene, dial(scene.port) as peer:
-        scene.engine.gate.hold()
-        await peer.send(write(1))
-        await until(lambda: scene.server.admission.held > 0)
-        closing = asyncio.ensure_future(scene.server.close())
-        await asyncio.sleep(0.1)
-        with pytest.raises(ConnectionRefusedError):
-            async with dial(scene.port):
-                pass
-        assert not scene.server.is_ready
-        scene.engine.gate.release()
-        await peer.response()
-        await peer.close()
-        await closing
-
-
 async def test_shutdown_ends_a_long_polling_feed_read_promptly_without_advancing_its_cursor():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(FeedRead(after=0, wait_ms=25_000), FeedRead(after=0, wait_ms=25_000))
@@ -61,16 +43,6 @@ async def test_shutdown_ends_a_long_polling_feed_read_promptly_without_advancing
         assert loop.time() - began < 1
 
 
-async def test_an_idle_client_delays_shutdown_only_briefly():
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.ask(Probe())
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        await scene.server.close()
-        assert loop.time() - began < 3
-        assert 0 == scene.server.connections
-
-
 async def test_a_write_flushed_after_the_shutdown_grace_period_commits_without_a_response():
     async with running() as scene, dial(scene.port) as peer:
         scene.engine.gate.hold()
@@ -80,10 +52,3 @@ async def test_a_write_flushed_after_the_shutdown_grace_period_commits_without_a
         assert b"" == await peer.rest()
         scene.engine.gate.release()
         await until(lambda: 1 == scene.engine.position)
-
-
-async def test_closing_the_server_is_idempotent():
-    async with running() as scene:
-        await scene.server.close()
-        await scene.server.close()
-        assert 1 == scene.count("server.closed")

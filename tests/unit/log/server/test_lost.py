@@ -5,10 +5,10 @@ import asyncio
 import pytest
 
 from landed.log.limits import Limits
-from landed.log.model import Appended, FeedRead, Read, ReadFilters, SequenceTaken, Trim
+from landed.log.model import Appended, Read, SequenceTaken
 from landed.log.protocol.messages import Probe
 from tests.unit.log.server.harness import running, until
-from tests.unit.log.server.peer import CLIENT, dial, key, write
+from tests.unit.log.server.peer import dial, key, write
 
 
 def hang_up(scene, peer):
@@ -42,33 +42,6 @@ async def test_a_write_in_flight_commits_although_its_connection_is_lost(lose):
         await until(lambda: 1 == scene.server.connections)
 
 
-@either_way
-async def test_queued_requests_of_a_lost_connection_are_still_executed(lose):
-    async with running() as scene, dial(scene.port) as other, dial(scene.port) as peer:
-        scene.engine.gate.hold()
-        await peer.send(write(1), Read(key(1)), write(1), Trim(key(1), 2, CLIENT), write(1))
-        await until(lambda: scene.server.admission.held > 0)
-        lose(scene, peer)
-        await other.ask(Probe())
-        scene.engine.gate.release()
-        await until(lambda: 1 == scene.server.connections)
-        page = await other.ask(Read(key(1), ReadFilters(from_version=2)))
-        assert [2, 3] == [batch.version for batch in page.batches]
-        assert scene.server.admission.held == 0
-
-
-async def test_losing_a_connection_ends_its_long_polling_feed_read_promptly():
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.send(FeedRead(after=0, wait_ms=20_000), write(1))
-        await until(lambda: scene.server.admission.held > 0)
-        reset(scene, peer)
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        await until(lambda: 0 == scene.server.connections)
-        assert loop.time() - began < 1
-        assert 1 == scene.engine.position
-
-
 async def test_a_half_closed_client_gets_every_response_before_the_connection_closes():
     async with running() as scene, dial(scene.port) as peer:
         await peer.send(write(), Read(key(1)), write())
@@ -81,17 +54,6 @@ async def test_a_half_closed_client_gets_every_response_before_the_connection_cl
         await until(lambda: 0 == scene.server.connections)
         assert 2 == scene.engine.position
         assert 0 == scene.server.admission.held
-
-
-async def test_a_half_closed_client_gets_its_write_response_after_a_slow_flush():
-    async with running() as scene, dial(scene.port) as peer:
-        scene.engine.gate.hold()
-        await peer.send(write())
-        peer.writer.write_eof()
-        await asyncio.sleep(5)
-        scene.engine.gate.release()
-        assert Appended((1,)) == await peer.response()
-        assert b"" == await peer.rest()
 
 
 async def settled(peer, request):

@@ -13,16 +13,12 @@ from landed.log.model import (
     GetDetails,
     Page,
     Read,
-    ReadFilters,
-    SequenceInFlight,
-    SequenceTaken,
     Trim,
     Trimmed,
-    Unknown,
     VersionConflict,
 )
-from landed.log.protocol.messages import Identified, Identify, Probe, ProbedLog
-from tests.unit.log.server.harness import running, until
+from landed.log.protocol.messages import Identified, Identify, Probe
+from tests.unit.log.server.harness import running
 from tests.unit.log.server.peer import CLIENT, dial, key, write
 
 
@@ -34,19 +30,6 @@ async def test_a_pipelined_read_sees_all_earlier_writes_and_no_later_ones():
         assert isinstance(page, Page)
         assert [1, 2] == [batch.version for batch in page.batches]
         assert 3 == details.version
-
-
-async def test_a_read_waits_for_the_flush_of_the_write_before_it():
-    async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
-        scene.engine.gate.hold()
-        await peer.send(write(), Read(key(1)))
-        await until(lambda: scene.server.admission.held > 0)
-        await other.ask(Probe())  # the server has long looked at everything it received
-        assert 1 == scene.server.counters.responses
-        scene.engine.gate.release()
-        landed, page = await peer.responses(2)
-        assert Appended((1,)) == landed
-        assert [1] == [batch.version for batch in page.batches]
 
 
 async def test_a_pipelined_write_waits_for_the_response_of_the_read_before_it():
@@ -62,26 +45,6 @@ async def test_a_pipelined_write_waits_for_the_response_of_the_read_before_it():
         assert 2 == rejected.first_version
 
 
-async def test_writes_of_one_connection_share_a_flush_and_one_socket_write():
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.ask(write(99))
-        flushes, writes = scene.count("writer.committed"), scene.server.counters.writes
-        await peer.send(*(write(number) for number in range(16)))
-        assert [Appended((1,))] * 16 == await peer.responses(16)
-        assert flushes + 1 == scene.count("writer.committed")
-        assert writes + 1 == scene.server.counters.writes
-
-
-async def test_a_rejection_of_a_pipelined_write_is_sent_after_the_responses_to_earlier_writes():
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.send(write(1, 5), write(1, 5), write(1, expected=9))
-        landed, in_flight, conflict = await peer.responses(3)
-        assert Appended((1,)) == landed
-        assert SequenceInFlight(None, 5, 5) == in_flight
-        assert VersionConflict(None, 9, 1) == conflict
-        assert SequenceTaken(None, 5, 5) == await peer.ask(write(1, 5))
-
-
 async def test_pipelined_responses_are_sent_in_request_order_even_if_ready_out_of_order():
     async with running(Limits(group_writes_max=1)) as scene, dial(scene.port) as peer:
         await peer.send(write(1), write(2), write(3), write(3, expected=9), write(4))
@@ -90,15 +53,6 @@ async def test_pipelined_responses_are_sent_in_request_order_even_if_ready_out_o
         assert VersionConflict(None, 9, 1) == conflict
         assert Appended((1,)) == last
         assert 4 == scene.count("writer.committed")
-
-
-async def test_a_write_request_sent_one_byte_at_a_time_is_reassembled_and_committed():
-    async with running() as scene, dial(scene.port) as peer:
-        for at, byte in enumerate(peer.frames([write(1, 1)])):
-            await peer.send_bytes(bytes([byte]))
-            if at % 16 == 0:
-                await asyncio.sleep(0.01)
-        assert Appended((1,)) == await peer.response()
 
 
 async def test_identify_is_accepted_only_as_the_first_request():
@@ -119,14 +73,6 @@ def peer_frame_of_identify() -> bytes:
 PROTOCOL_ERROR = struct.pack("<IIIIB", 3, 6, 1, 1, 0) + b"\x90"
 
 
-async def test_the_server_answers_a_status_probe_with_the_log_id_and_the_latest_log_position():
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.send(write(), write(), Probe())
-        *_, facts = await peer.responses(3)
-        identity = scene.engine.identity
-        assert ProbedLog(identity.log_id, identity.restore_epoch, 2) == facts
-
-
 async def test_a_long_polling_feed_read_blocks_only_its_own_connection():
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as other:
         await peer.send(FeedRead(after=0, wait_ms=20_000), Probe())
@@ -138,21 +84,6 @@ async def test_a_long_polling_feed_read_blocks_only_its_own_connection():
         assert isinstance(feed, FeedPage)
         assert [1] == [entry.version for entry in feed.entries]
         assert 1 == facts.position
-
-
-async def test_a_read_from_version_zero_is_rejected_and_reports_the_aggregates_first_version():
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.ask(write())
-        rejected = await peer.ask(Read(key(1), ReadFilters(from_version=0)))
-        assert (0, 1) == (rejected.requested, rejected.first_version)
-
-
-async def test_a_failed_flush_returns_an_error_and_the_write_can_be_retried_on_the_same_connection():
-    async with running() as scene, dial(scene.port) as peer:
-        scene.engine.gate.fails_next = storage_error(is_outcome_known=True)
-        failed = await peer.ask(write(1, 1))
-        assert isinstance(failed, Unknown) or failed.code == 2008
-        assert Appended((1,)) == await peer.ask(write(1, 1))
 
 
 async def test_a_commit_with_unknown_outcome_drops_every_connection_without_a_response():

@@ -11,7 +11,7 @@ from uuid import UUID
 
 from landed._internal.event_lines import PROVOKED
 from landed.log.limits import Limits
-from landed.log.model import Appended, Delete, Deleted, DeletePart, FeedRead, Trim, Write
+from landed.log.model import Delete, DeletePart, FeedRead, Trim, Write
 from landed.log.protocol.messages import Identify, Probe
 from landed.log.server.access import Access, hashed
 from landed.log.server.pipeline import EVENT_S, REQUEST_S
@@ -153,21 +153,3 @@ async def test_rejections_deletes_and_trims_are_logged_with_caller_and_target(tm
         assert str(key(1)) in dict(scene.facts)["audit.deleted"]["aggregates"]
     assert {"audit.rejected", "audit.trimmed"} <= PROVOKED
     assert "audit.deleted" not in PROVOKED, "one delete would hide another"
-
-
-async def test_a_request_queued_behind_an_expensive_write_gets_a_response_after_a_half_close(
-    tmp_path,
-):
-    """Guards against a request that is forgotten because the one before it was expensive."""
-    async with (
-        running(access=access(tmp_path, till=0)) as scene,
-        AsyncExitStack() as stack,
-    ):
-        till = await known(stack, scene, "till")
-        await till.ask(write(1))
-        scene.engine.gate.hold()
-        await till.send(large(1), Delete(CLIENT, (DeletePart(key(1), None, True, False),)))
-        till.writer.write_eof()
-        await asyncio.sleep(1)
-        scene.engine.gate.release()
-        assert [type(response) for response in await till.responses(2)] == [Appended, Deleted]

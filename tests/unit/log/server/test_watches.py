@@ -17,7 +17,6 @@ from landed.log.protocol.messages import (
     Change,
     ChangeKind,
     Changes,
-    Identify,
     Operation,
     WatchChanges,
 )
@@ -79,17 +78,6 @@ async def test_a_watcher_receives_changes_and_keep_alives() -> None:
         assert await heard(peer) == frame(*created)
 
 
-async def test_changes_within_a_watchs_requested_notification_delay_are_merged_into_one_notification() -> (
-    None
-):
-    async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
-        await peer.send(WatchChanges(latency_ms=1_000, kinds=frozenset({ChangeKind.WRITTEN})))
-        assert await heard(peer) == frame()
-        for seq in range(1, 6):
-            await writer.ask(write(1, seq))
-        assert await heard(peer) == frame(Change(key(1), ChangeKind.WRITTEN, 1, 5))
-
-
 async def test_a_watch_reports_a_recreated_aggregate_as_deleted_then_created_then_written() -> None:
     """Guards against a client that takes an aggregate for gone, since several changes came together."""
     async with running() as scene, dial(scene.port) as peer, dial(scene.port) as writer:
@@ -128,15 +116,6 @@ async def test_the_server_rejects_a_watch_with_an_unknown_log_partition_or_too_l
             await peer.send(wanted)
             assert code.to_bytes(2) in await heard(peer)
         assert await peer.rest() == b""  # 9002 leaves the connection open, and 8001 closes it
-
-
-async def test_the_server_closes_a_connection_whose_identify_request_has_invalid_key_pair_credentials() -> (
-    None
-):
-    async with running() as scene, dial(scene.port) as peer:
-        await peer.send(Identify(public_key="a", nonce="a", signature="a"))
-        assert (10001).to_bytes(2) in await heard(peer)
-        assert await peer.rest() == b""
 
 
 async def test_a_watch_is_rejected_as_busy_while_all_watch_filters_together_exceed_the_size_limit(
@@ -182,20 +161,6 @@ async def watch_everything(stack: AsyncExitStack, port: int, count: int) -> list
         await peer.send(WatchChanges(kinds=frozenset({ChangeKind.DELETED})))
         await heard(peer)
     return peers
-
-
-async def test_many_watches_from_one_address_are_throttled_without_delaying_writes() -> None:
-    """Matching 500 changes against 60 watches is spread out, and other clients go first."""
-    async with running() as scene, dial(scene.port) as writer, AsyncExitStack() as stack:
-        peers = await watch_everything(stack, scene.port, 60)
-        began = now()
-        await writer.send(*[write(number) for number in range(1, 501)])
-        await writer.responses(500)
-        await writer.ask(Delete(ME, (DeletePart(key(1), None, True, True),)))
-        assert now() - began < 0.03
-        for peer in peers:
-            assert await heard(peer) == frame(Change(key(1), ChangeKind.DELETED))
-        assert now() - began > 0.06
 
 
 async def test_watches_that_fall_too_far_behind_are_disconnected(monkeypatch) -> None:

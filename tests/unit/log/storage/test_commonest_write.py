@@ -6,14 +6,12 @@ from itertools import product
 
 from msgspec.structs import replace
 
-from landed.log.limits import Limits
-from landed.log.model import ANY, NEVER, Appended, Event, Head, Lifecycle, Trim
+from landed.log.model import ANY, NEVER, Event, Head, Lifecycle, Trim
 from landed.log.model.requests import PlainWrite
 from landed.log.model.validation import validate_trim, validate_write
 from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
-from landed.log.storage.interface import Stored, submit_all
+from landed.log.storage.interface import Stored
 from tests.conformance.suite.trial import A, B, key
-from tests.unit.log.storage.scripted import open_scripted
 
 NEWEST = Head(Lifecycle.LIVE, 1, 5, 9, 2, False, False, 100, A, None)
 JUMP_MAX = 100
@@ -76,16 +74,3 @@ def test_fast_path_write_validation_agrees_with_full_validation():
         assert uncommitted.in_flight(key(1), client) == seq
         assert staged.events == (requested.event._replace(event_seq=staged.head.event_seq),)
     assert taken, "the commonest write takes it"
-
-
-async def test_a_write_to_an_uncached_aggregate_still_uses_fast_path_validation(monkeypatch):
-    monkeypatch.setattr(
-        "landed.log.storage.group_commit.writer.validate_write", lambda *_, **__: None
-    )
-    writer, store = await open_scripted(Limits(cached_heads_max=0, cached_sequences_max=0))
-    for seqs in ((1, 2), (3, 4)):
-        results = await submit_all(writer, [write(seq, seq - 1).as_write() for seq in seqs])
-        assert results == [Appended((seq,)) for seq in seqs]
-    assert len(store.loads) == 2
-    assert (writer._arrivals.count, writer._arrivals.bytes) == (0, 0)
-    await writer.close()

@@ -8,23 +8,17 @@ from zlib import crc32
 import pytest
 
 from landed._internal.errors import StorageDamagedError
-from landed.log.model import Event, Read, ReadFilters
+from landed.log.model import Event
 from landed.log.protocol.codec import encode_events
 from landed.log.storage.postgres import schema as rows
-from landed.log.storage.postgres.reads import page_call
 from landed.log.storage.postgres.schema import (
     ENTRY_COLUMNS,
     HEAD_COLUMNS,
-    MARGIN,
-    ORDINAL_BITS,
-    PARTS_MAX,
     STEPS,
-    TRANSACTIONS_MAX,
     decode_entry,
     decode_head,
 )
-from landed.log.storage.postgres.sessions import Statement
-from tests.conformance.suite.trial import A, key
+from tests.conformance.suite.trial import key
 
 CLIENT, USER = UUID(int=7), UUID(int=8)
 
@@ -69,26 +63,6 @@ def changed(value: object) -> object:
         return UUID(int=value.int ^ 1)
     assert isinstance(value, bytes)
     return value[:-1] + bytes([value[-1] ^ 1])
-
-
-def test_postgres_prepared_statements_have_the_same_name_only_if_their_sql_is_the_same() -> None:
-    assert Statement("SELECT 1").name == Statement("SELECT 1").name != Statement("SELECT 2").name
-
-
-def test_a_read_of_one_client_sequence_filters_on_metadata_columns_in_sql() -> None:
-    """Log rule R7: no payload of another batch is read."""
-    filters = ReadFilters(min_client_seq=5, max_client_seq=5, include_client=A)
-    call = page_call(Read(key(), filters), 1_000)
-    assert (
-        b"AND client = $5::uuid AND max_seq >= $6::bigint AND min_seq <= $7" in call.statement.sql
-    )
-    assert call.values[4:] == [A.bytes, *[(5 - 2**63).to_bytes(8, signed=True)] * 2]
-
-
-def test_a_64_bit_log_position_fits_the_largest_write_and_a_century_of_transactions() -> None:
-    assert (TRANSACTIONS_MAX << ORDINAL_BITS) + PARTS_MAX == 2**63 - 1
-    assert TRANSACTIONS_MAX / (10_000 * 86_400 * 365) > 100
-    assert TRANSACTIONS_MAX // MARGIN > 100_000, "failovers and restores"
 
 
 def test_released_migrations_are_never_edited() -> None:

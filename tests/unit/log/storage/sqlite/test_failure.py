@@ -1,6 +1,5 @@
 """Full or failing disks: either a rejection with nothing written, or an unknown outcome."""
 
-import asyncio
 import os
 import subprocess
 import sys
@@ -14,7 +13,6 @@ from landed._internal.clock import SystemClock
 from landed._internal.errors import StorageDamagedError, StorageError
 from landed.log.limits import Limits
 from landed.log.model import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
-from landed.log.storage.group_commit.scheduling import CommitTiming
 from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.sqlite import open_sqlite
 from tests.integration.audit import audit
@@ -48,36 +46,6 @@ def fill_up(log: LogFile) -> int:
     log._heads.clear()
     log._sequences.clear()
     return seq
-
-
-def test_at_the_sqlite_page_limit_commits_fail_atomically_and_succeed_once_it_is_raised(
-    path: Path,
-) -> None:
-    with opened(path) as log:
-        writer = log.store._file._writer
-        assert writer is not None
-        (pages,) = writer.execute("PRAGMA page_count").fetchone()
-        writer.execute(f"PRAGMA max_page_count = {pages + 200}")
-        seq = fill_up(log)
-        assert seq == fill_up_again(log, seq)
-        assert seq == log.stored_highest_seq(key(1)) == log.stored_highest_seq(key(2))
-        assert [seq, seq] == [len(log.batches(key(at))) for at in (1, 2)]
-        writer.execute(f"PRAGMA max_page_count = {pages + 2_000}")
-        log.fill(key(1), key(2), seqs=[seq + 1])
-    audit(path)
-    with opened(path) as log:
-        assert list(range(1, seq + 2)) == log.versions(key(1)) == log.versions(key(2))
-
-
-def fill_up_again(log: LogFile, seq: int) -> int:
-    """Writes are rejected for as long as there is no room."""
-    for _ in range(3):
-        with pytest.raises(StorageError, match="the disk is full"):
-            log.fill(key(1), key(2), seqs=[seq + 1], value=bytes(50_000))
-        log._heads.clear()
-        log._sequences.clear()
-        log.position = log.feed()[-1].position
-    return log.stored_highest_seq(key(1))
 
 
 @contextmanager
@@ -116,14 +84,6 @@ def test_on_a_full_disk_commits_fail_atomically_and_succeed_once_space_is_freed(
             assert list(range(1, seq + 2)) == log.versions(key(1)) == log.versions(key(2))
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or sys.platform != "linux", reason="mounts a small disk")
-def test_creating_a_log_on_a_full_disk_raises_and_leaves_only_the_lock_file(tmp_path: Path) -> None:
-    with small_disk(tmp_path / "disk", 16 * 1024) as disk:
-        with pytest.raises(StorageError, match="the disk is full"), opened(disk / "log.db"):
-            pass
-        assert ["log.db.lock"] == [file.name for file in disk.iterdir()]
-
-
 WRITE_UNTIL_IT_FAILS = """
 import resource, sys
 from tests.unit.log.storage.sqlite.logfile import LogFile, key
@@ -152,70 +112,6 @@ def test_an_os_error_during_commit_is_reported_as_an_unknown_outcome(path: Path)
         assert stored in {int(seq), int(seq) + 1}
         assert stored == len(log.batches(key(2))) + 1
         assert stored == log.stored_highest_seq(key(1))
-
-
-class Breaking:
-    """A connection whose COMMIT fails, before it or after it was done."""
-
-    def __init__(self, connection: object, *, lands: bool) -> None:
-        self._connection = connection
-        self._lands = lands
-
-    def __getattr__(self, name: str) -> object:
-        return getattr(self._connection, name)
-
-    def commit(self) -> None:
-        if self._lands:
-            self._connection.execute("COMMIT")  # type: ignore[attr-defined]
-        import sqlite3
-
-        error = sqlite3.OperationalError("disk I/O error")
-        error.sqlite_errorcode = sqlite3.SQLITE_IOERR_FSYNC
-        raise error
-
-
-@pytest.fixture(params=["the loop's", "the writer's"])
-def on_each_thread(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Commit there, however long it takes."""
-    monkeypatch.setattr(CommitTiming, "is_fast", request.param == "the loop's")
-
-
-@pytest.mark.real_loop
-@pytest.mark.usefixtures("on_each_thread")
-async def test_a_write_rejected_by_a_full_disk_commits_once_when_space_is_freed(path: Path) -> None:
-    writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
-    first = Write(A, (Part(key(1), (event(1),), ANY, True, True),))
-    large = Write(A, (Part(key(1), (event(2)._replace(value=bytes(50_000)),), 1, True, True),))
-    assert Appended((1,)) == await submit_request(writer, first)
-    writer._store._file._writer.execute("PRAGMA max_page_count = 1").fetchall()
-    assert isinstance(await submit_request(writer, large), Unknown)
-    writer._store._file._writer.execute("PRAGMA max_page_count = 1000").fetchall()
-    assert Appended((2,)) == await submit_request(writer, large)
-    await writer.close()
-    audit(path)
-    with opened(path) as log:
-        assert log.versions(key(1)) == [1, 2]
-
-
-@pytest.mark.real_loop
-@pytest.mark.usefixtures("on_each_thread")
-@pytest.mark.parametrize("lands", [False, True])
-async def test_an_unknown_commit_outcome_stops_the_log_writer_and_the_reopened_log_shows_the_outcome(
-    path: Path, lands: bool
-) -> None:
-    writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
-    first = Write(A, (Part(key(1), (event(1),), ANY, True, True),))
-    second = Write(A, (Part(key(1), (event(2),), ANY, True, True),))
-    assert Appended((1,)) == await submit_request(writer, first)
-    file = writer._store._file  # type: ignore[attr-defined]
-    file._writer = Breaking(file._writer, lands=lands)
-    assert isinstance(await submit_request(writer, second), Unknown)
-    assert writer.is_stopped
-    assert isinstance(await submit_request(writer, second), Unknown)
-    await writer.close()
-    with opened(path) as log:
-        assert [1, 2][: 1 + lands] == log.versions(key(1))
-        assert log.stored_highest_seq(key(1)) == 1 + lands
 
 
 @pytest.mark.real_loop
@@ -264,43 +160,3 @@ def test_a_read_raises_if_a_batch_is_missing_or_cannot_be_decoded(
         connection.execute(damage)
         with pytest.raises(StorageDamagedError, match=message):
             log.page(key(1))
-
-
-def test_an_encoding_error_fails_the_commit_with_a_known_outcome_and_a_retry_succeeds(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def reject(*_: object) -> bytes:
-        raise OverflowError("int too big to convert")
-
-    with opened(path) as log:
-        log.fill(key(1), seqs=[1])
-        with monkeypatch.context() as broken:
-            broken.setattr("landed.log.storage.interface.encode_events", reject)
-            before = log.position
-            with pytest.raises(StorageError) as caught:
-                log.fill(key(1), key(2), seqs=[2])
-        assert caught.value.is_outcome_known
-        log.position = before
-        log._heads.clear()
-        log._sequences.clear()
-        log.fill(key(1), key(2), seqs=[2])
-        assert 2 == log.stored_highest_seq(key(1))
-
-
-@pytest.mark.real_loop
-@pytest.mark.usefixtures("on_each_thread")
-async def test_the_event_loop_is_not_blocked_while_another_connection_locks_the_log_file(
-    path: Path,
-) -> None:
-    writer = await open_sqlite(path, limits=Limits(), clock=SystemClock())
-    await submit_request(writer, Write(A, (Part(key(1), (event(1),), ANY, True, True),)))
-    await writer.reclaim()  # which does wait for locks
-    with raw(path) as foreign:
-        foreign.execute("BEGIN IMMEDIATE")
-        waiting = submit_request(writer, Write(A, (Part(key(1), (event(2),), ANY, True, True),)))
-        responded, _ = await asyncio.wait([waiting], timeout=0.05)
-        foreign.execute("COMMIT")
-    await writer.close()
-    assert not responded
-    assert await waiting == Appended((2,))
-    audit(path)

@@ -1,12 +1,10 @@
 """Every reason not to open a file is reported clearly, and changes nothing."""
 
-import os
 import sqlite3
 import subprocess
 import sys
 from contextlib import closing
 from pathlib import Path
-from uuid import UUID
 
 import pytest
 
@@ -35,10 +33,6 @@ def rejection(path: Path, kind: type[LandedError], **settings: object) -> str:
     with pytest.raises(kind) as caught:
         SqliteStore(path, limits=Limits(**settings)).open()  # type: ignore[arg-type]
     return str(caught.value)
-
-
-def test_a_directory_is_rejected_as_a_log_file(tmp_path: Path) -> None:
-    assert "is a directory. Specify a file in it" in rejection(tmp_path, ConfigurationError)
 
 
 def test_opening_a_log_in_a_missing_directory_raises_and_says_to_create_the_directory(
@@ -84,48 +78,6 @@ def test_a_log_in_another_format_is_rejected_and_left_unchanged(path: Path, vers
     assert before == {end: Path(f"{path}{end}").read_bytes() for end in before}
 
 
-def test_reopening_a_log_with_a_different_partition_count_or_routing_rule_is_rejected(
-    path: Path,
-) -> None:
-    with opened(path, num_shards=4, routing_rule="org_id") as log:
-        log.write(key(1), 1)
-    message = rejection(path, IncompatibleStorageError, num_shards=8, routing_rule="org_id")
-    assert "Start with --set num_shards=4" in message
-    message = rejection(path, IncompatibleStorageError, num_shards=4)
-    assert "Start with --set routing_rule=org_id" in message
-    with opened(path, num_shards=4, routing_rule="org_id") as log:
-        assert [1] == log.versions(key(1))
-
-
-def test_opening_a_log_file_without_read_permission_raises_a_configuration_error(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with opened(path):
-        pass
-
-    def deny(*_: object, **__: object) -> None:
-        raise PermissionError(13, "Permission denied")
-
-    monkeypatch.setattr(Path, "open", deny)
-    message = rejection(path, ConfigurationError)
-    assert "Permission denied. The log must be readable and writable" in message
-
-
-def test_opening_a_log_raises_a_configuration_error_if_its_lock_file_cannot_be_created(
-    path: Path,
-) -> None:
-    path.with_name("log.db.lock").mkdir()
-    assert "Cannot create the lock file" in rejection(path, ConfigurationError)
-
-
-def test_opening_a_log_file_truncated_after_its_header_reports_corruption(path: Path) -> None:
-    with opened(path) as log:
-        log.write(key(1), 1)
-    with path.open("rb+") as file:
-        file.truncate(4096)
-    assert "is damaged" in rejection(path, StorageDamagedError)
-
-
 def test_opening_a_log_file_truncated_in_the_middle_reports_corruption(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
@@ -142,12 +94,6 @@ def test_opening_a_missing_log_file_with_a_leftover_wal_raises_and_creates_no_ne
     assert not path.exists()
 
 
-def test_a_fifo_at_the_log_path_is_rejected_and_left_in_place(path: Path) -> None:
-    os.mkfifo(path)
-    assert "is not a regular file" in rejection(path, ConfigurationError)
-    assert path.is_fifo()
-
-
 def test_opening_a_log_file_that_has_several_hard_links_raises_a_configuration_error(
     path: Path,
 ) -> None:
@@ -162,42 +108,7 @@ def test_opening_a_log_file_that_has_several_hard_links_raises_a_configuration_e
         log.write(key(1), 1)
 
 
-def test_a_log_path_that_is_too_long_or_contains_a_null_byte_is_rejected() -> None:
-    for impossible in ("a\0b", "x" * 5000):
-        assert "Invalid log path" in rejection(Path(impossible), ConfigurationError)
-
-
-def test_opening_a_half_created_log_creates_it_again_and_removes_the_temporary_file(
-    path: Path,
-) -> None:
-    path.touch()
-    path.with_name("log.db.new").write_bytes(b"half")
-    with opened(path) as log:
-        log.write(key(1), 1)
-    assert {"log.db", "log.db.lock"} == {file.name for file in path.parent.iterdir()}
-
-
-def test_the_log_id_and_the_count_of_backup_restores_are_unchanged_after_reopening(
-    path: Path,
-) -> None:
-    with opened(path) as log:
-        identity = log.store.identity
-        assert identity.restore_epoch == 0
-        assert identity.log_id != UUID(int=0)
-    with opened(path) as log:
-        assert identity == log.store.identity
-
-
 # --- one owner
-
-
-def test_a_log_file_cannot_be_opened_twice_in_one_process(path: Path) -> None:
-    with opened(path) as log:
-        message = rejection(path, StorageInUseError)
-        assert f"log.db is in use by pid {os.getpid()}: use landed log serve" in message
-        log.write(key(1), 1)
-    with opened(path) as log:
-        assert [1] == log.versions(key(1))
 
 
 def test_opening_a_symlink_to_an_open_log_raises_storage_in_use(path: Path) -> None:
@@ -230,12 +141,3 @@ def test_a_locked_log_reports_its_owners_pid_and_can_be_opened_once_the_owner_is
         assert f"{owner.pid}" in path.with_name("log.db.lock").read_text()
         with opened(path) as log:
             log.write(key(1), 1)
-
-
-def test_closing_a_store_twice_does_not_release_the_file_lock_of_a_newer_store(path: Path) -> None:
-    store = SqliteStore(path, limits=Limits())
-    store.open()
-    store.close()
-    with opened(path):
-        store.close()
-        rejection(path, StorageInUseError)

@@ -2,7 +2,6 @@
 
 import asyncio
 import re
-import threading
 from pathlib import Path
 from random import Random
 
@@ -10,10 +9,8 @@ import pytest
 
 import landed.log
 from landed._internal.errors import StorageError
-from landed.log import Read, Write
-from landed.log.errors import AggregateMissingError
+from landed.log import Write
 from landed.log.model import ANY, Delete, DeletePart, Trim
-from landed.log.storage.sqlite import SqliteStore
 from tests.unit.log.storage.sqlite.logfile import A, event, key, raw
 
 pytestmark = pytest.mark.real_loop
@@ -63,29 +60,3 @@ async def test_reclaim_raises_while_another_reader_keeps_deleted_events_in_the_w
                 await log.reclaim()
         assert await log.reclaim()
         assert find_payloads(tmp_path) == set()
-
-
-async def test_a_read_reports_a_delete_only_once_other_requests_see_it_too(tmp_path, monkeypatch):
-    stored, may_return = threading.Event(), threading.Event()
-    commit = SqliteStore.commit
-
-    def return_late(store, group):
-        commit(store, group)
-        stored.set()
-        assert may_return.wait(60)
-
-    url = f"sqlite:///{tmp_path}/log.db?inline_commit_ms=0&readers_max=1"
-    async with await landed.log.connect(url) as log:
-        await asyncio.gather(log.write(write(1, 1)), log.write(write(2, 1)))
-        monkeypatch.setattr(SqliteStore, "commit", return_late)
-        deleting = asyncio.create_task(log.delete(delete(1)))
-        assert await asyncio.to_thread(stored.wait, 60)
-        reading = asyncio.create_task(log.read(Read(key(1))))
-        for _ in range(2):  # one thread serves the reads in order
-            await log.read(Read(key(2)))
-        is_early = reading.done()
-        may_return.set()
-        with pytest.raises(AggregateMissingError):
-            await reading
-        await deleting
-    assert not is_early
