@@ -132,7 +132,6 @@ SLOW = (
     "tests/integration/",
     "tests/project/test_pyright.py",
     "tests/simulation/",
-    "tests/small_worlds/",
 )
 """The expensive suites. CI runs them after ``make test``, which must fit in five minutes."""
 

@@ -13,11 +13,11 @@ from landed.log.storage.group_commit import uncommitted, writer
 from landed.log.storage.group_commit.uncommitted import UncommittedState
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.memory import MemoryStore
-from tests.mutations.hunt_in_fleets import FLEET
-from tests.mutations.mutation import Half, Mutation, Swap, mutation
+from tests.mutations.grounds import FLEET
+from tests.mutations.mutation import Mutation, Swap, mutation
 from tests.mutations.trims_and_deletes import TRIMS_AND_DELETES
 
-_rule: Final = partial(mutation, Half.LOG, ground=FLEET)
+_rule: Final = partial(mutation, ground=FLEET)
 
 
 class _StateWithout:
@@ -205,6 +205,25 @@ def feed_steps_over_a_change(swap: Swap) -> None:
     swap(MemoryStore, "commit", stepping)
 
 
+@_rule(
+    rule="A writer stops when the outcome of its commit is unknown",
+    patch="the commit is treated as rolled back",
+    caught_by="at_the_moment",
+)
+def unknown_commit_rolled_back(swap: Swap) -> None:
+    swap(GroupCommitWriter, "_stop", GroupCommitWriter._roll_back)
+
+
+@_rule(
+    rule="A position in the log is never reused",
+    patch="a restarted writer counts from zero",
+    caught_by="at_the_moment",
+)
+def positions_reused(swap: Swap) -> None:
+    open_store = MemoryStore.open
+    swap(MemoryStore, "open", lambda self: (0, open_store(self)[1]))
+
+
 LAW: Final[tuple[Mutation, ...]] = (
     guard_after_sequence,
     version_not_validated,
@@ -217,5 +236,7 @@ LAW: Final[tuple[Mutation, ...]] = (
     sequences_not_raised,
     conflict_consumes_its_sequence,
     feed_steps_over_a_change,
+    unknown_commit_rolled_back,
+    positions_reused,
     *TRIMS_AND_DELETES,
 )

@@ -8,16 +8,8 @@ import textwrap
 from collections.abc import Callable, Iterator, MutableMapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
-from enum import StrEnum
-from typing import Any, NamedTuple
+from typing import Any
 from unittest.mock import patch
-
-
-class Half(StrEnum):
-    """Which question the rule belongs to."""
-
-    LOG = "did it land?"
-    HANDLING = "did it happen?"
 
 
 class Swap:
@@ -51,23 +43,8 @@ class Swap:
 
 
 Break = Callable[[Swap], None]
-
-
-class ReportLine(NamedTuple):
-    """One thing that was wrong in a run."""
-
-    invariant: str
-    sentence: str
-
-
-class Ground(NamedTuple):
-    """Where broken rules are hunted: a kind of run that a seed makes."""
-
-    name: str
-    look: Callable[[int], tuple[ReportLine, ...]]
-    """Simulate the run of a seed; what was wrong in it."""
-    shorten: Callable[[int, str], list[str]]
-    """Format the smallest run, starting from a seed, in which an invariant is broken."""
+Ground = Callable[[int], dict[str, str]]
+"""Simulates the run of a seed, and returns a message for each violated invariant."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -76,7 +53,6 @@ class Mutation:
 
     name: str
     """A word for it, unique; made of the name of the function that breaks it."""
-    half: Half
     rule: str
     """The rule that is switched off, as a sentence."""
     patch: str
@@ -96,7 +72,6 @@ class Mutation:
 
 
 def mutation(
-    half: Half,
     *,
     rule: str,
     patch: str,
@@ -108,7 +83,6 @@ def mutation(
     def make(breaks: Break) -> Mutation:
         return Mutation(
             name=breaks.__name__.replace("_", "-"),
-            half=half,
             rule=rule,
             patch=patch,
             caught_by=caught_by,

@@ -1,7 +1,7 @@
 """The seeds at which broken rules were caught last: tests try them first, and search if they must.
 
 A run is a function of its seed and of the explorer's code, so a change of the explorer may make a
-seed useless. ``python -m tests.mutations --json`` prints the present ones.
+seed useless. ``python -m tests.mutations NAME`` prints a new one.
 """
 
 from __future__ import annotations

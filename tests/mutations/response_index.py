@@ -9,11 +9,11 @@ from landed.log.commands import catch_up as catching_up
 from landed.log.commands.models import RetryPolicy
 from landed.log.projections import base as fold
 from landed.log.projections.memory import MemoryProjection
-from tests.mutations.hunt_in_fleets import FLEET
-from tests.mutations.mutation import Half, Mutation, Swap, mutation
+from tests.mutations.grounds import FLEET
+from tests.mutations.mutation import Mutation, Swap, mutation
 from tests.support.simulated.event_loop import sim_loop, this_host
 
-_rule: Final = partial(mutation, Half.LOG, ground=FLEET)
+_rule: Final = partial(mutation, ground=FLEET)
 _ONCE: Final = "a_request_commits_at_most_once"
 
 

@@ -17,11 +17,11 @@ from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.log.storage.memory import MemoryStore
 from landed.log.storage.sqlite.store import SqliteStore
-from tests.mutations.hunt_in_fleets import CROWDED, FILE, FLEET, POWER_CUTS
-from tests.mutations.mutation import Half, Mutation, Swap, mutation
+from tests.mutations.grounds import CROWDED, FILE, FLEET, POWER_CUTS
+from tests.mutations.mutation import Mutation, Swap, mutation
 
-_rule: Final = partial(mutation, Half.LOG, ground=FLEET)
-_in_a_file: Final = partial(mutation, Half.LOG, ground=FILE)
+_rule: Final = partial(mutation, ground=FLEET)
+_in_a_file: Final = partial(mutation, ground=FILE)
 _AT_ONCE: Final = "at_the_moment"
 
 

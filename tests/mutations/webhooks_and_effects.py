@@ -36,15 +36,15 @@ from landed.outbox.topic import Topic
 from landed.worker import handlers, incidents, jobs, limits, queue, tasks, transactions
 from landed.worker.dispatcher import QueueRunner
 from landed.worker.failures import FailureRecorder
-from tests.mutations.hunt_in_shops import SHOP
-from tests.mutations.mutation import Break, Half, Mutation, Swap, mutation
+from tests.mutations.grounds import SHOP
+from tests.mutations.mutation import Break, Mutation, Swap, mutation
 
 HANDLING: Final[list[Mutation]] = []
 
 
 def _rule(rule: str, patch: str, caught_by: str) -> Any:
     def register(breaks: Break) -> Mutation:
-        describe = mutation(Half.HANDLING, rule=rule, patch=patch, caught_by=caught_by, ground=SHOP)
+        describe = mutation(rule=rule, patch=patch, caught_by=caught_by, ground=SHOP)
         HANDLING.append(describe(breaks))
         return HANDLING[-1]
 

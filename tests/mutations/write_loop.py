@@ -17,11 +17,11 @@ from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import End, Step, StepResult, choose_final_state
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Read
-from tests.mutations.hunt_in_fleets import BESIDE, FLEET, GUARANTEED
-from tests.mutations.mutation import Half, Mutation, Swap, mutation
+from tests.mutations.grounds import BESIDE, FLEET, GUARANTEED
+from tests.mutations.mutation import Mutation, Swap, mutation
 from tests.support.simulated.event_loop import sim_loop
 
-_rule: Final = partial(mutation, Half.LOG, ground=FLEET)
+_rule: Final = partial(mutation, ground=FLEET)
 
 
 @_rule(

@@ -16,7 +16,7 @@ from landed.effects.effect import Effect
 from landed.inbox.source import Source
 from landed.ops.incident_text import PAST_TENSE
 from landed.ops.task_actions import Verb
-from tests.mutations.hunt_in_shops import SHOP
+from tests.mutations.grounds import SHOP
 from tests.mutations.table import MUTATIONS
 from tests.project.test_rules import ROOT
 from tests.simulation.shop import generator

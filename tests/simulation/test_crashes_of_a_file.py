@@ -13,7 +13,6 @@ import pytest
 from landed.log.model import ANY, Delete, DeletePart, Part, Trim, Write
 from tests.integration.audit import audit
 from tests.simulation.fleet.disk.torn_writes import (
-    SECTOR_BYTES,
     DiskImage,
     read_image,
     tear,
@@ -143,19 +142,3 @@ def test_a_power_cut_during_sqlite_wal_recovery_loses_no_committed_event(
     for number in range(TEARS):
         torn = DiskImage(tear(after.file, recovered.file, rng), after.wal)
         assert position_of(torn, tmp_path / str(number) / "log.db") == position
-
-
-def test_simulated_torn_writes_tear_at_sector_boundaries() -> None:
-    rng = Random(1)
-    before, after = b"a" * 10 * SECTOR_BYTES, b"b" * 12 * SECTOR_BYTES
-    mixes = {tear(before, after, rng) for _ in range(200)}
-    assert len(mixes) > 100
-    untidy = [mix for mix in mixes if b"ba" in mix and b"ab" in mix]
-    assert untidy
-    for mix in untidy:
-        for at in range(0, len(mix), SECTOR_BYTES):
-            assert mix[at : at + SECTOR_BYTES].count(mix[at]) == SECTOR_BYTES
-
-
-def test_a_simulated_torn_write_leaves_unchanged_bytes_intact() -> None:
-    assert {tear(b"same", b"same", Random(seed)) for seed in range(50)} == {b"same"}

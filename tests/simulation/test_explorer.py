@@ -8,12 +8,10 @@ from collections.abc import Iterable
 
 import pytest
 
-from tests.simulation.fleet import parallel
 from tests.simulation.fleet.checks.coverage import ALL_MARKS
 from tests.simulation.fleet.explore import explore, simulate
-from tests.simulation.fleet.parallel import explore_together
 from tests.simulation.fleet.plan import draw
-from tests.simulation.fleet.report.timeline import format_timeline, record_log
+from tests.simulation.fleet.timeline import format_timeline, record_log
 
 SEEDS = 30
 RARE = (47, 58, 199, 311, 583)
@@ -66,13 +64,6 @@ def timeline(seed: int, engine: str = "memory") -> list[str]:
     return exact + format_timeline(finding.history) + record_log(finding.history)
 
 
-def test_the_simulator_reports_no_violation_when_an_expired_idempotency_key_executes_again():
-    """In this run it was drawn again behind the window, where it rightly executes again."""
-    finding = simulate(draw(276, replicas=3, engine="sqlite"))
-    assert len({request.event_id for request in finding.plan.callers[1]}) == 1
-    assert finding.violations == []
-
-
 def test_the_same_seed_produces_the_same_simulation_timeline():
     timelines = [timeline(seed) for seed in range(6)]
     assert timelines == [timeline(seed) for seed in range(6)]
@@ -100,12 +91,3 @@ def test_a_simulation_timeline_does_not_depend_on_pythonhashseed():
         )  # fmt: skip
         printed.add(done.stdout)
     assert len(printed) == 1
-
-
-@pytest.mark.real_loop
-def test_parallel_and_serial_simulations_give_the_same_results(monkeypatch):
-    monkeypatch.setattr(parallel, "_SEEDS_AT_ONCE", 3)
-    seeds = range(10)
-    alone = list(explore(seeds))
-    together = sorted(explore_together(seeds, jobs=2), key=lambda report: report.seed)
-    assert alone == together

@@ -8,12 +8,10 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
-from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from landed._internal.errors import ConfigurationError
 from tests.simulation.fleet.tally import Tally, watched
 from tests.simulation.fleet.tally import as_json as json_report
 
@@ -108,14 +106,6 @@ def explore(
             help="Your own commands: module:name of a tests.simulation.fleet.subject.Subject.",
         ),
     ] = None,
-    html: Annotated[
-        Path | None,
-        typer.Option("--html", help="Draw the run of --seed, or the first wrong one, as a page."),
-    ] = None,
-    save: Annotated[
-        Path | None,
-        typer.Option("--save", help="A folder for the timeline and the HTML report of a failure."),
-    ] = None,
     jobs: Annotated[int, typer.Option("--jobs", min=0, help="Processes; 0 for one a core.")] = 0,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
@@ -132,7 +122,6 @@ def explore(
     if seed is not None:
         finding = kind.run_one(seed)
         _print_run(finding, as_json=as_json)
-        _draw(finding, kind, html, save)
         raise typer.Exit(1 if finding.violations else 0)
     from tests.simulation.fleet.checks.coverage import ALL_MARKS
 
@@ -153,15 +142,11 @@ def explore(
             typer.echo("")
             _print_timeline(failed, last=_LAST_STEPS)
             typer.echo(f"\nreplay it whole: {_replay_command(failed.plan.seed, kind)}")
-    if failed is not None:
-        _draw(failed, kind, html, save)
-    elif html is not None:
-        typer.echo(f"nothing went wrong, so {html} was not drawn: name a run by --seed", err=True)
     raise typer.Exit(0 if failed is None else 1)
 
 
 def _print_run(finding: Finding, *, as_json: bool) -> None:
-    from tests.simulation.fleet.report.timeline import format_timeline
+    from tests.simulation.fleet.timeline import format_timeline
 
     if as_json:
         violations = [violation._asdict() for violation in finding.violations]
@@ -175,34 +160,13 @@ def _print_run(finding: Finding, *, as_json: bool) -> None:
         _print_timeline(finding, last=None)
 
 
-def _draw(finding: Finding, kind: RunOptions, html: Path | None, save: Path | None) -> None:
-    """Write the requested page and folder."""
-    from tests.simulation.fleet.report.page import draw_page
-
-    seed = finding.plan.seed
-    if html is None and save is None:
-        return
-    page = draw_page(finding, replay=_replay_command(seed, kind))
-    try:
-        if html is not None:
-            html.write_text(page)
-            typer.echo(f"drawn in {html}", err=True)
-        if save is not None:
-            save.mkdir(parents=True, exist_ok=True)
-            (save / f"seed-{seed}.html").write_text(page)
-            (save / f"seed-{seed}.txt").write_text("\n".join(_timeline(finding, last=None)) + "\n")
-            typer.echo(f"saved as {save / f'seed-{seed}'}.txt and .html", err=True)
-    except OSError as error:
-        raise ConfigurationError(f"cannot write {error.filename}: {error.strerror}") from None
-
-
 def _print_timeline(finding: Finding, *, last: int | None) -> None:
     for line in _timeline(finding, last=last):
         typer.echo(line)
 
 
 def _timeline(finding: Finding, *, last: int | None) -> Iterator[str]:
-    from tests.simulation.fleet.report.timeline import format_timeline, record_log
+    from tests.simulation.fleet.timeline import format_timeline, record_log
 
     lines = format_timeline(finding.history, last=last)
     yield f"seed {finding.plan.seed}" + (f", its last {len(lines)} steps" if last else "")

@@ -1,1 +1,0 @@
-"""A run formatted as text or drawn as a page."""
