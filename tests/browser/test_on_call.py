@@ -1,7 +1,4 @@
-"""One outage from start to end, as two operators handle it in the dashboard.
-
-The screenshots stay in the test's temporary folder.
-"""
+"""One outage from start to end, as two operators handle it in the dashboard."""
 
 from __future__ import annotations
 
@@ -21,12 +18,6 @@ def card(place: Page | Locator, title: str) -> Locator:
 def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incidents(
     tmp_path: Path, visit: Visit
 ) -> None:
-    def save(page: Page, name: str) -> None:
-        page.emulate_media(color_scheme="light")
-        page.screenshot(
-            path=tmp_path / f"{name}.png", full_page=not page.get_by_role("dialog").count()
-        )
-
     shop = Shop(tmp_path)
     with served(shop) as url:
         for order in (71, 72, 73):
@@ -38,10 +29,8 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         workers = visit(f"{url}workers")
         press(workers.locator("main"), "Pause function charge")
         workers.get_by_role("dialog").get_by_role("textbox").fill("the bank times out")
-        save(workers, "1-pause")
         press(workers.get_by_role("dialog"), "Pause")
         expect(workers.get_by_role("button", name="Resume function charge")).to_be_visible()
-        save(workers, "2-paused")
         expect(card(ann, "function/charge is paused")).to_contain_text("the bank times out")
 
         press(group, "More about 3 effects")
@@ -51,7 +40,6 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         traceback = first.locator(".traceback")
         expect(traceback).to_contain_text(", in charge")
         expect(traceback).to_contain_text("httpx.ReadTimeout: no response within 10 s")
-        save(ann, "3-traceback")
         check_open_to_all(ann)
 
         press(first, "Mark as succeeded")
@@ -65,16 +53,13 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         press(group, again)
         group.get_by_label("How did you verify this?").fill("neither is in the bank's list")
         group.get_by_label("Second approver").fill("ann")
-        save(bob, "4-decision")
         press(group, again)
         expect(group).to_contain_text("bob marked them as failed and retried them")
         retried = card(bob, "2 effects were not executed")
         expect(retried).to_contain_text("0 of 2 are done")
-        save(bob, "5-resolved")
         assert len(shop.charged) == 3, "the function is paused"
 
         shop.is_responding = True
         press(card(bob, "function/charge is paused"), "Resume")
         expect(bob.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
-        save(bob, "6-done")
     assert sorted(shop.charged) == [f"/charges/{order}" for order in (71, 72, 72, 73, 73)]

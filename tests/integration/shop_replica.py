@@ -15,9 +15,8 @@ from enum import Enum, auto
 from typing import Any, NamedTuple
 
 from landed import Key, Problem, Rejected
-from landed.aggregates import commands, states
+from landed.aggregates import states
 from landed.aggregates.model import RECEIPT
-from landed.aggregates.store import Store
 from landed.log import Log, LogRejectedError, OutcomeUnknownError, Write
 from landed.log.model import Appended
 from tests.both_databases.aggregates.shop import (
@@ -59,44 +58,6 @@ def match(card: Card, other: Card) -> tuple[list[Issued], list[Issued]]:
 
 COMMANDS: dict[str, Callable[..., Any]] = {
     each.__name__: each for each in (issue, redeem, move, match, add, adjust, submit)
-}
-
-BUGS: dict[str, tuple[Any, str, str]] = {
-    "each process has its own receipts": (
-        Store._identify,
-        '"receipt",',
-        '"receipt", str(__import__("os").getpid()),',
-    ),
-    "a retry returns the latest state": (
-        commands.Executor._read_at,
-        "version = receipt.versions[key.id][when]",
-        "return await self._read(key)",
-    ),
-    "a rejection is not stored": (
-        commands._Decider.__call__,
-        "if rejection.retryable or",
-        "if True or",
-    ),
-    "related aggregates are chosen once": (
-        commands._Decider.__call__,
-        "self.groups = self._call.choose(states)",
-        "self.groups = self.groups or self._call.choose(states)",
-    ),
-    "an aggregate without events is not checked": (
-        Log.write,
-        "check_shape(write)",
-        "write = write._replace(parts=tuple(part for part in write.parts if part.events))",
-    ),
-    "a snapshot has the version of the log": (
-        states.States._find_snapshot,
-        "Folded(state, found.version)",
-        "Folded(state, found.log_version - 1)",
-    ),
-    "a key's other request is taken for a retry": (
-        commands.Executor._write,
-        "fingerprint=call.fingerprint,",
-        'fingerprint=(setattr(call, "fingerprint", bytes(16)), call.fingerprint)[1],',
-    ),
 }
 
 
@@ -143,12 +104,10 @@ def respond(shop: Shop, request: Request, *, is_blocking: bool) -> object:
         return repr(error)
 
 
-def main(log: str, form: str, bug: str) -> None:
+def main(log: str, form: str) -> None:
     swap = Swap(ExitStack())
     swap(Log, "write", write_when_told)
     swap(states, "SNAPSHOT_EVERY", 3)
-    if bug:
-        swap.edit(*BUGS[bug])
     shop = Shop(log, snapshot_version=1)
     while True:
         request = Request(*pickle.load(sys.stdin.buffer))

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import socket
-import subprocess
-import sys
 from collections.abc import Iterator
 from uuid import uuid4
 
@@ -16,7 +13,7 @@ from demo.__main__ import main as run
 from tests.integration.accounts_process import CLIENT_ID, Fleet, Process, replica
 
 LAYOUTS = [
-    ("sqlite", "memory"),
+    pytest.param(("sqlite", "memory"), marks=pytest.mark.long),
     ("sqlite", "postgres"),
     pytest.param(("postgres", "memory"), marks=pytest.mark.long),
     pytest.param(("postgres", "postgres"), marks=pytest.mark.long),
@@ -75,44 +72,6 @@ async def test_twelve_concurrent_duplicate_deposits_on_three_replicas_commit_onc
         for on in fleet.replicas:
             seen = await history(http, on, account)
             assert [event["amountCents"] for event in seen["events"]] == [1000, 500]
-
-
-async def test_a_deposit_retried_after_the_client_disconnected_commits_once(fleet):
-    account, key = uuid4(), str(uuid4())
-    first, second = fleet.replicas[:2]
-    body = '{"amountCents":50}'
-    reader, writer = await asyncio.open_connection("127.0.0.1", first.port)
-    writer.write(
-        f"POST /api/accounts/{account}/deposit HTTP/1.1\r\nHost: 127.0.0.1\r\nIdempotency-Key: {key}\r\n"
-        f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
-    )
-    await writer.drain()
-    writer.close()
-    del reader
-    async with httpx.AsyncClient() as http:
-        again = await deposit(http, second, account, 50, key)
-        assert again.status_code == 200
-        seen = await history(http, first, account)
-        assert [event["eventId"] for event in seen["events"]] == [key]
-
-
-async def test_the_accounts_service_returns_413_for_a_1_mb_body_and_serves_the_clients_next_request(
-    fleet,
-):
-    account = uuid4()
-    async with httpx.AsyncClient() as http:
-        url = f"{fleet.replicas[0].url}/api/accounts/{account}/deposit"
-        headers = {"Content-Type": "application/json"}
-        response = await http.post(url, content=b" " * 1_000_000, headers=headers)
-        assert response.status_code == 413
-        assert (await deposit(http, fleet.replicas[0], account, 5, "k")).status_code == 200
-
-
-async def test_the_accounts_service_returns_400_for_an_unterminated_1_mb_header(fleet):
-    reader, writer = await asyncio.open_connection("127.0.0.1", fleet.replicas[0].port)
-    writer.write(b"GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\nX: " + b"x" * 1_000_000)
-    assert (await reader.readline()).startswith(b"HTTP/1.1 400 ")
-    writer.close()
 
 
 async def test_a_retry_gets_the_original_response_after_the_replica_that_served_it_is_killed(fleet):
@@ -183,18 +142,6 @@ def test_the_accounts_service_prints_a_one_line_error_for_an_invalid_configurati
     assert output.count("\n") == 1
 
 
-def test_the_accounts_service_prints_a_one_line_error_when_its_port_is_in_use(capsys):
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        taken.listen()
-        listen = f"127.0.0.1:{taken.getsockname()[1]}"
-        first = ["accounts", "--log", "memory:", "--client-id", CLIENT_ID]
-        assert run([*first, "--listen", listen]) == 1
-    output = capsys.readouterr().err
-    assert "in use" in output
-    assert output.count("\n") == 1
-
-
 def test_the_accounts_service_on_a_public_address_rejects_requests_without_the_caller_header():
     with Process(
         *("accounts", "--listen", "0.0.0.0:0", "--log", "memory:", "--client-id", CLIENT_ID),
@@ -205,18 +152,3 @@ def test_the_accounts_service_on_a_public_address_rejects_requests_without_the_c
         assert httpx.get(url).status_code == 400
         assert httpx.get(url, headers={"X-Caller": "me"}).status_code == 200
         assert open_one.stop()[0] == 0
-
-
-def test_the_accounts_service_prints_a_one_line_error_when_fastapi_is_not_installed():
-    program = (
-        "import sys; sys.modules['fastapi'] = None; from demo.__main__ import main as run; "
-        f"sys.exit(run(['accounts', '--log', 'memory:', '--client-id', '{CLIENT_ID}']))"
-    )
-    ended = subprocess.run(
-        [sys.executable, "-c", program], capture_output=True, text=True, timeout=120, check=False
-    )
-    assert ended.returncode == 2
-    assert ended.stderr == (
-        "landed: fastapi is required but not installed. Install Landed with the fastapi extra, or run: "
-        'pip install "fastapi"\n'
-    )

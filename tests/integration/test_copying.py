@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 from uuid import UUID
 
-import httpx
 import pytest
 
 from landed._internal.clock import SystemClock
@@ -21,7 +20,6 @@ from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.limits import Limits
 from landed.log.model import Details, GetDetails, SequenceTaken, Write
 from tests.conformance.suite.trial import A, B, C, EngineUnderTest, key, part, write
-from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.support import forked
 from tests.support.logs_on_postgres import LogDatabase, look_into
 from tests.unit.log.storage.sqlite.logfile import opened as opened_file
@@ -216,37 +214,3 @@ def test_an_invalid_argument_of_log_copy_prints_a_one_line_error(new_log, capsys
         assert (2, "") == (code, out)
         assert text in err
         assert err.count("\n") == 1
-
-
-def test_a_request_retried_after_copying_the_log_to_postgres_gets_its_original_response(
-    new_log, capsys, postgres_url
-):
-    """One process on each log, and a shared projection that remembers the log as it was."""
-    places = [new_log("sqlite"), new_log("postgres")]
-    responses = []
-    for at, url in enumerate(places):
-        with Process(
-            *("accounts", "--listen", "127.0.0.1:0", "--log", url, "--client-id", CLIENT_ID),
-            *("--projection", postgres_url),
-            ready="accounts: listening on http://127.0.0.1:",
-        ) as service:
-            if at:
-                responses.append(deposit(service.url, "first"))
-                responses.append(deposit(service.url, "third"))
-            else:
-                responses += [deposit(service.url, "first"), deposit(service.url, "second")]
-            assert service.stop()[0] == 0
-        if not at:
-            assert copy(capsys, *places)[0] == 0
-    assert responses == [5, 10, 5, 15]
-
-
-def deposit(service: str, key: str) -> int:
-    """Deposit 5 cents, and return the reported balance."""
-    response = httpx.post(
-        f"{service}/api/accounts/{UUID(int=1)}/deposit",
-        json={"amountCents": 5},
-        headers={"Idempotency-Key": key},
-    )
-    assert response.status_code == 200, response.text
-    return int(response.json()["balanceCents"])

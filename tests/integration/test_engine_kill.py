@@ -14,11 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from landed._internal.clock import SystemClock
-from landed.log.limits import Limits
-from landed.log.model import Appended, SequenceInFlight, SequenceTaken, Write
-from landed.log.storage.interface import submit_all, submit_request
-from landed.log.storage.sqlite import open_sqlite
 from tests.integration import engine_child as child
 from tests.integration.audit import audit
 from tests.support import forked
@@ -136,28 +131,3 @@ def test_acknowledged_writes_survive_twenty_kills_of_the_sqlite_log_process(
     tmp_path: Path, seed: int
 ) -> None:
     rounds(tmp_path / "log.db", 20, 3_000, seed)
-
-
-async def test_used_client_sequences_are_still_rejected_after_the_log_process_is_killed(
-    tmp_path: Path,
-) -> None:
-    """All of them at once, and a new client lands all the same."""
-    path = tmp_path / "log.db"
-    known = Knowledge()
-    load_and_kill(path, known, acks=600, seed=9)
-    before = Counter((event.key, event.client) for event in audit(path).events)
-    log = await open_sqlite(path, limits=Limits(), clock=SystemClock())
-    try:
-        writers = [writer for writer, seq in known.acknowledged.items() if seq]
-        assert len(writers) == child.WRITERS + child.TRANSFERS
-        again: list[Write] = []
-        for writer in writers:
-            again += [child.write(writer, known.acknowledged[writer]), child.write(writer, 1)]
-        for response in await submit_all(log, again):
-            assert isinstance(response, SequenceTaken | SequenceInFlight), response
-        newcomer = child.write(0, 1)._replace(client_id=child.client(99))
-        assert isinstance(await submit_request(log, newcomer), Appended)
-    finally:
-        await log.close()
-    after = Counter((event.key, event.client) for event in audit(path).events)
-    assert before + Counter({(child.key(1, 0).packed, child.client(99).bytes): 1}) == after

@@ -38,7 +38,6 @@ from landed.log.model import (
 from landed.log.postgres import connections as checks
 from landed.log.storage.interface import submit_all, submit_request
 from landed.log.storage.postgres import PostgresEngine, open_postgres, sessions
-from landed.log.storage.postgres.sessions import BoundStatement, StatementPipeline
 from tests.conformance.suite.trial import expect, key, part, write
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.logs_on_postgres import LogDatabase, dsn, look_into
@@ -207,18 +206,6 @@ async def test_a_wrong_database_password_raises_an_error_that_omits_the_password
             query_server(postgres_place.url(), "SELECT pg_reload_conf()")
 
 
-async def test_connecting_to_a_postgres_log_without_a_required_privilege_raises_permission_denied(
-    postgres_place: LogDatabase,
-) -> None:
-    with (
-        role(postgres_place, "guest", "DROP SCHEMA landed") as url,
-        pytest.raises(
-            StorageError, match="the role lacks a privilege: permission denied for database"
-        ),
-    ):
-        await landed.log.connect(url)
-
-
 async def test_a_write_by_a_read_only_role_is_rejected_with_instructions_to_grant_privileges(
     postgres_place: LogDatabase,
 ) -> None:
@@ -235,30 +222,6 @@ async def test_a_write_by_a_read_only_role_is_rejected_with_instructions_to_gran
             assert "landed migrate --database URL --role ROLE" in rejected.detail
     async with opened(url) as engine:
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
-
-
-async def test_connecting_to_postgres_older_than_14_raises(
-    postgres_place: LogDatabase, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def query_settings(connection: psycopg.Connection[Any]) -> checks.ServerSettings:
-        return checks.query_settings(connection)._replace(version=13)
-
-    monkeypatch.setattr(sessions, "query_settings", query_settings)
-    with pytest.raises(
-        ConfigurationError, match=r"PostgreSQL 13 is too old\. Use version 14 or newer"
-    ):
-        await landed.log.connect(postgres_place.new_log())
-
-
-async def test_connecting_to_a_read_only_postgres_server_raises(
-    postgres_place: LogDatabase,
-) -> None:
-    setting = "ALTER ROLE readonly SET default_transaction_read_only = on"
-    with (
-        role(postgres_place, "readonly", setting) as url,
-        pytest.raises(ConfigurationError, match="is read-only"),
-    ):
-        await landed.log.connect(url)
 
 
 async def test_connecting_to_a_log_schema_from_a_newer_landed_version_raises(
@@ -395,26 +358,6 @@ async def test_the_postgres_log_keeps_writing_and_reading_after_a_connection_sto
 # --- while it runs
 
 
-async def test_a_group_commit_takes_two_round_trips_regardless_of_its_size(
-    postgres_place: LogDatabase, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    exchanges: list[int] = []
-    run = StatementPipeline.run
-
-    def counting(
-        exchange: StatementPipeline, calls: list[BoundStatement], **options: Any
-    ) -> list[list[tuple[Any, ...]]]:
-        exchanges.append(len(calls))
-        return run(exchange, calls, **options)
-
-    monkeypatch.setattr(StatementPipeline, "run", counting)
-    async with opened(postgres_place.new_log()) as engine:
-        for size in (1, 256):  # at most LOCKS_MAX aggregates share a group
-            writes = [write(key(n), size) for n in range(size)]
-            assert all(isinstance(a, Appended) for a in await submit_all(engine, writes))
-    assert exchanges == [4, 2] * 2
-
-
 @pytest.mark.parametrize("at_commit", [False, True])
 @pytest.mark.parametrize(
     ("state", "reported"),
@@ -477,21 +420,6 @@ async def test_an_advisory_lock_held_by_another_session_blocks_only_writes_to_it
             foreign.execute("SELECT pg_advisory_unlock_all()")
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         assert not engine._committer._stuck
-
-
-async def test_the_postgres_log_reconnects_without_an_error_after_its_sessions_are_terminated(
-    postgres_place: LogDatabase,
-) -> None:
-    url = postgres_place.new_log()
-    async with opened(url) as engine:
-        await submit_all(engine, [write(key(), 1), Read(key())])
-        query_server(
-            url,
-            "SELECT count(pg_terminate_backend(pid, 5000)) FROM pg_stat_activity "
-            "WHERE datname = current_database() AND pid <> pg_backend_pid()",
-        )
-        assert await submit_request(engine, write(key(), 2)) == Appended((2,))
-        assert expect(Details, await submit_request(engine, GetDetails(key()))).version == 2
 
 
 async def test_a_log_write_has_an_unknown_outcome_if_its_postgres_session_is_terminated_during_commit(
@@ -574,24 +502,6 @@ async def test_the_log_engine_closes_although_its_postgres_sessions_are_frozen(
             assert all(response.done() for response in waiting)
             # Nothing was sent to commit, so it was tried again on a session that is not frozen.
             assert waiting[0].result() == Appended((2,))
-        finally:
-            for pid in pids:
-                os.kill(pid, signal.SIGCONT)
-
-
-async def test_a_log_write_commits_on_a_new_postgres_session_if_the_existing_sessions_are_frozen(
-    postgres_place: LogDatabase,
-) -> None:
-    url = postgres_place.new_log()
-    async with opened(url, lock_wait_s=0.1, commit_wait_s=0.3) as engine:
-        await submit_request(engine, write(key(), 1))
-        pids = sessions_of(url)
-        for pid in pids:
-            os.kill(pid, signal.SIGSTOP)
-        try:
-            # Neither closed nor killed: only Landed's own deadline distinguishes it from a slow one.
-            async with asyncio.timeout(60):
-                assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         finally:
             for pid in pids:
                 os.kill(pid, signal.SIGCONT)

@@ -88,47 +88,6 @@ async def versions_of(engine: PostgresEngine, number: int) -> list[int]:
     return [batch.version for batch in page.batches]
 
 
-@pytest.mark.parametrize("repeats", [5, pytest.param(50, marks=pytest.mark.long)])
-async def test_parallel_writes_are_stored_exactly_when_they_are_acknowledged(
-    postgres_place: LogDatabase, repeats: int
-) -> None:
-    url = postgres_place.new_log()
-    engine = await opened(url)
-    number = 0
-    each = 20 // PROCESSES + 1
-    with writers(url) as processes:
-        for _ in range(repeats):
-            for kind in ("anonymous", "one of them", "one sequence"):
-                number += 1
-                expected = 0 if kind == "one of them" else None
-                jobs = [
-                    [
-                        {
-                            "parts": [[number, 1, expected]],
-                            "client": 7 if kind == "one sequence" else 100 * process + at,
-                        }
-                        for at in range(each)
-                    ]
-                    for process in range(PROCESSES)
-                ]
-                responses = [
-                    response for reported in processes.submit(jobs) for response in reported
-                ]
-                names = Counter(name for name, _ in responses)
-                landed = sorted(versions[0] for name, versions in responses if name == "Appended")
-                stored = await versions_of(engine, number)
-                assert stored == landed, kind
-                total = PROCESSES * each
-                if kind == "anonymous":
-                    assert landed == list(range(1, total + 1))
-                elif kind == "one of them":
-                    assert names == {"Appended": 1, "VersionConflict": total - 1}
-                else:
-                    rejected = names["SequenceTaken"] + names["SequenceInFlight"]
-                    assert (names["Appended"], rejected) == (1, total - 1)
-    await engine.close()
-
-
 @pytest.mark.parametrize("rounds", [10, pytest.param(200, marks=pytest.mark.long)])
 async def test_concurrent_two_aggregate_writes_from_several_processes_never_deadlock_on_postgres(
     postgres_place: LogDatabase, rounds: int

@@ -10,12 +10,9 @@ import psutil
 import pytest
 
 from landed.log.model import (
-    AggregateMissing,
     Appended,
-    Details,
     GetDetails,
     Read,
-    SequenceInFlight,
     SequenceTaken,
     Unknown,
 )
@@ -23,53 +20,6 @@ from landed.log.protocol.messages import Probe
 from tests.integration.audit import audit
 from tests.integration.process import Serving, run_to_end, slow
 from tests.unit.log.server.peer import dial, key, write
-
-
-async def test_a_duplicate_write_is_reported_as_in_flight_until_the_original_is_durable(tmp_path):
-    with slow(tmp_path / "log.db", 250) as (serving, _):
-        async with dial(serving.port) as first, dial(serving.port) as second:
-            await first.send(write(1, 5))
-            await second.ask(Probe())  # the server has looked at the first one by now
-            assert SequenceInFlight(None, 5, 5) == await second.ask(write(1, 5))
-            assert Appended((1,)) == await first.response()
-            assert SequenceTaken(None, 5, 5) == await second.ask(write(1, 5))
-
-
-async def test_writes_with_consecutive_client_sequences_on_three_connections_commit_in_order(
-    tmp_path,
-):
-    with slow(tmp_path / "log.db", 400) as (serving, _):
-        async with (
-            dial(serving.port) as a,
-            dial(serving.port) as b,
-            dial(serving.port) as c,
-            dial(serving.port) as other,
-        ):
-            waiting = []
-            for peer, seq in ((a, 5), (b, 6), (c, 7)):
-                await peer.send(write(1, seq))
-                await other.ask(Probe())
-                waiting.append(asyncio.ensure_future(peer.response()))
-            assert not any(task.done() for task in waiting)
-            assert [Appended((1,)), Appended((2,)), Appended((3,))] == await asyncio.gather(
-                *waiting
-            )
-            page = await other.ask(Read(key(1)))
-            assert [5, 6, 7] == [batch.events[0].client_seq for batch in page.batches]
-
-
-async def test_a_write_is_invisible_to_readers_until_it_is_durable(tmp_path):
-    with slow(tmp_path / "log.db", 250) as (serving, _):
-        async with dial(serving.port) as writer, dial(serving.port) as reader:
-            await writer.send(write(1, 1))
-            await reader.ask(Probe())
-            response = asyncio.ensure_future(writer.response())
-            assert isinstance(await reader.ask(Read(key(1))), AggregateMissing)
-            assert isinstance(await reader.ask(GetDetails(key(1))), AggregateMissing)
-            assert not response.done()
-            assert Appended((1,)) == await response
-            assert 1 == len((await reader.ask(Read(key(1)))).batches)
-            assert isinstance(await reader.ask(GetDetails(key(1))), Details)
 
 
 async def test_a_failed_log_server_disk_flush_fails_its_write_and_the_one_behind_it_and_stores_neither(

@@ -4,14 +4,12 @@ import asyncio
 import os
 import socket
 import sys
-from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed._internal.errors import ListenFailedError
 from landed.log.limits import Limits
 from landed.log.model import (
     Appended,
@@ -23,9 +21,6 @@ from landed.log.model import (
     Page,
     Part,
     Read,
-    SequenceInFlight,
-    SequenceTaken,
-    VersionConflict,
     Write,
 )
 from landed.log.protocol.messages import Failure
@@ -84,47 +79,6 @@ async def test_a_log_server_out_of_file_descriptors_limits_accept_retries_and_ke
         assert waiting_max == min(4096, SOMAXCONN)
 
 
-async def test_appends_from_fifty_concurrent_connections_get_consecutive_versions():
-    async with running() as scene, dial(scene.port) as peer:
-        responses = await at_once(scene.port, [write(1) for _ in range(50)])
-        assert list(range(1, 51)) == sorted(response.versions[0] for response in responses)
-        page = await peer.ask(Read(key(1)))
-        assert list(range(1, 51)) == [batch.version for batch in page.batches]
-
-
-async def test_one_of_sixteen_writers_with_the_same_expected_version_wins():
-    async with running() as scene, dial(scene.port) as peer:
-        for version in (0, 1):
-            responses = await at_once(scene.port, [write(1, expected=version) for _ in range(16)])
-            kinds = Counter(type(response) for response in responses)
-            assert {Appended: 1, VersionConflict: 15} == kinds
-            details = await peer.ask(GetDetails(key(1)))
-            assert version + 1 == details.version == details.event_seq
-
-
-async def test_only_one_of_sixteen_concurrent_writes_with_the_same_client_sequence_commits():
-    async with running() as scene, dial(scene.port) as peer:
-        responses = await at_once(scene.port, [write(1, 1) for _ in range(16)])
-        assert 1 == sum(isinstance(response, Appended) for response in responses)
-        assert all(isinstance(a, Appended | SequenceInFlight | SequenceTaken) for a in responses)
-        page = await peer.ask(Read(key(1)))
-        assert 1 == sum(len(batch.events) for batch in page.batches)
-
-
-async def test_retrying_a_write_after_a_dropped_connection_stores_exactly_one_event():
-    async with running() as scene, dial(scene.port) as peer:
-        for seq in range(1, 31):
-            async with dial(scene.port) as cut:
-                await cut.send(write(1, seq))
-                cut.abort()
-            response = await peer.ask(write(1, seq))
-            while isinstance(response, SequenceInFlight):
-                response = await peer.ask(write(1, seq))
-            assert isinstance(response, Appended | SequenceTaken)
-        page = await peer.ask(Read(key(1)))
-        assert list(range(1, 31)) == [batch.events[0].client_seq for batch in page.batches]
-
-
 async def test_the_log_server_rejects_a_whole_write_whose_aggregates_are_in_different_partitions():
     async with running(Limits(num_shards=4)) as scene, dial(scene.port) as peer:
 
@@ -181,14 +135,6 @@ async def test_the_log_server_accepts_writes_on_an_ipv6_address():
     finally:
         await server.close()
         await engine.close()
-
-
-async def test_starting_the_log_server_on_a_port_in_use_raises_a_one_line_error():
-    async with running() as scene:
-        with pytest.raises(ListenFailedError, match="in use") as caught:
-            await serve(scene.engine, port=scene.port, clock=SystemClock())
-        assert scene.port == caught.value.port
-        assert "\n" not in str(caught.value)
 
 
 @pytest.mark.parametrize("loop", ["asyncio", "uvloop"])

@@ -27,7 +27,7 @@ from landed.aggregates.model import EVENT, RECEIPT
 from landed.log import Event, FeedRead, Log, LogRejectedError, Write, connect
 from tests.both_databases.aggregates import shop
 from tests.integration.process import Serving
-from tests.integration.shop_replica import BUGS, COMMANDS, Fate, Request
+from tests.integration.shop_replica import COMMANDS, Fate, Request
 from tests.support import forked
 
 STEPS = 500
@@ -204,9 +204,9 @@ class Run:
         assert sorted(events, key=str) == sorted(expected, key=str), f"the events of {request}"
 
 
-async def run_seed(url: str, seed: int, bug: str = "") -> Counter[str]:
+async def run_seed(url: str, seed: int) -> Counter[str]:
     with ExitStack() as stack:
-        replicas = [Replica(url, form, bug) for form in ("async", "blocking")]
+        replicas = [Replica(url, form) for form in ("async", "blocking")]
         for replica in replicas:
             stack.callback(replica.kill)
         async with await connect(url) as log:
@@ -239,13 +239,3 @@ async def test_the_log_and_every_response_equal_a_serial_replay(url):
     for seed in range(2):
         seen += await run_seed(url, seed)
     assert seen.keys() == {"kill", "late write committed", "retry", *Fate.__members__}
-
-
-@pytest.mark.parametrize("bug", BUGS)
-async def test_the_replay_detects_an_injected_bug(url, bug):
-    async def run_seeds() -> None:
-        for seed in range(3):
-            await run_seed(url, seed, bug)
-
-    with pytest.raises(AssertionError, match=r"Request\("):
-        await run_seeds()

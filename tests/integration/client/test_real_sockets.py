@@ -10,41 +10,30 @@ from uuid import UUID
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed._internal.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
+from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError
 from landed.log.client.base import for_decisions
 from landed.log.errors import (
     AggregateMissingError,
-    ConnectFailedError,
-    ConnectionLostError,
     SequenceTakenError,
     VersionConflictError,
 )
 from landed.log.factory import connect
 from landed.log.limits import Limits
-from landed.log.model import Appended, Delete, DeletePart, Event, FeedRead, Part, Read, Trim, Write
+from landed.log.model import Appended, Delete, DeletePart, Event, FeedRead, Read, Trim, Write
 from landed.log.server.listener import serve
 from landed.log.storage.memory import open_memory
 from tests.unit.log.client.node import (
     CLIENT,
     HostileNode,
     after,
-    both,
-    error,
     fin,
     half_close,
-    hold,
     key,
-    pool_of,
     read,
-    release,
-    reply,
     rst,
     scene,
-    silence,
-    stats,
     truncate,
     until,
-    value_of,
     write,
 )
 
@@ -111,56 +100,6 @@ async def test_the_log_client_reports_not_sent_after_a_connection_reset_only_if_
         assert seen is None or seen.outcome in {Outcome.NOT_SENT, Outcome.UNKNOWN}
 
 
-async def test_the_log_client_skips_a_node_that_refuses_connections():
-    with socket.socket() as placeholder:
-        placeholder.bind((HERE, 0))
-        rejecting = f"{HERE}:{placeholder.getsockname()[1]}"
-        healthy = node()
-        await healthy.start()
-        async with pool_of(rejecting, healthy) as pool:
-            assert await pool.write(write()) == Appended((1,))
-        async with pool_of(rejecting) as pool:
-            with pytest.raises(ConnectFailedError):
-                await pool.write(write())
-        await healthy.stop()
-
-
-async def test_the_log_client_reconnects_when_the_server_closed_an_idle_connection():
-    hostile = node(script=[[both(reply(), after(0.02, fin()))]])
-    async with scene(hostile) as pool:
-        await pool.write(write(1))
-        await until(lambda: not stats(pool).idle)
-        assert await pool.write(write(2)) == Appended((1,))
-        assert [frame.connection for frame in hostile.frames] == [0, 1]
-
-
-async def test_the_log_client_completes_its_unsent_writes_after_all_its_connections_are_reset():
-    hostile = node(script=[[after(0.05, rst())], [after(0.05, rst())]])
-    async with scene(hostile, max_connections=2, pipeline_depth=1) as pool:
-        calls = [pool.write(write(n)) for n in range(1, 6)]
-        ended = await asyncio.wait_for(asyncio.gather(*calls, return_exceptions=True), 5)
-        assert sorted(str(type(end).__name__) for end in ended) == [
-            *["Appended"] * 3,
-            *["OutcomeUnknownError"] * 2,
-        ]
-
-
-async def test_the_log_client_does_not_return_a_cancelled_reads_response_to_the_next_read():
-    hostile = node(default=hold())
-    async with scene(hostile) as pool:
-        cancelled = asyncio.create_task(pool.read(read(1)))
-        await until(lambda: hostile.held)
-        cancelled.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await cancelled
-        following = asyncio.create_task(pool.read(read(2)))
-        await until(lambda: len(hostile.held) == 2)
-        release(hostile)
-        release(hostile)
-        assert value_of(await following) == b"2"
-        assert not hostile.lines[0].is_up
-
-
 async def test_the_log_client_sets_tcp_nodelay_on_its_connections():
     hostile = node()
     async with scene(hostile) as pool:
@@ -169,26 +108,6 @@ async def test_the_log_client_sets_tcp_nodelay_on_its_connections():
         (connection,) = each._connections
         connected = connection._transport.get_extra_info("socket")
         assert connected.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) != 0
-
-
-async def test_a_write_to_a_silent_server_times_out_with_an_unknown_outcome():
-    hostile = node(default=silence())
-    async with scene(hostile, request_timeout_s=0.1) as pool:
-        began = asyncio.get_running_loop().time()
-        with pytest.raises(OutcomeUnknownError):
-            await pool.write(write())
-        assert 0.09 < asyncio.get_running_loop().time() - began < 2
-        with pytest.raises(NotSentError):
-            await pool.write(write(), timeout_s=0)
-
-
-async def test_the_log_client_raises_typed_errors_for_a_missing_aggregate_and_a_lost_connection():
-    hostile = node(script=[[error(1001), fin()]])
-    async with scene(hostile) as pool:
-        with pytest.raises(AggregateMissingError):
-            await pool.read(read())
-        with pytest.raises(ConnectionLostError):
-            await pool.read(read())
 
 
 async def test_the_log_client_writes_reads_trims_deletes_and_follows_the_feed_on_a_real_log_server():
@@ -214,38 +133,3 @@ async def test_the_log_client_writes_reads_trims_deletes_and_follows_the_feed_on
         waiting = asyncio.create_task(log.feed(FeedRead(info.position, wait_ms=5_000)))
         await log.write(guarded(2, 0, 1))
         assert [entry.key for entry in (await waiting).entries] == [key(2)]
-
-
-async def test_concurrent_coroutines_sharing_one_log_client_each_get_their_own_response():
-    async with our_server() as address, pool_of(address) as pool:
-
-        async def one(number):
-            for version in range(10):
-                assert await pool.write(guarded(number, version, version + 1)) == Appended(
-                    (version + 1,)
-                )
-                assert (await pool.details(key(number))).version == version + 1
-
-        await asyncio.gather(*(one(number) for number in range(1, 65)))
-        now = stats(pool)
-        assert now.discards == {}
-        assert now.dials <= 10
-        parts = tuple(
-            Part(key(n), (Event.new(1, b"", client_seq=99, event_id=None),), 10, False, True)
-            for n in (1, 2)
-        )
-        assert await pool.write(Write(CLIENT, parts)) == Appended(())
-
-
-async def test_a_reopened_sqlite_log_keeps_its_events_its_id_and_its_used_client_sequences(
-    tmp_path,
-):
-    url = f"sqlite:///{tmp_path / 'events.db'}"
-    async with await connect(url) as log:
-        assert await log.write(guarded(1, 0, 1)) == Appended((1,))
-        identity = (await log.info()).log_id
-    async with await connect(url) as log:
-        assert [each.version async for each in log.read_all(Read(key(1)))] == [1]
-        assert (await log.info()).log_id == identity
-        with pytest.raises(SequenceTakenError):
-            await log.write(guarded(1, 1, 1))

@@ -1,22 +1,16 @@
-"""A fleet of real processes on each of its four layouts, callers that load it, and what may befall it."""
+"""Replicas of the account service on PostgreSQL, and callers that load them."""
 
 from __future__ import annotations
 
 import asyncio
 import random
-from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
-from pathlib import Path
-from typing import Final, NamedTuple
+from typing import Final
 from uuid import UUID
-
-import httpx
 
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.integration.fleet.recorded import Recorder
-from tests.integration.fleet.servers import free_port
-from tests.integration.process import Serving
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
 from tests.simulation.fleet.history import CallerRequest
 
@@ -33,59 +27,27 @@ CALLERS: Final = 6
 ACCOUNTS: Final = tuple(UUID(int=number) for number in (1, 2, 3))
 
 
-class Layout(NamedTuple):
-    """Where the log lives, and where folded states live."""
-
-    log: str
-    """``sqlite``: with ``landed log serve``. ``postgres``: every replica writes it itself."""
-    projection: str
-    """``memory`` or ``postgres``."""
-
-    def __str__(self) -> str:
-        return f"{self.log}-{self.projection}"
-
-
-LAYOUTS: Final = tuple(
-    Layout(log, projection)
-    for log in ("sqlite", "postgres")
-    for projection in ("memory", "postgres")
-)
-
-
 class Deployment:
     """The processes of one fleet."""
 
-    def __init__(self, layout: Layout, folder: Path, hosts: str = "") -> None:
-        """``hosts``: of PostgreSQL, comma-separated, where the layout needs it."""
-        self.layout = layout
-        self.path = folder / "log.sqlite"
-        self.server: Serving | None = None
+    def __init__(self, projection: str, hosts: str) -> None:
+        """``projection``: ``memory`` or ``postgres``. ``hosts``: of PostgreSQL, comma-separated."""
+        self._is_shared = projection == "postgres"
         self.replicas: list[Process] = []
         self.log = self.projection = ""
         """The URLs that replicas find the log and the folded states by."""
         self.lead_to(hosts)
-        self._port = 0
-        if layout.log == "sqlite":
-            self._port = free_port()
-            self.log = f"landed://127.0.0.1:{self._port}"
         self._names = 0
 
     def lead_to(self, hosts: str) -> None:
         """Replicas that are started from now on know these hosts of PostgreSQL."""
         database = f"postgresql://postgres@{hosts}/postgres?connect_timeout=2"
-        self.projection = database if self.layout.projection == "postgres" else "memory"
+        self.projection = database if self._is_shared else "memory"
         self.log = f"{database}&lock_wait_s=0.5&commit_wait_s=1"
 
     async def start(self, count: int) -> None:
-        """Start everything."""
-        if self.layout.log == "sqlite":
-            await self.serve()
+        """Start the replicas."""
         self.replicas = list(await asyncio.gather(*[self.replica() for _ in range(count)]))
-
-    async def serve(self) -> None:
-        """Start the log server, at the address it always has."""
-        listen = ("--listen", f"127.0.0.1:{self._port}")
-        self.server = await asyncio.to_thread(Serving, f"sqlite:///{self.path}", *listen)
 
     async def replica(self) -> Process:
         """Start one more replica."""
@@ -98,20 +60,9 @@ class Deployment:
             ready="accounts: listening on http://127.0.0.1:",
         )
 
-    async def kill_server(self) -> None:
-        """The log server is killed and started again."""
-        assert self.server is not None
-        self.server.kill()
-        await self.serve()
-
-    async def kill_replica(self, number: int) -> None:
-        """A replica is killed, and another one takes its place."""
-        self.replicas[number].kill()
-        self.replicas[number] = await self.replica()
-
     def end(self) -> None:
         """Kill whatever is left."""
-        for process in (*self.replicas, *([self.server] if self.server else [])):
+        for process in self.replicas:
             process.__exit__()
 
 
@@ -123,7 +74,6 @@ class Load:
         self._recorder = recorder
         self._rng = rng
         self._is_over = False
-        self.orders: Callable[[], BankOrder] = self._any_order
         self.looks = 0.2
         """How often a caller reads a balance between two requests."""
 
@@ -143,11 +93,7 @@ class Load:
             try:
                 yield
             finally:
-                self.stop()
-
-    def stop(self) -> None:
-        """Ask for nothing new."""
-        self._is_over = True
+                self._is_over = True
 
     async def settle(self) -> None:
         """After the faults have ended, every request is sent once more."""
@@ -166,7 +112,7 @@ class Load:
     async def _call(self) -> None:
         rng, recorder = self._rng, self._recorder
         while not self._is_over:
-            request = recorder.request(UUID(int=rng.getrandbits(127) | 1), self.orders())
+            request = recorder.request(UUID(int=rng.getrandbits(127) | 1), self._any_order())
             async with asyncio.timeout(RESPONSE_WITHIN_S):
                 await self._until_final_response(request)
             if rng.random() < self.looks:
@@ -191,43 +137,3 @@ class Load:
         if kind < 0.5:
             return Deposit(source, cents)
         return Withdrawal(source, cents) if kind < 0.7 else Transfer(source, target, cents)
-
-
-Blow = Callable[[], Awaitable[None]]
-
-
-async def live(
-    deployment: Deployment,
-    blows: dict[str, Blow],
-    *,
-    replicas: int,
-    order: Iterable[str],
-    rng: random.Random,
-    between: int = 12,
-) -> tuple[Recorder, Counter[str]]:
-    """Load a fleet while faults are injected, and let it recover.
-
-    Args:
-        deployment: not started yet; ended afterwards.
-        blows: what may befall it, by name.
-        replicas: how many.
-        order: names of blows.
-        rng: draws everything that callers do.
-        between: successes to wait for between two blows, so that each finds the fleet at work.
-    """
-    struck: Counter[str] = Counter()
-    async with httpx.AsyncClient(limits=httpx.Limits(max_keepalive_connections=0)) as http:
-        recorder = Recorder(http, ACCOUNTS, window_s=WINDOW_S)
-        load = Load(deployment, recorder, rng)
-        try:
-            await deployment.start(replicas)
-            async with load.on():
-                for name in order:
-                    await load.until_acknowledged(between)
-                    await blows[name]()
-                    struck[name] += 1
-                await load.until_acknowledged(between)
-            await load.settle()
-        finally:
-            deployment.end()
-    return recorder, struck

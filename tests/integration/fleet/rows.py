@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from pathlib import Path
 from uuid import UUID
 
 import psycopg
 
 from landed.log.ids import AggregateKey
 from landed.log.protocol.codec import decode_events
-from tests.integration.audit import audit
 
 Rows = dict[bytes, list[tuple[int, UUID | None]]]
 """By packed key: version and event id of every event, in order."""
@@ -19,15 +17,6 @@ _ENTRIES = (
     "SELECT h.key, e.version, e.body FROM landed.landed_log_entries AS e "
     "JOIN landed.landed_log_heads AS h USING (number) WHERE e.kind = 1 ORDER BY e.position"
 )
-
-
-def of_sqlite(path: Path) -> Rows:
-    """The rows of a file; see ``audit`` for what is checked on the way."""
-    rows: Rows = defaultdict(list)
-    for found in audit(path).events:
-        event_id = None if found.event_id is None else UUID(bytes=found.event_id)
-        rows[found.key].append((found.version, event_id))
-    return rows
 
 
 def of_postgres(conninfo: str) -> Rows:

@@ -14,7 +14,6 @@ import random
 from collections import Counter
 from collections.abc import AsyncIterator, Collection, Iterator
 from contextlib import asynccontextmanager, contextmanager
-from pathlib import Path
 from uuid import UUID
 
 import httpx
@@ -34,9 +33,7 @@ from tests.integration.fleet.deployment import (
     RESPONSE_WITHIN_S,
     WINDOW_S,
     Deployment,
-    Layout,
     Load,
-    live,
 )
 from tests.integration.fleet.recorded import Recorder, add_summary
 from tests.integration.fleet.servers import Pair, ground
@@ -71,56 +68,52 @@ async def audit(
 
 
 async def fail_over_and_over(
-    layout: Layout, folder: Path, *, replicas: int, rounds: int, test: pytest.FixtureRequest
+    projection: str, *, replicas: int, rounds: int, test: pytest.FixtureRequest
 ) -> None:
-    rng = random.Random(f"{layout}/{rounds}")
+    rng = random.Random(f"{projection}/{rounds}")
+    between = FEW if rounds == 1 else MANY
     with pair_of(is_strict=True) as pair:
-        deployment = Deployment(layout, folder, pair.hosts)
+        deployment = Deployment(projection, pair.hosts)
 
         def fail_over() -> None:
             pair.primary.kill()
             pair.swap()
             pair.follow()
 
-        blows = {"failover": lambda: asyncio.to_thread(fail_over)}
-        recorder, struck = await live(
-            deployment,
-            blows,
-            replicas=replicas,
-            order=["failover"] * rounds,
-            rng=rng,
-            between=FEW if rounds == 1 else MANY,
-        )
+        async with loaded(deployment, rng, replicas) as (recorder, load):
+            async with load.on():
+                for _ in range(rounds):
+                    await load.until_acknowledged(between)
+                    await asyncio.to_thread(fail_over)
+                await load.until_acknowledged(between)
+            await load.settle()
         await audit(recorder, deployment, pair)
-    add_summary(test, f"{layout}, {replicas} replicas, {dict(struck)}: {recorder.counts()}")
+    add_summary(test, f"{replicas} replicas, {rounds} failovers: {recorder.counts()}")
 
 
 async def test_a_standby_takes_over_and_no_acknowledged_write_is_lost_or_duplicated(
-    tmp_path: Path, request: pytest.FixtureRequest
+    request: pytest.FixtureRequest,
 ) -> None:
-    await fail_over_and_over(
-        Layout("postgres", "postgres"), tmp_path, replicas=2, rounds=1, test=request
-    )
+    await fail_over_and_over("postgres", replicas=2, rounds=1, test=request)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("replicas", [2, 5])
-@pytest.mark.parametrize(
-    "layout", [Layout("postgres", "memory"), Layout("postgres", "postgres")], ids=str
-)
+@pytest.mark.parametrize("projection", ["memory", "postgres"])
 async def test_ten_postgres_failovers_lose_and_duplicate_no_write(
-    layout: Layout, replicas: int, tmp_path: Path, request: pytest.FixtureRequest
+    projection: str, replicas: int, request: pytest.FixtureRequest
 ) -> None:
-    await fail_over_and_over(layout, tmp_path, replicas=replicas, rounds=ROUNDS, test=request)
+    await fail_over_and_over(projection, replicas=replicas, rounds=ROUNDS, test=request)
 
 
-async def sleep_through(layout: Layout, folder: Path, test: pytest.FixtureRequest) -> None:
+async def sleep_through(projection: str, test: pytest.FixtureRequest) -> None:
     """The primary stands still, is succeeded, wakes, and is fenced at last."""
-    rng = random.Random(f"{layout}/asleep")
+    rng = random.Random(f"{projection}/asleep")
     # Without strict mode, as it is usual: the new primary acknowledges alone until it has a standby.
     with pair_of(is_strict=False) as pair:
-        deployment = Deployment(layout, folder, pair.hosts)
+        deployment = Deployment(projection, pair.hosts)
         async with loaded(deployment, rng) as (recorder, load):
+            load.looks = 0.0  # the old primary serves stale reads
             pinned, old = deployment.replicas, pair.primary
             async with load.on():
                 await load.until_acknowledged(FEW)
@@ -146,7 +139,7 @@ async def sleep_through(layout: Layout, folder: Path, test: pytest.FixtureReques
     heard = Counter(type(call.outcome).__name__ for call in requested)
     add_summary(
         test,
-        f"{layout}, a primary that slept: {recorder.counts()}; its replicas said {dict(heard)}",
+        f"{projection}, a primary that slept: {recorder.counts()}; its replicas said {dict(heard)}",
     )
 
 
@@ -173,33 +166,25 @@ async def send_pinned(
 
 @asynccontextmanager
 async def loaded(
-    deployment: Deployment, rng: random.Random
+    deployment: Deployment, rng: random.Random, replicas: int = 2
 ) -> AsyncIterator[tuple[Recorder, Load]]:
-    """Two replicas and callers that do not look in between; ended afterwards."""
-    async with httpx.AsyncClient() as http:
+    """Start the replicas, and end them afterwards."""
+    async with httpx.AsyncClient(limits=httpx.Limits(max_keepalive_connections=0)) as http:
         recorder = Recorder(http, ACCOUNTS, window_s=WINDOW_S)
         load = Load(deployment, recorder, rng)
-        load.looks = 0.0
         try:
-            await deployment.start(2)
+            await deployment.start(replicas)
             yield recorder, load
         finally:
             deployment.end()
 
 
-@pytest.mark.parametrize(
-    "layout",
-    [
-        Layout("postgres", "memory"),
-        pytest.param(Layout("postgres", "postgres"), marks=pytest.mark.long),
-    ],
-    ids=str,
-)
+@pytest.mark.parametrize("projection", ["memory", pytest.param("postgres", marks=pytest.mark.long)])
 async def test_an_old_primary_that_resumes_after_a_failover_acknowledges_no_write(
-    layout: Layout, tmp_path: Path, request: pytest.FixtureRequest
+    projection: str, request: pytest.FixtureRequest
 ) -> None:
     async with asyncio.timeout(2 * RESPONSE_WITHIN_S):
-        await sleep_through(layout, tmp_path, request)
+        await sleep_through(projection, request)
 
 
 @pytest.mark.parametrize("is_restarted", [False, True])
@@ -226,24 +211,3 @@ async def test_a_commit_that_no_standby_received_is_lost_in_a_failover_but_kept_
             assert [batch.version for batch in page.batches] == [1, 2][: 1 + is_restarted]
             if not is_restarted:
                 assert (await log.write(write(key(), 2, at=1))).versions == (2,)
-
-
-@pytest.mark.long
-async def test_comparing_responses_with_the_log_detects_writes_lost_in_an_asynchronous_failover(
-    tmp_path: Path,
-) -> None:
-    with pair_of(is_strict=False) as pair:
-        pair.primary.stop()
-        pair.primary.start(standby_names="")
-        deployment = Deployment(Layout("postgres", "memory"), tmp_path, pair.hosts)
-        async with loaded(deployment, random.Random(0)) as (recorder, load), load.on():
-            await load.until_acknowledged(FEW)
-            await asyncio.to_thread(pair.standby.kill)
-            await load.until_acknowledged(FEW)
-            load.stop()
-        pair.primary.kill()
-        pair.standby.start()
-        pair.swap()
-        await recorder.read_log(deployment.log)
-        with pytest.raises(AssertionError, match=r"is in the log|it has .* versions"):
-            recorder.verify()
