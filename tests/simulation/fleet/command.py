@@ -39,19 +39,16 @@ class RunOptions:
     replicas: int = 0
     """0: drawn by each seed."""
     engine: EngineChoice = EngineChoice.DRAWN
-    app: str | None = None
-    """A user's own subject, ``module:name``."""
 
     @property
     def options(self) -> str:
         """The same as options of the command line."""
-        app = f" --app {self.app}" if self.app else ""
-        return f"--replicas {self.replicas} --engine {self.engine.value}{app}"
+        return f"--replicas {self.replicas} --engine {self.engine.value}"
 
     def __str__(self) -> str:
         replicas = f"{self.replicas} replicas" if self.replicas else "2 to 5 replicas"
         where = "memory or SQLite" if self.engine is EngineChoice.DRAWN else self.engine.value
-        return f"{replicas} on {where}" + (f", {self.app}" if self.app else "")
+        return f"{replicas} on {where}"
 
     def run(self, seeds: range, jobs: int) -> Iterator[RunReport]:
         """Simulate the runs of these seeds."""
@@ -59,18 +56,16 @@ class RunOptions:
 
         jobs = jobs or os.cpu_count() or 1
         return explore_together(
-            seeds, jobs=jobs, replicas=self.replicas or None, engine=self._engine, app=self.app
+            seeds, jobs=jobs, replicas=self.replicas or None, engine=self._engine
         )
 
     def run_one(self, seed: int) -> Finding:
         """Simulate one run and keep everything that happened in it."""
         from tests.simulation.fleet.explore import simulate
         from tests.simulation.fleet.plan import draw
-        from tests.simulation.fleet.subject import load_subject
 
-        subject = None if self.app is None else load_subject(self.app)
         replicas = self.replicas or None
-        return simulate(draw(seed, replicas=replicas, engine=self._engine, subject=subject))
+        return simulate(draw(seed, replicas=replicas, engine=self._engine))
 
     @property
     def _engine(self) -> EngineName | None:
@@ -99,13 +94,6 @@ def explore(
     engine: Annotated[
         EngineChoice, typer.Option("--engine", help="Where the log lies.")
     ] = EngineChoice.DRAWN,
-    app: Annotated[
-        str | None,
-        typer.Option(
-            "--app",
-            help="Your own commands: module:name of a tests.simulation.fleet.subject.Subject.",
-        ),
-    ] = None,
     jobs: Annotated[int, typer.Option("--jobs", min=0, help="Processes; 0 for one a core.")] = 0,
     as_json: Annotated[bool, typer.Option("--json", help="Print JSON.")] = False,
 ) -> None:
@@ -118,7 +106,7 @@ def explore(
 
     Example: python -m tests.simulation.fleet --seeds 1000
     """
-    kind = RunOptions(replicas, engine, app)
+    kind = RunOptions(replicas, engine)
     if seed is not None:
         finding = kind.run_one(seed)
         _print_run(finding, as_json=as_json)

@@ -10,12 +10,11 @@ from itertools import count
 from typing import NamedTuple
 
 from landed.log.ids import AggregateKey
-from tests.simulation.fleet.checks import INVARIANTS, OF_A_SUBJECT
+from tests.simulation.fleet.checks import INVARIANTS
 from tests.simulation.fleet.checks.coverage import marks_of
 from tests.simulation.fleet.history import History
 from tests.simulation.fleet.plan import EngineName, RunPlan, draw
 from tests.simulation.fleet.simulated_run import SERVICE, SimulatedRun
-from tests.simulation.fleet.subject import Subject
 from tests.support.simulated.event_loop import SimLoop
 
 _HORIZON_S = 3600.0
@@ -71,7 +70,6 @@ def simulate(plan: RunPlan, *, is_reported: bool = True) -> Finding:
         service=SERVICE,
         window_s=plan.policy.window_s,
         names=_names((*plan.keys, *plan.writer_keys)),
-        subject=plan.subject,
     )
     history.requests = [request for requests in plan.callers for request in requests]
     for request in history.requests:
@@ -90,7 +88,7 @@ def simulate(plan: RunPlan, *, is_reported: bool = True) -> Finding:
         finding.violations += [
             Violation("at_the_moment", _named(reported, history)) for reported in history.broken
         ]
-        for invariant in INVARIANTS if plan.subject is None else OF_A_SUBJECT:
+        for invariant in INVARIANTS:
             finding.violations += [
                 Violation(invariant.__name__, sentence) for sentence in invariant(history)
             ]
@@ -105,14 +103,11 @@ def explore(
     *,
     replicas: int | None = 2,
     engine: EngineName | None = "memory",
-    subject: Subject | None = None,
 ) -> Iterator[RunReport]:
     """Make one run a seed, in order, and report on each. See ``plan.draw``."""
     with collected_between_runs():
         for seed in seeds:
-            finding = simulate(
-                draw(seed, replicas=replicas, engine=engine, subject=subject), is_reported=False
-            )
+            finding = simulate(draw(seed, replicas=replicas, engine=engine), is_reported=False)
             yield RunReport(
                 seed,
                 tuple(finding.violations),

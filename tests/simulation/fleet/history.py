@@ -13,10 +13,9 @@ from landed.log.commands.models import CommandOutcome
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
 from tests.simulation.fleet.bank.decide import AccountResponse, command_of
-from tests.simulation.fleet.bank.domain import Transfer, Withdrawal, account_key
+from tests.simulation.fleet.bank.domain import BankOrder, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import Filed
-from tests.simulation.fleet.subject import Intent, Subject
 
 
 class TimelineEntry(NamedTuple):
@@ -36,8 +35,7 @@ class CallerRequest:
 
     number: int
     event_id: EventId
-    order: Any
-    """An ``Order`` of the demo's accounts, or the ``Intent`` of a user's own subject."""
+    order: BankOrder
     began_at: float = 0.0
     """When its first call began; the promised window is counted from here, which is the earliest
     moment at which it can have landed."""
@@ -45,8 +43,6 @@ class CallerRequest:
 
     def command(self) -> Command[Any, Any]:
         """What carries it out: a value, and the same one for every call."""
-        if isinstance(self.order, Intent):
-            return self.order.command(self.event_id)
         if self._command is None:
             self._command = command_of(self.order, self.event_id)
         return self._command
@@ -54,8 +50,6 @@ class CallerRequest:
     @property
     def targets(self) -> tuple[AggregateKey, ...]:
         """The accounts it changes, in the order of its command's targets. A guarantor is not one."""
-        if isinstance(self.order, Intent):
-            return self.order.targets
         if isinstance(self.order, Transfer):
             return (account_key(self.order.source), account_key(self.order.target))
         return (account_key(self.order.account),)
@@ -161,15 +155,12 @@ class History:
         service: UUID,
         window_s: float,
         names: Mapping[AggregateKey, str],
-        subject: Subject | None = None,
     ) -> None:
         self.service = service
         """The client id of the fleet."""
         self.window_s = window_s
         self.names = names
         """Short names of the accounts, for people."""
-        self.subject = subject
-        """What it is about; None: the accounts of the demo."""
         self.entries: list[TimelineEntry] = []
         self.requests: list[CallerRequest] = []
         self.calls: list[RecordedCall] = []

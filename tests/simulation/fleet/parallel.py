@@ -10,7 +10,6 @@ from typing import Final
 from tests.simulation.fleet.explore import RunReport, explore
 from tests.simulation.fleet.plan import EngineName
 from tests.simulation.fleet.process_pool import worker_processes
-from tests.simulation.fleet.subject import load_subject
 
 SeedsWork = Callable[[range], Iterable[RunReport]]
 
@@ -24,10 +23,9 @@ def explore_together(
     jobs: int,
     replicas: int | None = 2,
     engine: EngineName | None = "memory",
-    app: str | None = None,
 ) -> Iterator[RunReport]:
-    """``explore`` on ``jobs`` processes; ``app`` names a user's own subject. See ``share``."""
-    work = partial(_explore, replicas=replicas, engine=engine, app=app)
+    """``explore`` on ``jobs`` processes. See ``share``."""
+    work = partial(explore, replicas=replicas, engine=engine)
     yield from share(seeds, work, jobs=jobs, size=_SEEDS_AT_ONCE)
 
 
@@ -51,10 +49,3 @@ def share(seeds: range, work: SeedsWork, *, jobs: int, size: int) -> Iterator[Ru
 
 def _listed(work: SeedsWork, seeds: range) -> list[RunReport]:
     return list(work(seeds))
-
-
-def _explore(
-    seeds: range, *, replicas: int | None, engine: EngineName | None, app: str | None
-) -> Iterator[RunReport]:
-    subject = None if app is None else load_subject(app)
-    return explore(seeds, replicas=replicas, engine=engine, subject=subject)

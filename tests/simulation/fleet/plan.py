@@ -21,7 +21,6 @@ from landed.log.storage.group_commit.scheduling import UNKNOWN_MS
 from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.disk.faulty_store import Flaw
 from tests.simulation.fleet.history import CallerRequest
-from tests.simulation.fleet.subject import Subject
 from tests.support.simulated.faults import CALM, FaultSettings, draw_faults, draw_probability
 
 EngineName = Literal["memory", "sqlite"]
@@ -56,8 +55,6 @@ class RunPlan:
     seed: int
     engine: EngineName
     replicas: int
-    subject: Subject | None
-    """What it is about; None: the accounts of the demo."""
     accounts: tuple[UUID, ...]
     callers: tuple[tuple[CallerRequest, ...], ...]
     """The requests of each caller, in its order."""
@@ -117,10 +114,7 @@ class RunPlan:
     @property
     def keys(self) -> tuple[AggregateKey, ...]:
         """Every aggregate that a caller's request changes."""
-        if self.subject is None:
-            return tuple([account_key(account) for account in self.accounts])
-        requests = [request for requests in self.callers for request in requests]
-        return tuple(dict.fromkeys(key for request in requests for key in request.targets))
+        return tuple([account_key(account) for account in self.accounts])
 
 
 def draw(
@@ -128,7 +122,6 @@ def draw(
     *,
     replicas: int | None = 2,
     engine: EngineName | None = "memory",
-    subject: Subject | None = None,
 ) -> RunPlan:
     """Draw the plan of a run.
 
@@ -136,7 +129,6 @@ def draw(
         seed: everything else follows from it.
         replicas: how many; None: 2 to 5, mostly 2.
         engine: where the log lies; None: mostly in memory, else on a disk.
-        subject: a user's own commands in place of the demo's accounts.
     """
     size = Random(f"{seed}/size")  # apart, so that a size can be chosen
     drawn_replicas = size.choice((2, 2, 2, 3, 4, 5))
@@ -150,9 +142,8 @@ def draw(
         seed=seed,
         engine=engine or ("sqlite" if is_on_disk else "memory"),
         replicas=replicas or drawn_replicas,
-        subject=subject,
         accounts=accounts,
-        callers=_draw_callers(rng, partial(_draw_intent, rng, accounts, subject)),
+        callers=_draw_callers(rng, partial(_draw_order, rng, accounts)),
         faults=draw_faults(rng, policy.attempt_timeout_s),
         policy=policy,
         aggregates_max=rng.choice((1, 2, 100)),
@@ -176,16 +167,16 @@ def draw(
         cancel_at_max=harder.choice((0, 0, 8, 40)),
         resend=draw_probability(harder, 0.8),
         copy=draw_probability(harder, 0.3),
-        has_foreign_writer=rng.random() < 0.25 and subject is None,
+        has_foreign_writer=rng.random() < 0.25,
         has_log_identity=Random(f"{seed}/identity").random() < 0.7,
-        **_draw_writers(seed, is_wanted=subject is None),
+        **_draw_writers(seed),
         **_draw_views(seed, policy),
     )
     crowd = Random(f"{seed}/crowd")  # likewise apart
     if crowd.random() < _CROWDS:
         return crowded(plan, crowd)
     backing = Random(f"{seed}/backing")  # likewise
-    is_plain = subject is None and not plan.writer_keys
+    is_plain = not plan.writer_keys
     return guaranteed(plan, backing) if is_plain and backing.random() < _GUARANTEED else plan
 
 
@@ -246,9 +237,9 @@ def _draw_pace(seed: int, limits: Limits) -> Limits:
     )
 
 
-def _draw_writers(seed: int, *, is_wanted: bool) -> dict[str, Any]:
+def _draw_writers(seed: int) -> dict[str, Any]:
     rng = Random(f"{seed}/garden")  # apart, so that old seeds keep everything else
-    is_there = rng.random() < _WITH_WRITERS and is_wanted
+    is_there = rng.random() < _WITH_WRITERS
     writer_keys = rng.randint(1, _WRITER_KEYS_MAX) if is_there else 0
     return {
         "writer_keys": tuple(
@@ -293,13 +284,13 @@ def crowded(plan: RunPlan, rng: Random) -> RunPlan:
         limits = replace(
             plan.limits, cached_heads_max=1, cached_sequences_max=1, inline_commit_ms=0.0
         )
-        draw_next = partial(_draw_intent, rng, accounts, plan.subject)
+        draw_next = partial(_draw_order, rng, accounts)
         return replace(
             crowd, callers=_draw_callers(rng, draw_next, least=_CROWD_MIN), limits=limits
         )
     # One of them is wanted most of the time, so that it is there, and the other drives it out.
     most = (*accounts, accounts[0], accounts[0])
-    draw_next = partial(_draw_deposit, rng, most, plan.subject)
+    draw_next = partial(_draw_deposit, rng, most)
     callers = _draw_callers(rng, draw_next, least=_CROWD_MIN)
     # One batch a page in half of them, so that folding anew takes several steps.
     limits = Limits(max_response_size=rng.choice((_ONE_BATCH, Limits().max_response_size)))
@@ -330,14 +321,12 @@ def guaranteed(plan: RunPlan, rng: Random) -> RunPlan:
     return replace(plan, accounts=accounts, callers=callers)
 
 
-def _draw_deposit(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
-    if subject is not None:
-        return subject.intent(rng)
+def _draw_deposit(rng: Random, accounts: tuple[UUID, ...]) -> BankOrder:
     return Deposit(rng.choice(accounts), rng.randint(1, 100))
 
 
 def _draw_callers(
-    rng: Random, draw_intent: Callable[[], Any], *, least: int = 1
+    rng: Random, draw_intent: Callable[[], BankOrder], *, least: int = 1
 ) -> tuple[tuple[CallerRequest, ...], ...]:
     callers: list[tuple[CallerRequest, ...]] = []
     number = 0
@@ -351,10 +340,6 @@ def _draw_callers(
             requests.append(CallerRequest(number, EventId(event_id), draw_intent()))
         callers.append(tuple(requests))
     return tuple(callers)
-
-
-def _draw_intent(rng: Random, accounts: tuple[UUID, ...], subject: Subject | None) -> Any:
-    return _draw_order(rng, accounts) if subject is None else subject.intent(rng)
 
 
 def _draw_order(rng: Random, accounts: tuple[UUID, ...]) -> BankOrder:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from random import Random
-from typing import Any, Final
+from typing import Final
 from uuid import UUID
 
 from landed._internal.errors import StorageError
@@ -281,10 +281,7 @@ class SimulatedRun:
     def _newest_request(self) -> CallerRequest:
         """A new one: whatever happened, the log goes on."""
         number = len(self._history.requests) + 1
-        order: Any = Deposit(self._rng.choice(self._plan.accounts), 1)
-        if self._plan.subject is not None:
-            # An earlier intent: a new one might name an aggregate that is not checked.
-            order = self._rng.choice(self._history.requests).order
+        order = Deposit(self._rng.choice(self._plan.accounts), 1)
         request = CallerRequest(number, EventId(UUID(int=self._rng.getrandbits(127) | 1)), order)
         self._history.requests.append(request)
         return request

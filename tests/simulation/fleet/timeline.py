@@ -10,7 +10,6 @@ from landed.log.ids import AggregateKey
 from tests.simulation.fleet.bank.decide import AccountResponse
 from tests.simulation.fleet.bank.domain import Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.history import History, TimelineEntry
-from tests.simulation.fleet.subject import Intent
 
 _TOO_FINE: Final = frozenset({"net.landed", "loop.ended"})
 """Entries that a reader does not need: every segment that arrives, and ends that are recorded twice."""
@@ -132,8 +131,6 @@ def _describe(value: object, names: Mapping[AggregateKey, str]) -> str:
             return f"{host}:{port}"
         case AggregateKey():
             return names.get(value, str(value))
-        case Intent(label=label):
-            return label
         case Deposit(account, cents):
             return f"deposit {cents} into {names[account_key(account)]}"
         case Withdrawal(account, cents, guarantor):

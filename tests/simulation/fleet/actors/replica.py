@@ -78,7 +78,7 @@ class SimulatedReplica:
             ),
             identity=ServiceIdentity.from_config(self._history.service),
             projection=self._projection(rng),
-            domain=Accounts() if plan.subject is None else plan.subject.domain,
+            domain=Accounts(),
             policy=plan.policy,
             rng=rng,
             on_event=on_event,

@@ -24,11 +24,6 @@ from tests.simulation.fleet.checks.responses import (
     expected_version_is_checked_before_sequence,
     key_reused_is_reported_only_for_reused_keys,
 )
-from tests.simulation.fleet.checks.spoken import (
-    a_command_is_atomic,
-    every_success_is_at_its_version,
-    the_subject_is_sound,
-)
 from tests.simulation.fleet.history import History
 
 Invariant = Callable[[History], Iterator[str]]
@@ -55,23 +50,5 @@ INVARIANTS: tuple[Invariant, ...] = (
 )
 """In the order in which a reader wants to hear of them: the first cause first."""
 
-OF_A_SUBJECT: tuple[Invariant, ...] = (
-    versions_have_no_gap,
-    a_request_commits_at_most_once,
-    a_command_is_atomic,
-    every_success_is_at_its_version,
-    a_retry_gets_the_original_response,
-    a_request_reported_not_applied_has_no_event,
-    a_call_reported_not_applied_did_not_commit,
-    key_reused_is_reported_only_for_reused_keys,
-    a_read_sees_acknowledged_writes,
-    the_feed_agrees_with_the_log,
-    the_file_holds_acknowledged_writes,
-    a_write_is_sent_at_most_once,
-    expected_version_is_checked_before_sequence,
-    every_request_completes_without_faults,
-    the_subject_is_sound,
-)
-"""The same for a user's own commands, whose events nothing here understands."""
 
-__all__ = ["INVARIANTS", "OF_A_SUBJECT", "Invariant"]
+__all__ = ["INVARIANTS", "Invariant"]
