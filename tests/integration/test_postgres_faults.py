@@ -206,6 +206,18 @@ async def test_a_wrong_database_password_raises_an_error_that_omits_the_password
             query_server(postgres_place.url(), "SELECT pg_reload_conf()")
 
 
+async def test_connecting_to_a_postgres_log_without_a_required_privilege_raises_permission_denied(
+    postgres_place: LogDatabase,
+) -> None:
+    with (
+        role(postgres_place, "guest", "DROP SCHEMA landed") as url,
+        pytest.raises(
+            StorageError, match="the role lacks a privilege: permission denied for database"
+        ),
+    ):
+        await landed.log.connect(url)
+
+
 async def test_a_write_by_a_read_only_role_is_rejected_with_instructions_to_grant_privileges(
     postgres_place: LogDatabase,
 ) -> None:
@@ -222,6 +234,30 @@ async def test_a_write_by_a_read_only_role_is_rejected_with_instructions_to_gran
             assert "landed migrate --database URL --role ROLE" in rejected.detail
     async with opened(url) as engine:
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
+
+
+async def test_connecting_to_postgres_older_than_14_raises(
+    postgres_place: LogDatabase, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def query_settings(connection: psycopg.Connection[Any]) -> checks.ServerSettings:
+        return checks.query_settings(connection)._replace(version=13)
+
+    monkeypatch.setattr(sessions, "query_settings", query_settings)
+    with pytest.raises(
+        ConfigurationError, match=r"PostgreSQL 13 is too old\. Use version 14 or newer"
+    ):
+        await landed.log.connect(postgres_place.new_log())
+
+
+async def test_connecting_to_a_read_only_postgres_server_raises(
+    postgres_place: LogDatabase,
+) -> None:
+    setting = "ALTER ROLE readonly SET default_transaction_read_only = on"
+    with (
+        role(postgres_place, "readonly", setting) as url,
+        pytest.raises(ConfigurationError, match="is read-only"),
+    ):
+        await landed.log.connect(url)
 
 
 async def test_connecting_to_a_log_schema_from_a_newer_landed_version_raises(
@@ -420,6 +456,21 @@ async def test_an_advisory_lock_held_by_another_session_blocks_only_writes_to_it
             foreign.execute("SELECT pg_advisory_unlock_all()")
         assert await submit_request(engine, write(key(), 2)) == Appended((2,))
         assert not engine._committer._stuck
+
+
+async def test_the_postgres_log_reconnects_without_an_error_after_its_sessions_are_terminated(
+    postgres_place: LogDatabase,
+) -> None:
+    url = postgres_place.new_log()
+    async with opened(url) as engine:
+        await submit_all(engine, [write(key(), 1), Read(key())])
+        query_server(
+            url,
+            "SELECT count(pg_terminate_backend(pid, 5000)) FROM pg_stat_activity "
+            "WHERE datname = current_database() AND pid <> pg_backend_pid()",
+        )
+        assert await submit_request(engine, write(key(), 2)) == Appended((2,))
+        assert expect(Details, await submit_request(engine, GetDetails(key()))).version == 2
 
 
 async def test_a_log_write_has_an_unknown_outcome_if_its_postgres_session_is_terminated_during_commit(

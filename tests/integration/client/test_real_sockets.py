@@ -10,10 +10,11 @@ from uuid import UUID
 import pytest
 
 from landed._internal.clock import SystemClock
-from landed._internal.errors import LandedError, Outcome, OutcomeUnknownError
+from landed._internal.errors import LandedError, NotSentError, Outcome, OutcomeUnknownError
 from landed.log.client.base import for_decisions
 from landed.log.errors import (
     AggregateMissingError,
+    ConnectFailedError,
     SequenceTakenError,
     VersionConflictError,
 )
@@ -29,9 +30,11 @@ from tests.unit.log.client.node import (
     fin,
     half_close,
     key,
+    pool_of,
     read,
     rst,
     scene,
+    silence,
     truncate,
     until,
     write,
@@ -100,6 +103,31 @@ async def test_the_log_client_reports_not_sent_after_a_connection_reset_only_if_
         assert seen is None or seen.outcome in {Outcome.NOT_SENT, Outcome.UNKNOWN}
 
 
+async def test_the_log_client_skips_a_node_that_refuses_connections():
+    with socket.socket() as placeholder:
+        placeholder.bind((HERE, 0))
+        rejecting = f"{HERE}:{placeholder.getsockname()[1]}"
+        healthy = node()
+        await healthy.start()
+        async with pool_of(rejecting, healthy) as pool:
+            assert await pool.write(write()) == Appended((1,))
+        async with pool_of(rejecting) as pool:
+            with pytest.raises(ConnectFailedError):
+                await pool.write(write())
+        await healthy.stop()
+
+
+async def test_the_log_client_completes_its_unsent_writes_after_all_its_connections_are_reset():
+    hostile = node(script=[[after(0.05, rst())], [after(0.05, rst())]])
+    async with scene(hostile, max_connections=2, pipeline_depth=1) as pool:
+        calls = [pool.write(write(n)) for n in range(1, 6)]
+        ended = await asyncio.wait_for(asyncio.gather(*calls, return_exceptions=True), 5)
+        assert sorted(str(type(end).__name__) for end in ended) == [
+            *["Appended"] * 3,
+            *["OutcomeUnknownError"] * 2,
+        ]
+
+
 async def test_the_log_client_sets_tcp_nodelay_on_its_connections():
     hostile = node()
     async with scene(hostile) as pool:
@@ -108,6 +136,17 @@ async def test_the_log_client_sets_tcp_nodelay_on_its_connections():
         (connection,) = each._connections
         connected = connection._transport.get_extra_info("socket")
         assert connected.getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY) != 0
+
+
+async def test_a_write_to_a_silent_server_times_out_with_an_unknown_outcome():
+    hostile = node(default=silence())
+    async with scene(hostile, request_timeout_s=0.1) as pool:
+        began = asyncio.get_running_loop().time()
+        with pytest.raises(OutcomeUnknownError):
+            await pool.write(write())
+        assert 0.09 < asyncio.get_running_loop().time() - began < 2
+        with pytest.raises(NotSentError):
+            await pool.write(write(), timeout_s=0)
 
 
 async def test_the_log_client_writes_reads_trims_deletes_and_follows_the_feed_on_a_real_log_server():
