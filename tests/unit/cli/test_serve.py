@@ -1,9 +1,11 @@
 """The options of ``landed log serve``, which are validated before it opens anything."""
 
 import asyncio
+import errno
 import io
 import json
 import os
+import socket
 import sys
 
 import pytest
@@ -188,3 +190,23 @@ async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_i
         await loaded.wait()
     following.cancel()
     assert notes[0] == "server.files_rejected"
+
+
+def test_the_log_server_logs_one_line_for_a_burst_of_too_many_open_files_errors(monkeypatch):
+    def accept(_self):
+        attempts.append(None)
+        if len(attempts) == 16:
+            loop.stop()
+        raise OSError(errno.EMFILE, "Too many open files")
+
+    out, attempts, loop = io.StringIO(), [], asyncio.SelectorEventLoop()
+    on_event = log_to(LogFormat.TEXT, ManualClock(0), out=out)
+    loop.set_exception_handler(cli_serve._make_exception_handler(on_event))
+    server = loop.run_until_complete(loop.create_server(asyncio.Protocol, "127.0.0.1", 0))
+    with socket.create_connection(server.sockets[0].getsockname()):
+        monkeypatch.setattr(socket.socket, "accept", accept)
+        loop.run_forever()
+    server.close()
+    loop.close()
+    (line,) = out.getvalue().splitlines()
+    assert line.endswith('server.accept_failed error="[Errno 24] Too many open files"')

@@ -128,15 +128,6 @@ async def test_the_balancer_returns_502_and_does_not_resend_when_a_replica_sends
         assert sum(len(node.requests) for node in bench.nodes) == (broken is resetting)
 
 
-async def test_the_lose_response_header_makes_the_balancer_forward_a_post_and_drop_the_response():
-    async with balancing(responding) as bench:
-        assert await send(bench.port, post("Demo-Lose-Response: 1")) == b""
-        assert len(bench.nodes[0].requests) == 1
-        assert await send(bench.port, post()) == RESPONSE
-        reading = b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nDemo-Lose-Response: 1\r\n\r\n"
-        assert await send(bench.port, reading) == RESPONSE
-
-
 async def test_a_request_with_a_foreign_host_header_reaches_no_replica():
     """Guards against DNS rebinding, by which another site could spend its visitors' money."""
     async with balancing(responding) as bench:

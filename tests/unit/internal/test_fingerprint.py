@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 
 import pytest
@@ -12,6 +13,7 @@ from landed._internal.fingerprint import (
     NotExactError,
     canonical_json,
     fingerprint_json,
+    fingerprint_raw,
     join_parts,
     parse_json,
 )
@@ -103,3 +105,7 @@ def test_different_lists_of_byte_strings_never_encode_to_the_same_hash_input(
     one: list[bytes], other: list[bytes]
 ) -> None:
     assert (one == other) == (join_parts(one) == join_parts(other))
+
+
+def test_a_raw_fingerprint_is_the_sha256_of_the_unmodified_bytes() -> None:
+    assert hashlib.sha256(b" {}").digest() == fingerprint_raw(b" {}").digest

@@ -8,8 +8,8 @@ from landed._internal.errors import OutcomeUnknownError
 from landed.log.errors import TrimmedError
 from landed.log.ids import EventId
 from landed.log.model import ANY, Event, Trim, Write
-from landed.log.offline.models import QueuedEvent, Run, plan_repair
-from landed.log.offline.sender import Regressed, classify_taken
+from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run, plan_repair
+from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
 from landed.log.offline.sequences import Sequence, SequencedWriter
 from tests.stories.faulty import LoseRequest, LoseResponse
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, Device, landed, world
@@ -31,6 +31,15 @@ def test_sync_infers_a_restore_from_backup_if_the_log_holds_a_sequence_that_the_
 def test_sync_infers_a_restore_from_backup_if_the_log_holds_a_different_event_at_a_sent_sequence():
     verdict = classify_taken(run(6, 7, attempted_seq=7), 7, {6: EventId(UUID(int=6)), 7: None})
     assert isinstance(verdict, Regressed)
+
+
+def test_queued_events_count_as_committed_only_up_to_the_last_one_found_in_the_log():
+    """Guards against taking silence for a yes."""
+    sent = run(1, 2, 3, attempted_seq=2)
+    assert classify_taken(sent, 2, {}) == NotVisible()
+    assert classify_taken(sent, 2, {1: EventId(UUID(int=1))}) == ConfirmedRun(sent, 1)
+    assert classify_taken(sent, 2, {2: EventId(UUID(int=2))}) == ConfirmedRun(sent, 2)
+    assert classify_taken(run(4, attempted_seq=9), 3, {}) == Contradiction(3)
 
 
 async def restored(device: Device, log) -> None:

@@ -132,6 +132,17 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
         assert (await device.queue.status()).abandoned == 1
 
 
+async def test_sync_resends_an_aggregates_events_after_the_aggregate_is_unblocked():
+    async with world() as (device, log):
+        await device.put("a")
+        log.on_write(Respond(NotAllowedError("", code=10007)))
+        assert len((await device.queue.sync(log)).blocked) == 1
+        assert await device.queue.unblock(NOTES)
+        assert not await device.queue.unblock(NOTES)
+        await device.queue.sync(log)
+        assert await landed(log) == [(1, "a")]
+
+
 @pytest.mark.parametrize(
     "rejection", [NotAllowedError("", code=10003), IdentityRejectedError("unknown")]
 )

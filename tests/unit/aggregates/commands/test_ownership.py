@@ -6,7 +6,7 @@ from uuid import UUID
 
 import pytest
 
-from landed.log.commands.catch_up import OwnEvent, Unwritten, find_owner, find_request
+from landed.log.commands.catch_up import ForeignEvent, OwnEvent, Unwritten, find_owner, find_request
 from landed.log.errors import ReadFailedError, TrimmedError
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import Batch, Event, Page, Read
@@ -68,6 +68,13 @@ async def test_finding_an_event_by_client_sequence_filters_the_read_by_client_id
         7,
     )
     assert filters.from_version == 1
+
+
+@pytest.mark.parametrize("event_id", [THEIRS, None])
+async def test_finding_an_event_by_client_sequence_attributes_a_different_event_id_to_another_request(
+    event_id: EventId | None,
+) -> None:
+    assert await Script(_page(_batch(4, 7, event_id))).owner() == ForeignEvent()
 
 
 async def test_finding_an_event_by_client_sequence_skips_other_events_if_the_server_ignores_filters() -> (

@@ -2,7 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
 from demo.accounts.headers import RequestKey, read_key
+from landed._internal.idempotency_key import BadKeyError, key_text
 from landed.log import ServiceIdentity
 
 CLIENT = "0d9e9cd1-0000-4000-8000-000000000001"
@@ -14,6 +19,45 @@ def read(*lines: str, scope: str = "", identity: ServiceIdentity = IDENTITY) -> 
     return read_key(lines, identity, scope=scope)
 
 
+@pytest.mark.parametrize(
+    "value",
+    [
+        "",
+        "   ",
+        '""',
+        '"   "',
+        '"abc',
+        'abc"',
+        '"a" "b"',
+        '"a", "b"',
+        "a,b",
+        "a b",
+        "käse",
+        '"käse"',
+        "tab\there",
+        '"\x07"',
+        '"bad \\escape"',
+        '"abc" ; owner=me',
+        '"abc";',
+        "x" * 256,
+        '"' + "x" * 256 + '"',
+        "x" * 300,
+        "00000000-0000-0000-0000-000000000000",
+        '"00000000-0000-0000-0000-000000000000"',
+        "{abc}",
+        "1;q=2",
+    ],
+)
+def test_an_invalid_idempotency_key_is_rejected_instead_of_replaced_by_a_generated_key(value):
+    with pytest.raises(BadKeyError):
+        read(value)
+
+
+def test_two_idempotency_key_headers_are_rejected_even_if_they_are_equal():
+    with pytest.raises(BadKeyError, match="more than one"):
+        read("abc", "abc")
+
+
 def test_the_same_idempotency_key_maps_to_different_event_ids_for_different_callers():
     ids = {read("abc", scope=scope).event_id for scope in ("", "alice", "bob")}
     ids |= {read(SOME_UUID, scope=scope).event_id for scope in ("", "alice", "bob")}
@@ -21,3 +65,16 @@ def test_the_same_idempotency_key_maps_to_different_event_ids_for_different_call
     ids.add(read("bc", scope="a").event_id)
     ids.add(read("c", scope="ab").event_id)
     assert len(ids) == 8
+
+
+@given(st.text(max_size=300))
+def test_any_idempotency_key_header_is_rejected_or_yields_1_to_255_printable_ascii_characters(
+    value,
+):
+    try:
+        text = key_text(value)
+    except BadKeyError:
+        return
+    assert 1 <= len(text) <= 255
+    assert text.isascii()
+    assert text.isprintable()

@@ -20,6 +20,7 @@ from landed.log.errors import (
 )
 from landed.log.model import Appended, Delete, DeletePart, Trim, Write
 from landed.log.protocol.codes import TABLE, CodeClass
+from landed.log.protocol.messages import CLIENT_VERSIONS
 from tests.unit.log.client.node import (
     CLIENT,
     HostileNode,
@@ -171,6 +172,14 @@ async def test_a_write_on_an_immediately_closed_connection_raises_not_sent_only_
                 assert node.writes <= 1
             assert len(node.lines) <= 2
     assert outcomes == {Outcome.NOT_SENT, Outcome.UNKNOWN, Appended((1,))}
+
+
+async def test_the_pool_fails_over_from_a_node_that_closes_every_connection():
+    node = HostileNode(greeting=fin())
+    other = HostileNode("b")
+    async with scene(node, other, max_connections=1) as pool:
+        assert await pool.write(write()) == Appended((1,))
+        assert (node.frames, other.writes, len(node.lines)) == ([], 1, len(CLIENT_VERSIONS))
 
 
 async def test_a_cancelled_connection_attempt_frees_pool_capacity_and_does_not_open_the_circuit_breaker():

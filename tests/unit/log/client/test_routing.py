@@ -16,6 +16,7 @@ from landed.log.errors import (
     ConnectionLostError,
     LeaderNotFoundError,
     NoFeedError,
+    PoolUnavailableError,
 )
 from landed.log.model import Appended, FeedRead
 from landed.log.protocol.messages import Identified
@@ -96,6 +97,17 @@ async def test_a_write_waits_for_a_cluster_leader_only_if_a_leader_search_timeou
         async with pool_of(a, b, leader_search_timeout_s=2.0) as patient:
             assert await patient.write(write()) == Appended((1,))
         assert a.writes < 20
+
+
+async def test_no_connection_is_attempted_when_every_node_failed_recently():
+    async with pool_of("a:1", "b:2") as pool:
+        with pytest.raises(LeaderNotFoundError):
+            await pool.write(write())
+        dials = [node.dials for node in pool.stats().values()]
+        with pytest.raises(PoolUnavailableError) as raised:
+            await pool.write(write())
+        assert raised.value.outcome is Outcome.NOT_SENT
+        assert [node.dials for node in pool.stats().values()] == dials == [1, 1]
 
 
 async def test_refused_connections_open_the_circuit_breaker_which_later_allows_one_trial_connection():

@@ -99,6 +99,18 @@ async def test_a_connection_returned_with_an_open_transaction_is_not_reused(
         assert await run(connections, "SELECT pg_current_xact_id_if_assigned() IS NULL") == (True,)
 
 
+async def test_a_retryable_query_succeeds_after_all_pooled_connections_were_terminated(
+    postgres_url: str,
+) -> None:
+    async with opened(postgres_url, size=3) as connections:
+        await asyncio.gather(*[run(connections, "SELECT pg_sleep(0.05)") for _ in range(3)])
+        assert len(connections._idle) == 3
+        with psycopg.connect(parse_dsn(postgres_url).conninfo, autocommit=True) as third:
+            third.execute(END_ALL)
+        assert await run(connections, "SELECT 1", is_repeatable=True) == (1,)
+        assert len(connections._idle) == 1
+
+
 async def test_a_commit_on_a_terminated_connection_raises_an_unknown_outcome_without_a_retry(
     postgres_url: str,
 ) -> None:

@@ -7,7 +7,10 @@ import pytest
 from landed._internal.errors import IncompatibleStorageError, StorageError
 from landed.log.postgres import migrations as room
 from landed.log.postgres.connections import (
+    ServerSettings,
+    check_server,
     open_connection,
+    query_settings,
 )
 from landed.log.postgres.dsn import parse_dsn
 from landed.log.postgres.migrations import Migration, migrate
@@ -52,3 +55,19 @@ def test_waiting_for_another_migration_times_out(
         slow.execute("SELECT pg_advisory_xact_lock(%s)", (room.LOCK_KEY,))
         with pytest.raises(StorageError, match="lock timed out"):
             migrate(other, "a", STEPS)
+
+
+def test_the_startup_check_rejects_a_postgres_server_that_is_read_only_or_older_than_version_14(
+    postgres_url: str,
+) -> None:
+    with open_connection(parse_dsn(postgres_url)) as connection:
+        server = query_settings(connection)
+    check_server(server)
+    assert server.unsafe_settings == ()
+    assert isinstance(server, ServerSettings)
+    with pytest.raises(ValueError, match=r"PostgreSQL 13 is too old\. Use version 14 or newer"):
+        check_server(server._replace(version=13))
+    with pytest.raises(ValueError, match="is read-only"):
+        check_server(server._replace(is_read_only=True))
+    weak = server._replace(fsync="off", synchronous_commit="off")
+    assert weak.unsafe_settings == ("fsync=off", "synchronous_commit=off")

@@ -12,7 +12,7 @@ from landed.log.protocol.connection import (
     Received,
     ServerConnection,
 )
-from landed.log.protocol.messages import Failure, Operation
+from landed.log.protocol.messages import Failure, NotUnderstood, Operation
 from tests.unit.log.protocol.vectors import Vector, named, requests, section, successes
 
 LIMITS = Limits()
@@ -76,6 +76,14 @@ def test_each_example_error_of_the_specification_decodes_to_its_code_and_encodes
     assert ServerConnection(LIMITS).response(received, Failure(code, {}, text)) == vector.frame
     if failure.fields:
         assert ServerConnection(LIMITS).response(received, failure) == vector.frame
+
+
+def test_the_protocol_error_frame_reports_that_the_request_was_not_understood():
+    vector = named("res_protocol_error")
+    assert taken_by_a_client(vector.frame, Operation.WRITE) == (NotUnderstood(), None)
+    # An unassigned type gets exactly this frame in response.
+    violation = taken_by_a_server(named("rej_unknown_request_type_11").frame)
+    assert violation.farewell == vector.frame
 
 
 @pytest.mark.parametrize("vector", section("lenient"), ids=repr)

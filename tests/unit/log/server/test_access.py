@@ -27,6 +27,7 @@ from landed.log.model import Delete, DeletePart, FeedRead, GetDetails, Read, Tri
 from landed.log.protocol.key_pair import WRONG_SIGNATURE, KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify
 from landed.log.server.access import KEY_UNKNOWN, Access, hashed, now_ms
+from landed.log.server.session import network_of
 from tests.support.certificates import Authority
 from tests.unit.log.server.harness import Scene, running, until
 from tests.unit.log.server.peer import CLIENT, dial, key, write
@@ -286,6 +287,22 @@ def silent(port: int, count: int) -> Iterator[list[socket.socket]]:
             stack.enter_context(socket.create_connection(("127.0.0.1", port), timeout=30))
             for _ in range(count)
         ]
+
+
+@pytest.mark.parametrize(
+    ("address", "network"),
+    [
+        (("192.0.2.7", 1), "192.0.2.7"),
+        (("::ffff:192.0.2.7", 1, 0, 0), "192.0.2.7"),
+        (("2001:db8:1:2:3:4:5:6", 1, 0, 0), "2001:db8:1:2::/64"),
+        ("", "unix"),
+    ],
+)
+def test_the_server_maps_a_client_ip_address_to_its_network_for_per_address_limits(
+    address, network
+):
+    """Guards against a host that has more IPv6 addresses than the server has places."""
+    assert network_of(address) == network
 
 
 @pytest.mark.parametrize(

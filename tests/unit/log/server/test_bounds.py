@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 import pytest
 
 from landed.log.limits import Limits
-from landed.log.model import Appended, Busy, Event, Page, Read, Write
+from landed.log.model import Appended, Busy, Event, FeedRead, Page, Read, Write
 from landed.log.protocol.messages import Probe
 from landed.log.server.pipeline import EVENT_S
 from landed.log.server.state import CROWDED_RECEIVE_BYTES, RECEIVE_BYTES
@@ -95,6 +95,18 @@ async def test_a_slowly_sent_request_times_out():
         assert 30 <= loop.time() - began < 33
         assert 0 == scene.engine.position
         assert 0 == scene.server.admission.held
+
+
+async def test_the_idle_timeout_does_not_close_a_connection_that_waits_for_a_response():
+    limits = Limits(feed_wait_max_s=120)
+    async with running(limits) as scene, dial(scene.port) as writer, dial(scene.port) as reader:
+        scene.engine.gate.hold()
+        await writer.send(write(1))
+        await reader.send(FeedRead(after=0, wait_ms=110_000))
+        await asyncio.sleep(100)
+        scene.engine.gate.release()
+        assert Appended((1,)) == await writer.response()
+        assert 1 == len((await reader.response()).entries)
 
 
 # --- those who do not read ------------------------------------------------------------------------

@@ -18,6 +18,7 @@ from landed.log.model import (
     GetDetails,
     LogResponse,
     NotLoaded,
+    Page,
     Read,
     Trim,
     Unknown,
@@ -26,7 +27,7 @@ from landed.log.model import (
 from landed.log.storage.group_commit.reads import RecentEntries
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import submit_all, submit_request
-from tests.conformance.suite.trial import A, delete, key, part, write
+from tests.conformance.suite.trial import A, count, delete, key, part, write
 from tests.unit.log.storage.scripted import Recorded, open_scripted
 
 
@@ -48,6 +49,21 @@ async def test_writes_of_one_loop_iteration_share_a_flush() -> None:
     assert len(store.commits) == 1
     await submit_all(writer, [write(key(1), seq) for seq in range(2, 102)])
     assert [len(group) for group in store.commits] == [1, 100]
+    await writer.close()
+
+
+@pytest.mark.parametrize(
+    "limits", [replace(Limits(), group_writes_max=10), replace(Limits(), group_bytes_max=10_000)]
+)
+async def test_the_log_writer_splits_writes_into_several_commits_at_the_count_or_byte_limit(
+    limits: Limits,
+) -> None:
+    writer, store = await open_scripted(limits)
+    await warm(writer, 1)
+    store.commits.clear()
+    writes = [write(key(1), seq, value=bytes(1_000 - 64)) for seq in range(2, 37)]
+    assert count(Appended, await submit_all(writer, writes)) == 35
+    assert [len(group) for group in store.commits] == [10, 10, 10, 5]
     await writer.close()
 
 
@@ -210,6 +226,26 @@ async def test_a_commit_with_an_unknown_outcome_stops_the_writer_permanently(
     for request in (write(key(1), 5), Read(key(1)), GetDetails(key(1)), FeedRead(0)):
         assert isinstance(await submit_request(writer, request), Unknown)
     assert len(store.commits) == 2, "nothing was committed after the unknown one"
+    await writer.close()
+
+
+async def test_a_storage_error_in_one_log_read_does_not_fail_a_concurrent_read() -> None:
+    facts = Recorded()
+    writer, store = await open_scripted(replace(Limits(), readers_max=1), facts=facts)
+    await warm(writer, 1, 2)
+    store.fail["read"] = StorageError("bad checksum")
+    bad, good = await submit_all(writer, [Read(key(1)), Read(key(2))])
+    assert isinstance(bad, Unknown)
+    assert "bad checksum" in bad.detail
+    assert isinstance(good, Page)
+    store.fail["read"] = RuntimeError("a bug")
+    bad, other = await submit_all(writer, [Read(key(1)), Read(key(2))])
+    assert isinstance(bad, Unknown)
+    assert isinstance(other, Unknown), "a bug fails the whole hop, and no caller hangs"
+    forget_recent(writer)
+    store.fail["feed"] = StorageError("bad checksum")
+    assert isinstance(await submit_request(writer, FeedRead(0)), Unknown)
+    assert facts.names.count("writer.read_failed") == 3
     await writer.close()
 
 
