@@ -11,21 +11,27 @@ import shutil
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import pytest
-from sqlalchemy import Connection, Engine
+from sqlalchemy import Connection, Engine, FromClause, Select, func, select, update
 
 from landed.db.connection import AppConnection, AppContext
 from landed.db.engines import close_engine, open_engine
 from landed.db.migrations import prepare
+from landed.db.tables import tasks
+from landed.ops import invariants
+from landed.ops.incidents import IncidentList
 from tests.support import postgres
-from tests.support.transactions import transact
+from tests.support.transactions import read, transact
 
 T = TypeVar("T")
 
 APP_NAME = "tests"
 DIGEST_KEY = b"the tests' own digest key"
+
+on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+on_postgres = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -50,6 +56,10 @@ class AppDb:
     """The engine that an application passes to Landed instead of the URL."""
     _opened: list[Engine] = field(default_factory=list)
 
+    @classmethod
+    def connect(cls, dialect: str, url: str) -> AppDb:
+        return cls(dialect, url, AppContext(APP_NAME, DIGEST_KEY), open_engine(url))
+
     @property
     def is_postgres(self) -> bool:
         return self.dialect == "postgres"
@@ -71,21 +81,30 @@ class AppDb:
         """Call a function whose first parameter is an ``AppConnection``, in one transaction."""
         return self.transact(lambda conn: function(self.on(conn), *args, **kwargs))
 
+    def rows(self, query: Select[Any]) -> list[Any]:
+        with self.engine.connect() as conn:
+            return list(conn.execute(query))
+
+    def count(self, table: FromClause, *conditions: Any) -> int:
+        return self.rows(select(func.count()).select_from(table).where(*conditions))[0][0]
+
+    def make_due(self) -> None:
+        """End the delay before each retry."""
+        due = update(tasks).where(tasks.c.ready_at.is_not(None)).values(ready_at=1)
+        self.transact(lambda conn: conn.execute(due))
+
+    def incidents(self) -> list[dict[str, Any]]:
+        """Return the dashboard's first page of incidents, without starting an application."""
+        return read(self.engine, lambda conn: IncidentList(self.on(conn)).page()[0])
+
+    def find_violations(self) -> list[Any]:
+        """Return what ``landed.testing.invariants`` would report."""
+        with self.engine.connect() as conn:
+            return list(invariants.check(self.on(conn)))
+
     def close(self) -> None:
         for engine in [self.engine, *self._opened]:
             close_engine(engine)
-
-
-@pytest.fixture
-def digest_key(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Give applications the digest key with which ``app_db`` was prepared."""
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-
-
-@pytest.fixture
-def app_context() -> AppContext:
-    """The application context that ``app_db`` was prepared for; ``app_db.app_context`` is the same value."""
-    return AppContext(APP_NAME, DIGEST_KEY)
 
 
 @pytest.fixture(scope="session")
@@ -109,7 +128,8 @@ def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def app_db(request: pytest.FixtureRequest, app_context: AppContext) -> Iterator[AppDb]:
+def app_db(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[AppDb]:
+    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     dialect = request.param
     if dialect == "sqlite":
         path = request.getfixturevalue("tmp_path") / "app.db"
@@ -120,7 +140,7 @@ def app_db(request: pytest.FixtureRequest, app_context: AppContext) -> Iterator[
         cluster = request.getfixturevalue("postgres_cluster")
         name = cluster.create(request.getfixturevalue("postgres_template"))
         url = cluster.url(name)
-    db = AppDb(dialect, url, app_context, open_engine(url))
+    db = AppDb.connect(dialect, url)
     yield db
     db.close()
     if dialect == "postgres":

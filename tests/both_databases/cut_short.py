@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import base64
 import os
 import signal
@@ -10,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from sqlalchemy import Connection, Engine, event, update
+from sqlalchemy import Connection, Engine, event
 
 from landed.db import migrations
 from landed.db.connection import AppContext
@@ -20,11 +19,9 @@ from landed.inbox.source import read_provider_events
 from landed.ops import audit as actions
 from landed.ops import retention
 from landed.providers import StandardWebhooks
-from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
-from tests.both_databases.crash_child import _import_path, _processes
-from tests.both_databases.declarations import bills, shop
+from tests.both_databases.conftest import APP_NAME, DIGEST_KEY
+from tests.both_databases.crash_child import run_child
 from tests.both_databases.delivering import SECRET, TYPE
-from tests.support.crash_points import crash_at
 from tests.support.transactions import transact
 
 LogChange = Callable[..., object]
@@ -37,16 +34,9 @@ def cut_short(operation: LogChange, url: str, *arguments: object, at: int | str)
     ``at``: the number of the statement before which SIGKILL comes, or ``AFTER`` the commit, before
     it is reported. An action with fewer statements completes.
     """
-    process = _processes.Process(target=_main, args=(operation, url, arguments, at))
-    with _import_path():
-        process.start()
-    process.join(60)
-    if process.is_alive():
-        process.kill()
-        process.join(60)
-        raise AssertionError("it did not come to an end")
-    assert process.exitcode in (0, -signal.SIGKILL), process.exitcode
-    return process.exitcode != 0
+    code = run_child(_main, operation, url, arguments, at)
+    assert code in (0, -signal.SIGKILL), code
+    return code != 0
 
 
 def _main(operation: LogChange, url: str, arguments: tuple[object, ...], at: int | str) -> None:
@@ -106,17 +96,6 @@ def erase(engine: Engine, app_context: AppContext, policy: retention.RetentionPo
     while position is not None:
         batch = partial(retention.sweep, policy=policy, position=position)
         _, position = transact(engine, lambda conn, batch=batch: batch(app_context.on(conn)))
-
-
-def grow_by_ten(engine: Engine, app_context: AppContext, point: str) -> object:
-    """A worker handles an event, until it is killed at a crash point (crash-7, crash-8)."""
-
-    def grow(_event: Any, db: Any) -> None:
-        db.execute(update(bills).values(cents=bills.c.cents + 10))
-
-    url = engine.url.render_as_string(hide_password=False)
-    with shop(AppDb("", url, app_context, engine), grow) as made:
-        return asyncio.run(made.loop(on_event=crash_at(point)).run_once())
 
 
 def migrate(engine: Engine, app_context: AppContext) -> object:

@@ -22,11 +22,11 @@ from sqlalchemy.pool import NullPool
 from landed import Landed, ReceivedEvent
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.signing_keys import SigningKey
-from landed.db.tables import metadata
 from landed.inbox.asgi import WebhookApp
 from landed.inbox.receiver import Receiver, ReceiverLimits
 from landed.providers import CloudEvents, StandardWebhooks
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
+from tests.both_databases.internals import metadata
 
 SECRET = b"a secret of the shop's own"
 NEXT_KEY = SigningKey(id="k2", secret=b"the secret that comes after it")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Callable
 from typing import Any, Self
 
 import httpx
@@ -10,9 +12,8 @@ from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import sessionmaker
 from sqlalchemy.pool import NullPool
 
-from landed import Landed
-from landed.effects.api import Api
-from landed.providers.services import Stripe
+from landed import Api, Landed, Operator
+from landed.providers import Stripe
 from tests.both_databases.conftest import AppDb
 from tests.support.async_drivers import async_url
 
@@ -65,13 +66,37 @@ class SampleApp:
     async def deliver(self, type: str, data: Any, id: str = "evt_1") -> int:
         """Deliver one event as Stripe does, and return the response's status."""
         headers, body = self.stripe.provider.sign(type, data, id)
-        transport = httpx.ASGITransport(self.landed.asgi())  # type: ignore[arg-type]
-        async with httpx.AsyncClient(transport=transport, base_url="http://tests") as client:
-            return (await client.post("/stripe", content=body, headers=headers)).status_code
+        return (await self.http("POST", "/stripe", content=body, headers=headers)).status_code
+
+    async def http(self, method: str, path: str, **request: Any) -> httpx.Response:
+        """Send a request to Landed's routes, as the operator ``ann``."""
+        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: Operator("ann")))
+        async with httpx.AsyncClient(transport=transport, base_url="https://localhost") as client:
+            return await client.request(method, path, **request)
+
+    async def incidents(self) -> list[dict[str, Any]]:
+        return (await self.http("GET", "/api/incidents")).json()["incidents"]
+
+    async def resolve(self, incident: dict[str, Any], action: str, **more: Any) -> int:
+        """Apply an action in the dashboard, do the work that is due, and return the status."""
+        decision = {"action": action, "reason": "checked", "version": incident["version"]}
+        response = await self.http("POST", f"/api/incidents/{incident['id']}", json=decision | more)
+        await self.work()
+        return response.status_code
+
+    def enqueue(self, task: Any, /, *args: Any, **kwargs: Any) -> Any:
+        with self.sessions.begin() as db:
+            return task.later(db, *args, **kwargs)
 
     async def work(self) -> None:
         """Do what is due, until nothing is."""
         await self.landed.worker().run_until_idle()
+
+    async def retry(self, rounds: int = 1) -> None:
+        """Run the worker, skipping the delays between retries."""
+        for _ in range(rounds):
+            self.db.make_due()
+            await self.work()
 
     def notes(self) -> list[str]:
         """The application's own rows, oldest first."""
@@ -82,3 +107,9 @@ class SampleApp:
 def note(text: str) -> Any:
     """Return a statement that inserts one of the application's own rows."""
     return insert(notes).values(text=text)
+
+
+async def until(condition: Callable[[], object]) -> None:
+    async with asyncio.timeout(60):
+        while not condition():
+            await asyncio.sleep(0.005)

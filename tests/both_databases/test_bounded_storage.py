@@ -17,14 +17,16 @@ import pytest
 from sqlalchemy import create_engine, func, select, text, true, update
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, ConfigurationError, KeyProblem, Landed
-from landed._internal.task_errors import (
+from landed import (
+    Api,
+    ConfigurationError,
     KeyEndedError,
+    KeyProblem,
+    Landed,
     NotReplaceableError,
-    OrderConflictError,
     PayloadMismatchError,
 )
-from landed.db import markers, migrations, tables
+from landed.db import markers, migrations
 from landed.db.routines import DUPLICATE_FUNCTIONS
 from landed.effects import ordering, records
 from landed.effects.models import Success
@@ -37,9 +39,9 @@ from landed.providers import Stripe
 from landed.testing import harness
 from landed.testing.app_harness import Harness
 from landed.worker import tasks
-from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.internals import OrderConflictError, all_tasks, tables
 from tests.both_databases.webhooks.test_retention import (
     DAY,
     POLICY,
@@ -52,10 +54,6 @@ from tests.both_databases.webhooks.test_retention import (
 )
 from tests.support.keyed import run_keyed
 from tests.support.pages import Page
-
-pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-on_postgres = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 
 
 def test_every_table_has_a_retention_policy():

@@ -13,22 +13,13 @@ from uuid import UUID
 from sqlalchemy import Connection, RowMapping, event, func, select
 
 from landed._internal.fingerprint import canonical_json, fingerprint_json
-from landed.db import tables
 from landed.db.connection import DURABLE, AppConnection
-from landed.db.tables import metadata
+from landed.effects import Contract, Fence, KeySupport, Lookup, StatusMap, Tombstone
 from landed.effects import attempts as beginning
 from landed.effects import attempts as ending
 from landed.effects import completion as settle
 from landed.effects import records as effect_view
 from landed.effects import records as effects
-from landed.effects.contracts import (
-    Contract,
-    Fence,
-    KeySupport,
-    Lookup,
-    StatusMap,
-    Tombstone,
-)
 from landed.effects.models import Ambiguous, AttemptOutcome, Success
 from landed.inbox import receipts
 from landed.inbox.classification import AcceptedEvent, Disposition, fingerprint_event
@@ -37,6 +28,7 @@ from landed.ops.invariants import check as check_invariants
 from landed.worker import queue as task_queue
 from landed.worker.incidents import IS_OPEN
 from landed.worker.transactions import Cause
+from tests.both_databases.internals import metadata, tables
 
 T = TypeVar("T")
 API = "acme"

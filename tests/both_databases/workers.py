@@ -13,19 +13,16 @@ from uuid import UUID
 from sqlalchemy import select
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, ApiClient, Found, Landed, NotFound, Result, Tombstoned
+from landed import Api, ApiClient, Effect, Found, Landed, NotFound, Result, Tombstoned
 from landed._internal.clock import MonotonicMs, WallMs
 from landed._internal.fingerprint import canonical_json
 from landed.db.connection import AppContext
 from landed.db.database import Database
-from landed.db.tables import attempts, incidents, reconciliations
-from landed.db.tables import effects as effect_rows
+from landed.effects import Contract
 from landed.effects import records as contracts
 from landed.effects import records as effect_view
 from landed.effects import records as effects
 from landed.effects.attempts import GRACE_US
-from landed.effects.contracts import Contract
-from landed.effects.effect import Effect
 from landed.effects.executor import Executor
 from landed.effects.hosts import HostLimiter
 from landed.effects.models import AttemptOutcome
@@ -38,6 +35,8 @@ from landed.worker.loops import WorkerRun
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.fake_api import FakeApis
+from tests.both_databases.internals import attempts, incidents, reconciliations
+from tests.both_databases.internals import effects as effect_rows
 
 QUICK = WorkerSettings(
     retry_us=0, retry_max_us=0, lookup_us=0, lookup_max_us=0, breaker_after=1_000_000

@@ -12,12 +12,11 @@ from sqlalchemy import create_engine
 
 from landed import Key, Landed, Rejected, Tenants
 from landed.aggregates import Store
-from landed.cli.app import run
-from landed.db.tables import receipts
 from tests.both_databases.aggregates.shop import Card, Shop, add, evolve_card
 from tests.both_databases.aggregates.test_event_handlers import recording, redeem
+from tests.both_databases.conftest import on_postgres
+from tests.both_databases.internals import receipts, run
 
-pytestmark = pytest.mark.usefixtures("digest_key")
 SECRET = "a private product"
 
 
@@ -66,7 +65,7 @@ def test_erase_previews_and_deletes_an_aggregate_whose_events_cannot_be_decoded(
     shop.landed.close_sync()
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_erase_finishes_an_erasure_without_a_worker_and_erases_the_copies_of_handlers(
     app_db, cli
 ):

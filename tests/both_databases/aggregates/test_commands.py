@@ -16,7 +16,6 @@ import pytest
 from pydantic import BaseModel, Field, SecretStr
 
 from landed import ConfigurationError, Key, KeyProblem, Landed, Problem, Rejected, Tenants
-from landed._internal.errors import TenantError
 from landed.aggregates import Loaded, Store
 from landed.log import FeedRead, connect
 from tests.both_databases.aggregates.shop import (
@@ -35,6 +34,7 @@ from tests.both_databases.aggregates.shop import (
     redeem,
     submit,
 )
+from tests.both_databases.internals import TenantError
 from tests.support.celeriant import standing_in
 
 EVERY_LOG = pytest.mark.parametrize("log", ["sqlite", "postgres", "celeriant"], indirect=True)

@@ -16,14 +16,12 @@ from sqlalchemy.pool import NullPool
 
 from landed import ConfigurationError, Key, Rejected
 from landed.aggregates import AggregateEvent, Store
-from landed.db.tables import tasks as task_rows
 from landed.log import AggregateKey, Event, FeedRead, Write
-from landed.ops import invariants
 from landed.testing import crash_test
 from tests.both_databases.aggregates.shop import Card, Issued, Redeemed, back_up, evolve_card
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
-
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 def redeem(_card: Card, cents: int) -> list[Redeemed]:
@@ -62,10 +60,6 @@ class Cards(SampleApp):
         with self.db.engine.connect() as conn:
             return list(conn.execute(select(table)))
 
-    def assert_consistent(self) -> None:
-        with self.db.engine.connect() as conn:
-            assert invariants.check(self.landed.runtime.app_context.on(conn)) == []
-
     def kill_at(self, point: str | None) -> None:
         def on_event(name, fields) -> None:
             if name == "crash_point" and fields["point"] == point:
@@ -102,10 +96,9 @@ async def test_a_handler_renamed_with_an_alias_takes_over_pending_events_and_rep
     async with recording(app_db, name="new", aliases=["old"]) as new:
         await new.do(redeem, "c", 3)
         assert await new.work_until(3) == ["old c 1", "new c 2", "new c 3"]
-        new.assert_consistent()
+        assert app_db.find_violations() == []
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize("dialect", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)])
 async def test_the_crash_test_helper_injects_crashes_into_both_the_log_feed_and_the_event_handler(
     request, tmp_path: Path, dialect: str
@@ -136,7 +129,7 @@ async def test_the_crash_test_helper_injects_crashes_into_both_the_log_feed_and_
             assert any(what.startswith(moment) and table in what for what in survived), survived
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_events_written_after_restoring_the_log_from_a_backup_are_handled(app_db, tmp_path):
     log, backup = f"{app_db.url}-log", f"sqlite:///{tmp_path}/backup"
     async with Cards(app_db) as cards:
@@ -176,7 +169,7 @@ async def test_an_undecodable_event_waits_for_a_release_that_can_read_it_and_oth
         assert "does not fit" in repr(waiting)
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_an_invalid_event_handler_is_rejected_at_registration(app_db):
     cards = Cards(app_db)
     with pytest.raises(ConfigurationError, match=r"on\(cards, Redeemed\)"):
@@ -198,7 +191,7 @@ async def test_the_last_events_of_an_erased_aggregate_reach_their_handlers(app_d
             await cards.do(redeem, "c", cents)
         await cards.store.erase(cards.cards["c"])
         assert await cards.work_until(2) == ["record c 1", "record c 2"]
-        cards.assert_consistent()
+        assert app_db.find_violations() == []
 
 
 async def test_an_erasure_survives_the_crash_of_the_worker_that_finishes_it(app_db):

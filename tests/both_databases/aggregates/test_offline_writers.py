@@ -10,14 +10,11 @@ import pytest
 from sqlalchemy.orm import Session
 
 from landed.aggregates import AggregateEvent, Event, Store, Value
-from landed.log import AsyncQueue
-from landed.log.errors import UndecodableEventError
+from landed.log import AsyncQueue, UndecodableEventError
 from tests.both_databases.aggregates.shop import Card, Issued, issue
 from tests.both_databases.aggregates.test_commands import started
 from tests.both_databases.aggregates.test_event_handlers import Cards
 from tests.both_databases.sample_app import note
-
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 class Browser:

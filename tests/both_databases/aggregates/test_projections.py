@@ -24,23 +24,18 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
-from landed import ConfigurationError, Key, Problem
+from landed import ConfigurationError, Key, Problem, StorageError
 from landed import log as raw
-from landed._internal.errors import StorageError
 from landed.aggregates import AggregateEvent, Event, Store, Value, projector
-from landed.cli.app import run
-from landed.db.tables import projection_cursors, projection_versions
 from landed.log import AggregateKey, Write, connect
 from landed.log.model import FeedEntry
-from landed.ops.incidents import IncidentList
 from landed.testing import harness
 from landed.worker import projections
 from tests.both_databases.aggregates.shop import back_up
+from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.internals import projection_cursors, projection_versions, run
 from tests.both_databases.sample_app import SampleApp
 from tests.support import forked
-
-pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 class Purse(Value):
@@ -154,10 +149,8 @@ class Release(SampleApp):
         with self.db.engine.connect() as conn:
             return dict(conn.execute(select(Balance.purse, Balance.cents)).all())
 
-    def incidents(self) -> list[str]:
-        with self.db.engine.connect() as conn:
-            found, _ = IncidentList(self.db.on(conn)).page()
-        shown = [one for one in found if one["kind"].startswith("projection")]
+    def problems(self) -> list[str]:
+        shown = [one for one in self.db.incidents() if one["kind"].startswith("projection")]
         return [f"{one['subject']} {one['summary']}: {one['description']}" for one in shown]
 
     def pass_a_minute(self) -> None:
@@ -219,7 +212,7 @@ async def test_projection_tables_match_the_events_after_random_errors_concurrent
         assert release.balances() == {
             purse: sum(cents for one, cents in expected if one == purse) for purse, _ in expected
         }
-        assert release.incidents() == []
+        assert release.problems() == []
 
 
 @pytest.mark.parametrize(
@@ -246,7 +239,7 @@ async def test_a_failed_projection_stops_at_its_event_until_the_code_is_fixed(
             await release.do(move, "a", cents)
         await release.work()
         assert release.lines() == [("a", 1), ("a", 2), ("a", 3)]
-        (incident,) = release.incidents()
+        (incident,) = release.problems()
         assert "projection:balances has stopped" in incident
         assert "purse.moved of purse/a, version 4" in incident
         await release.projection.wait(release.purses["a"].at(3), timeout=0)
@@ -257,7 +250,7 @@ async def test_a_failed_projection_stops_at_its_event_until_the_code_is_fixed(
         release.before = lambda *_: None
         async with with_worker(release):
             await release.projection.wait(release.purses["a"], timeout=30)
-        assert (release.balances(), release.incidents()) == ({"a": 21}, [])
+        assert (release.balances(), release.problems()) == ({"a": 21}, [])
 
 
 async def test_a_savepoint_in_a_projection_function_discards_no_earlier_event(app_db):
@@ -270,7 +263,7 @@ async def test_a_savepoint_in_a_projection_function_discards_no_earlier_event(ap
         for cents in (1, 2, 4):
             await release.do(move, "a", cents)
         await release.work()
-        assert (release.balances(), release.incidents()) == ({"a": 7}, [])
+        assert (release.balances(), release.problems()) == ({"a": 7}, [])
 
 
 @on_sqlite
@@ -289,7 +282,7 @@ async def test_a_projection_function_cannot_enqueue_work(app_db, is_own_session)
     async with release:
         await release.do(move, "a", 1)
         await release.work()
-        assert "Move the call to a @store.on handler" in release.incidents()[0]
+        assert "Move the call to a @store.on handler" in release.problems()[0]
 
 
 @on_sqlite
@@ -299,7 +292,7 @@ async def test_a_projection_function_cannot_execute_a_command(app_db):
         release.before = lambda event, _: execute(other, freeze, key=Key.shared(event.id))
         await release.do(move, "a", 1)
         await release.work()
-        assert "cannot execute a command" in release.incidents()[0]
+        assert "cannot execute a command" in release.problems()[0]
         assert (await release.store.load(other)).version == 0
 
 
@@ -315,9 +308,9 @@ async def test_a_new_projection_function_for_past_events_requires_a_rebuild(app_
         await new.do(move, "a", 2)
         await new.work()
         assert new.lines() == [("a", 1)]
-        assert "landed projection rebuild balances" in new.incidents()[0]
+        assert "landed projection rebuild balances" in new.problems()[0]
         assert await new.projection.rebuild() == 3
-        assert (new.lines(), new.incidents()) == ([("a", 0), ("a", 1), ("a", 2)], [])
+        assert (new.lines(), new.problems()) == ([("a", 0), ("a", 1), ("a", 2)], [])
 
 
 @on_sqlite
@@ -332,13 +325,13 @@ async def test_an_old_releases_projection_stops_at_an_event_that_only_the_new_re
     await new.landed.close()
     async with Release(app_db) as old:
         await old.landed.worker().run_until_idle()
-        assert (old.lines(), old.incidents()) == ([("a", 1)], [])
+        assert (old.lines(), old.problems()) == ([("a", 1)], [])
         old.pass_a_minute()
         await old.work()
-        assert "Another release has a function for" in old.incidents()[0]
+        assert "Another release has a function for" in old.problems()[0]
     async with new:
         await new.work()
-        assert (new.lines(), new.incidents()) == ([("a", 1), ("a", 0), ("a", 2)], [])
+        assert (new.lines(), new.problems()) == ([("a", 1), ("a", 0), ("a", 2)], [])
 
 
 async def test_a_new_version_of_a_projection_stops_until_it_is_rebuilt_and_the_old_one_then_waits(
@@ -351,16 +344,16 @@ async def test_a_new_version_of_a_projection_stops_until_it_is_rebuilt_and_the_o
         await new.do(move, "a", 2)
         await new.work()
         assert new.lines() == [("a", 1)]
-        assert "built by version 1 of the projection" in new.incidents()[0]
+        assert "built by version 1 of the projection" in new.problems()[0]
         assert await new.projection.rebuild() == 2
-        assert (new.lines(), new.incidents()) == ([("a", 1), ("a", 2)], [])
+        assert (new.lines(), new.problems()) == ([("a", 1), ("a", 2)], [])
     async with old:
         await old.do(move, "a", 3)
         await old.landed.worker().run_until_idle()
-        assert (len(old.lines()), old.incidents()) == (2, [])
+        assert (len(old.lines()), old.problems()) == (2, [])
     async with new:
         await new.work()
-        assert (new.balances(), new.incidents()) == ({"a": 6}, [])
+        assert (new.balances(), new.problems()) == ({"a": 6}, [])
 
 
 async def test_a_failing_reset_is_rolled_back_and_stops_the_projection(app_db):
@@ -374,10 +367,10 @@ async def test_a_failing_reset_is_rolled_back_and_stops_the_projection(app_db):
     async with Release(app_db, reset=reset) as broken:
         with pytest.raises(StorageError, match="Its reset failed"):
             await broken.projection.rebuild()
-        assert (broken.lines(), len(broken.incidents())) == ([("a", 1)], 1)
+        assert (broken.lines(), len(broken.problems())) == ([("a", 1)], 1)
     async with release:
         await release.projection.rebuild()
-        assert (release.lines(), release.incidents()) == ([("a", 1)], [])
+        assert (release.lines(), release.problems()) == ([("a", 1)], [])
 
 
 @on_sqlite
@@ -388,7 +381,7 @@ async def test_a_removed_projection_starts_again_at_the_beginning_of_the_log(app
     assert run(["projection", "remove", "balances", "--database", app_db.url, "--yes"]) == 0
     async with Release(app_db, version=2) as new:
         await new.work()
-        assert (new.lines(), new.incidents()) == ([("a", 1)], [])
+        assert (new.lines(), new.problems()) == ([("a", 1)], [])
 
 
 @on_sqlite
@@ -401,15 +394,15 @@ async def test_a_projection_that_no_worker_updates_for_a_minute_reports_lag_and_
 
     async with Release(app_db) as release:
         await release.work()
-        assert (lag_s(), release.incidents()) == (0, [])
+        assert (lag_s(), release.problems()) == (0, [])
         release.pass_a_minute()
         assert lag_s() >= 60
-        assert "projection:balances is not being updated" in release.incidents()[0]
+        assert "projection:balances is not being updated" in release.problems()[0]
         await release.work()
-        assert (lag_s(), release.incidents()) == (0, [])
+        assert (lag_s(), release.problems()) == (0, [])
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transaction_delays_the_feed(
     app_db,
 ):
@@ -423,10 +416,10 @@ async def test_waiting_for_a_projection_does_not_succeed_while_an_open_transacti
             await release.work()
             with pytest.raises(Problem, match="projection_behind"):
                 await release.projection.wait(release.purses["a"], timeout=0)
-            assert "An open transaction" in release.incidents()[0]
+            assert "An open transaction" in release.problems()[0]
         async with with_worker(release):
             await release.projection.wait(release.purses["a"], timeout=30)
-        assert (release.lines(), release.incidents()) == ([("a", 1)], [])
+        assert (release.lines(), release.problems()) == ([("a", 1)], [])
 
 
 @on_sqlite
@@ -447,9 +440,9 @@ async def test_a_projection_requires_a_rebuild_only_if_the_restored_log_lacks_an
         await release.do(move, "c", 3)
         await release.landed.worker().run_until_idle()
         if is_event_lost:
-            assert "restored from a backup" in release.incidents()[0]
+            assert "restored from a backup" in release.problems()[0]
             await release.projection.rebuild()
-        assert (release.lines(), release.incidents()) == ([("a", 1), ("c", 3)], [])
+        assert (release.lines(), release.problems()) == ([("a", 1), ("c", 3)], [])
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
@@ -472,14 +465,14 @@ async def test_erasing_an_aggregate_deletes_its_rows_from_the_projection_tables(
             await release.work()
             with pytest.raises(Problem, match="projection_behind"):
                 await release.projection.wait(release.purses["a"], timeout=0)
-            assert (release.balances(), release.incidents()) == ({"a": -1, "b": 1}, [])
+            assert (release.balances(), release.problems()) == ({"a": -1, "b": 1}, [])
         await release.store.erase(release.purses["a"])
         with pytest.raises(Problem, match="projection_behind"):
             await release.projection.wait(release.purses["a"], timeout=0)
         await release.do(move, "b", 1)
         await release.work()
         await release.projection.wait(release.purses["a"], timeout=0)
-        assert (release.balances(), release.incidents()) == ({"b": 2}, [])
+        assert (release.balances(), release.problems()) == ({"b": 2}, [])
         with app_db.engine.connect() as conn:
             assert conn.scalars(select(projection_versions.c.aggregate_id)).all() == ["b"]
         await release.projection.rebuild()

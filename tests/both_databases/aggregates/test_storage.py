@@ -14,7 +14,6 @@ from sqlalchemy import make_url
 from sqlalchemy.ext.asyncio import create_async_engine
 
 from landed import ConfigurationError, KeyProblem, LandedError, Problem, Rejected
-from landed._internal.clock import SystemClock
 from landed._internal.instrumentation import ignore_event
 from landed.aggregates.urls import default_log_url
 from landed.log import connect
@@ -22,6 +21,7 @@ from landed.log.postgres.dsn import parse_dsn
 from landed.log.server.listener import serve
 from tests.both_databases.aggregates.shop import Card, Shop, issue, redeem
 from tests.both_databases.aggregates.test_commands import new_key, started
+from tests.both_databases.internals import SystemClock
 from tests.support import forked
 from tests.support.logs_on_postgres import look_into
 

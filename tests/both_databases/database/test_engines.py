@@ -27,10 +27,9 @@ from sqlalchemy.ext.asyncio import (
 )
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import ConfigurationError, Landed
+from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.aggregates import Store
-from landed.providers.services import Stripe
-from landed.worker.registry import ReceivedEvent
+from landed.providers import Stripe
 from tests.support import postgres
 from tests.support.certificates import Authority
 

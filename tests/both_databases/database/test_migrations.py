@@ -14,19 +14,17 @@ from sqlalchemy import MetaData, create_engine, delete, insert, inspect, text, u
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Key, Landed
-from landed._internal.errors import ConfigurationError, IncompatibleStorageError
+from landed import ConfigurationError, Key, Landed
 from landed.aggregates import Store
-from landed.cli.app import run
 from landed.db import migrations
 from landed.db import migrations as meta
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
-from landed.db.tables import metadata, quarantine
 from landed.idempotency.records import Operation, tombstone
 from landed.idempotency.tables import create_tables
 from tests.both_databases import worker_lives
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue
+from tests.both_databases.internals import IncompatibleStorageError, metadata, quarantine, run
 from tests.support import forked
 from tests.support.lines import next_line
 

@@ -13,11 +13,11 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import NullPool, create_engine, make_url, select
 
-from landed._internal.errors import ConfigurationError, IncompatibleStorageError
-from landed.cli.app import run
+from landed import ConfigurationError
 from landed.db.migrations import CORE
 from landed.testing import deliver, invariants, settle
 from tests.both_databases.database.frozen.shop import Shop
+from tests.both_databases.internals import IncompatibleStorageError, run
 from tests.support import forked
 from tests.support.freeze_schema import ROWS, SQL, TABLE_SETS, states_of, use
 from tests.support.pages import Page

@@ -17,11 +17,10 @@ import pytest
 from msgspec import structs
 from sqlalchemy import NullPool, create_engine, event, text, update
 
-from landed._internal.errors import ConfigurationError
+from landed import ConfigurationError
 from landed.dashboard.activity import activity_page, workers_page
 from landed.db import migrations as metadata
 from landed.db.connection import AppConnection
-from landed.db.tables import finished_tasks
 from landed.effects import attempts as beginning
 from landed.effects import attempts as ending
 from landed.effects import completion as deadlines
@@ -40,7 +39,8 @@ from landed.ops.incidents import IncidentList
 from landed.worker import tasks as outbox
 from landed.worker.registry import Registry
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.internals import finished_tasks
 from tests.support.transactions import transact
 
 TABLE = Path(__file__).parents[3] / "docs/development/statements.md"
@@ -404,7 +404,7 @@ def test_periodic_queries_never_scan_finished_rows(app_db):
     assert walks(app_db, 20_000) == {name: [] for name in _TIMED}
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize("level", ["OFF", "NORMAL"])
 def test_a_sqlite_engine_with_an_unsafe_synchronous_pragma_is_rejected(app_db, level):
     engine = create_engine(app_db.url)
@@ -418,7 +418,7 @@ def test_a_sqlite_engine_with_an_unsafe_synchronous_pragma_is_rejected(app_db, l
     engine.dispose()
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 def test_a_postgres_without_fsync_is_rejected(app_db, monkeypatch):
     with create_engine(
         app_db.url, isolation_level="AUTOCOMMIT", poolclass=NullPool
@@ -445,7 +445,7 @@ def _until(conn, setting, value):
     raise AssertionError(f"{setting} never became {value}")
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 @pytest.mark.parametrize("weak", ["off", "local"])
 def test_landed_turns_synchronous_commit_on_for_its_own_transactions_but_not_for_other_ones(
     app_db, weak

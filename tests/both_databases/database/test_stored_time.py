@@ -11,10 +11,11 @@ from typing import Any
 
 import pytest
 
-from landed._internal.clock import MonotonicMs, SystemClock, WallMs
+from landed._internal.clock import MonotonicMs, WallMs
 from landed.db import migrations as stored_time
 from landed.inbox import receipts
 from tests.both_databases.delivering import TYPE, application, prepare
+from tests.both_databases.internals import SystemClock
 from tests.both_databases.worker_lives import arrival
 from tests.support.transactions import transact
 

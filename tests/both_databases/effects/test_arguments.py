@@ -17,16 +17,12 @@ from pydantic.alias_generators import to_camel
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
-from landed import Api, Result
-from landed._internal.task_errors import PayloadMismatchError
-from landed.db.tables import effects, incidents
-from landed.db.tables import tasks as task_rows
+from landed import Api, PayloadMismatchError, Result
 from landed.outbox import Delivered, OutgoingMessage
-from landed.worker.tasks import all_tasks
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.internals import all_tasks, effects, incidents
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp
-
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 class Refund(BaseModel):
@@ -145,7 +141,7 @@ async def test_enqueued_arguments_reach_the_function_with_the_same_type_value_an
         assert given_fields(arrived[function.name]) == given_fields(value)
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_enqueuing_rejects_an_argument_that_would_not_survive_serialization(
     app_db: AppDb,
 ) -> None:
@@ -227,7 +223,7 @@ async def test_work_whose_arguments_do_not_fit_a_new_signature_stays_pending_wit
 
 
 @pytest.mark.parametrize("provider", ["acme", "added"])
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_an_effect_that_no_release_defines_is_an_incident_after_a_minute(
     app_db: AppDb, provider: str
 ) -> None:
@@ -337,7 +333,7 @@ async def test_a_model_is_published_by_alias_unless_it_would_not_come_back(app_d
 
 
 @pytest.mark.parametrize("value", [ORDER, OUTGOING, LABEL, SHIPMENT])
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_model_comes_back_equal_from_a_result(app_db: AppDb, value: BaseModel) -> None:
     app, seen = SampleApp(app_db), []
 

@@ -11,21 +11,24 @@ import pytest
 from sqlalchemy import create_engine, select, update
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, ConfigurationError, Found, InProgress, Landed, NotFound, Result, Tombstoned
-from landed._internal.task_errors import NotReplaceableError
-from landed.db.tables import effects
-from landed.db.tables import incidents as incident_rows
-from landed.db.tables import tasks as task_rows
-from landed.effects import Contract, Fence
-from landed.effects.contracts import Expiry, KeySupport, Lookup, StatusMap
-from landed.ops.incidents import IncidentList
-from landed.ops.resolution import ResolutionRequest, decide
-from tests.both_databases.conftest import AppDb
+from landed import (
+    Api,
+    ConfigurationError,
+    Found,
+    InProgress,
+    Landed,
+    NotFound,
+    NotReplaceableError,
+    Result,
+    Tombstoned,
+)
+from landed.effects import Contract, Expiry, Fence, KeySupport, Lookup, StatusMap
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.internals import effects
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp
 
-pytestmark = pytest.mark.usefixtures("digest_key")
 HOUR = timedelta(hours=1)
-sqlite_only = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 class Crm:
@@ -73,51 +76,16 @@ class Crm:
         return httpx.Response(200, json={"id": "direct"})
 
 
-def declare(sample_app: SampleApp, crm: Crm, **options: Any) -> Any:
-    @sample_app.landed.effect(crm.api, key="{user}/{revision}", **options)
+def declare(app: SampleApp, crm: Crm, **options: Any) -> Any:
+    @app.landed.effect(crm.api, key="{user}/{revision}", **options)
     async def set_plan(api, user: int, revision: int, plan: str = "pro"):
         return await api.put(f"/users/{user}", json=plan)
 
     return set_plan
 
 
-def enqueue(sample_app: SampleApp, effect: Any, *args: Any, **kwargs: Any) -> Any:
-    with sample_app.sessions.begin() as db:
-        return effect.later(db, *args, **kwargs)
-
-
-async def work(sample_app: SampleApp, rounds: int = 1) -> None:
-    """Run the worker, skipping the delays between retries."""
-    for _ in range(rounds):
-        due = update(task_rows).where(task_rows.c.ready_at.is_not(None)).values(ready_at=1)
-        sample_app.db.transact(lambda conn: conn.execute(due))  # noqa: B023
-        await sample_app.work()
-
-
 async def states(effect: Any, *keys: str) -> list[str]:
     return [(await effect.get(key)).state for key in keys]
-
-
-def incidents(sample_app: SampleApp) -> list[Any]:
-    with sample_app.db.engine.connect() as conn:
-        return conn.execute(select(incident_rows).where(incident_rows.c.state != "closed")).all()
-
-
-def give_up(sample_app: SampleApp, approver: str | None) -> None:
-    def press(conn: Any) -> None:
-        db = sample_app.db.on(conn)
-        press = ResolutionRequest(
-            action="discard",
-            approver=approver,
-            reason="not needed",
-            actor="ann",
-            key="1",
-            seen_us=IncidentList(db).now_us + 10**6,
-        )
-        decide(db, sample_app.landed.runtime.registry, incident.cause, press)
-
-    (incident,) = incidents(sample_app)
-    sample_app.db.transact(press)
 
 
 def record_results(effect: Any) -> list[Result]:
@@ -136,15 +104,15 @@ def record_results(effect: Any) -> list[Result]:
 async def test_an_api_with_a_fence_rejects_a_delayed_request_and_an_old_version_after_a_newer_effect(
     app_db: AppDb,
 ) -> None:
-    sample_app, crm = (
+    app, crm = (
         SampleApp(app_db),
         Crm("delay", contract=Contract(fence=Fence(), expiry=Expiry())),
     )
-    set_plan = declare(sample_app, crm, order_by="{user}", version="{revision}", latest_wins=True)
-    async with sample_app:
+    set_plan = declare(app, crm, order_by="{user}", version="{revision}", latest_wins=True)
+    async with app:
         for revision, plan in ((5, "pro"), (6, "free"), (4, "trial")):
-            enqueue(sample_app, set_plan, 7, revision, plan)
-            await sample_app.work()
+            app.enqueue(set_plan, 7, revision, plan)
+            await app.work()
         assert await states(set_plan, "7/5", "7/6", "7/4") == ["unknown", "confirmed", "fenced"]
     assert crm.execute(crm.requests[0]).status_code == 412
     assert [r.headers["landed-fence"] for r in crm.requests] == [
@@ -182,23 +150,23 @@ def add_tombstone(set_plan: Any, kind: str) -> None:
 async def test_a_tombstone_resolves_an_unknown_effect_that_blocks_a_newer_one(
     app_db: AppDb, kind: str, fault: str, state: str, plans: list[str]
 ) -> None:
-    sample_app, crm = SampleApp(app_db), Crm(fault)
-    set_plan = declare(sample_app, crm, order_by="{user}")
+    app, crm = SampleApp(app_db), Crm(fault)
+    set_plan = declare(app, crm, order_by="{user}")
     add_tombstone(set_plan, kind)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1, "pro")
-        await work(sample_app, 2)
-        enqueue(sample_app, set_plan, 7, 2, "free")
-        await work(sample_app, 2)
+    async with app:
+        app.enqueue(set_plan, 7, 1, "pro")
+        await app.retry(2)
+        app.enqueue(set_plan, 7, 2, "free")
+        await app.retry(2)
         assert await states(set_plan, "7/1", "7/2") == [state, "confirmed"]
     assert crm.execute(crm.requests[0]).status_code == 410
-    assert (crm.plans, incidents(sample_app)) == (plans, [])
+    assert (crm.plans, app_db.incidents()) == (plans, [])
 
 
 # --- Lookups
 
 
-@sqlite_only
+@on_sqlite
 @pytest.mark.parametrize(
     ("returned", "final_after", "state"),
     [
@@ -213,17 +181,17 @@ async def test_a_tombstone_resolves_an_unknown_effect_that_blocks_a_newer_one(
 async def test_an_unknown_effect_is_resent_only_after_a_lookup_returns_a_final_not_found(
     app_db: AppDb, returned: object, final_after: timedelta | None, state: str
 ) -> None:
-    sample_app, crm = SampleApp(app_db), Crm("delay")
-    set_plan = declare(sample_app, crm)
+    app, crm = SampleApp(app_db), Crm("delay")
+    set_plan = declare(app, crm)
     set_plan.lookup(final_after=final_after)(lambda api, user, revision, plan: returned)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1)
-        await sample_app.work()
+    async with app:
+        app.enqueue(set_plan, 7, 1)
+        await app.work()
         two_hours_ago = update(effects).values(
             send_deadline=effects.c.send_deadline - 7_200_000_000
         )
         app_db.transact(lambda conn: conn.execute(two_hours_ago))
-        await work(sample_app, 2)
+        await app.retry(2)
         assert await states(set_plan, "7/1") == [state]
     assert len(crm.requests) == (2 if state == "confirmed" else 1)
 
@@ -232,17 +200,17 @@ async def test_an_unknown_effect_is_resent_only_after_a_lookup_returns_a_final_n
 
 
 async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: AppDb) -> None:
-    sample_app, crm = SampleApp(app_db), Crm()
-    set_plan = declare(sample_app, crm)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1, "pro")
-        assert enqueue(sample_app, set_plan.options(replaces="7/1"), 7, 2, "free").created
-        assert not enqueue(sample_app, set_plan.options(replaces="7/1"), 7, 2, "free").created
-        await sample_app.work()
+    app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(app, crm)
+    async with app:
+        app.enqueue(set_plan, 7, 1, "pro")
+        assert app.enqueue(set_plan.options(replaces="7/1"), 7, 2, "free").created
+        assert not app.enqueue(set_plan.options(replaces="7/1"), 7, 2, "free").created
+        await app.work()
         crm.faults = ["lose"]
-        enqueue(sample_app, set_plan, 8, 1, "trial")
-        await sample_app.work()
-        with sample_app.sessions.begin() as db:
+        app.enqueue(set_plan, 8, 1, "trial")
+        await app.work()
+        with app.sessions.begin() as db:
             for revision, old, error, message in (
                 (3, "7/1", NotReplaceableError, "already has a replacement"),
                 (3, "7/2", NotReplaceableError, "executed"),
@@ -259,35 +227,31 @@ async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: 
 
 
 async def test_reschedule_moves_a_pending_effect_earlier_or_later(app_db: AppDb) -> None:
-    sample_app, crm = SampleApp(app_db), Crm()
-    set_plan = declare(sample_app, crm)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1, "postponed")
-        enqueue(sample_app, set_plan.options(after=HOUR), 7, 2, "advanced")
-        with sample_app.sessions.begin() as db:
+    app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(app, crm)
+    async with app:
+        app.enqueue(set_plan, 7, 1, "postponed")
+        app.enqueue(set_plan.options(after=HOUR), 7, 2, "advanced")
+        with app.sessions.begin() as db:
             assert set_plan.reschedule(db, "7/1", after=HOUR)
             assert set_plan.reschedule(db, "7/2", after=timedelta(0))
-        await work(sample_app)
-        with sample_app.sessions.begin() as db:
+        await app.retry()
+        with app.sessions.begin() as db:
             assert not set_plan.reschedule(db, "7/2", after=HOUR)
             assert not set_plan.reschedule(db, "7/3", after=HOUR)
     assert crm.plans == ["advanced"]
 
 
 async def test_an_effect_is_cancelled_at_its_deadline(app_db: AppDb) -> None:
-    sample_app, crm = SampleApp(app_db), Crm()
-    set_plan = declare(sample_app, crm)
+    app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(app, crm)
     results = record_results(set_plan)
-    async with sample_app:
-        enqueue(
-            sample_app, set_plan.options(deadline=datetime(2020, 1, 1, tzinfo=UTC)), 7, 1, "late"
-        )
-        enqueue(
-            sample_app, set_plan.options(deadline=datetime(2200, 1, 1, tzinfo=UTC)), 7, 2, "in time"
-        )
+    async with app:
+        app.enqueue(set_plan.options(deadline=datetime(2020, 1, 1, tzinfo=UTC)), 7, 1, "late")
+        app.enqueue(set_plan.options(deadline=datetime(2200, 1, 1, tzinfo=UTC)), 7, 2, "in time")
         with pytest.raises(TypeError, match="time zone"):
-            enqueue(sample_app, set_plan.options(deadline=datetime(2030, 1, 1)), 7, 3)
-        await sample_app.work()
+            app.enqueue(set_plan.options(deadline=datetime(2030, 1, 1)), 7, 3)
+        await app.work()
     assert {result.key: result.succeeded for result in results} == {"7/1": False, "7/2": True}
     assert crm.plans == ["in time"]
 
@@ -295,9 +259,9 @@ async def test_an_effect_is_cancelled_at_its_deadline(app_db: AppDb) -> None:
 async def test_an_effects_now_sync_and_get_sync_methods_work_in_a_thread_without_an_event_loop(
     app_db: AppDb,
 ) -> None:
-    sample_app, crm = SampleApp(app_db), Crm()
-    set_plan = declare(sample_app, crm, order_by="{user}")
-    async with sample_app, sample_app.landed.lifespan():
+    app, crm = SampleApp(app_db), Crm()
+    set_plan = declare(app, crm, order_by="{user}")
+    async with app, app.landed.lifespan():
         result = await asyncio.to_thread(set_plan.now_sync, 7, 1)
         assert (result.succeeded, result.value) == (True, {"id": "direct"})
         assert await asyncio.to_thread(set_plan.get_sync, "7/1") == result
@@ -321,30 +285,31 @@ async def test_an_effects_now_sync_and_get_sync_methods_work_in_a_thread_without
 async def test_exhausted_effect_retries_open_an_incident_and_done_runs_when_an_operator_gives_up(
     app_db: AppDb, fault: str, happened: bool | None
 ) -> None:
-    sample_app, crm = SampleApp(app_db), Crm(*[fault] * 9, idempotency_ttl=HOUR)
-    set_plan = declare(sample_app, crm, retries=2)
+    app, crm = SampleApp(app_db), Crm(*[fault] * 9, idempotency_ttl=HOUR)
+    set_plan = declare(app, crm, retries=2)
     results = record_results(set_plan)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1)
-        await work(sample_app, 5)
+    async with app:
+        app.enqueue(set_plan, 7, 1)
+        await app.retry(5)
         assert (len(crm.requests), results) == (3, [])
-        give_up(sample_app, approver="bob" if happened is None else None)
-        await sample_app.work()
-        with sample_app.sessions.begin() as db:
+        (incident,) = await app.incidents()
+        approval = {"approver": "bob"} if happened is None else {}
+        assert await app.resolve(incident, "discard", **approval) == 200
+        with app.sessions.begin() as db:
             assert set_plan.cancel(db, "7/1") == (happened is False)
     assert [(result.state, result.succeeded) for result in results] == [("cancelled", happened)]
 
 
-@sqlite_only
+@on_sqlite
 @pytest.mark.parametrize("fault", ["refuse", "delay"])
 async def test_an_effects_backoff_and_timeout_options_set_its_retry_time_and_send_deadline(
     app_db: AppDb, fault: str
 ) -> None:
-    sample_app, crm = SampleApp(app_db), Crm(fault, idempotency_ttl=24 * HOUR)
-    set_plan = declare(sample_app, crm, backoff=HOUR, timeout=120)
-    async with sample_app:
-        enqueue(sample_app, set_plan, 7, 1)
-        await sample_app.work()
+    app, crm = SampleApp(app_db), Crm(fault, idempotency_ttl=24 * HOUR)
+    set_plan = declare(app, crm, backoff=HOUR, timeout=120)
+    async with app:
+        app.enqueue(set_plan, 7, 1)
+        await app.work()
     with app_db.engine.connect() as conn:
         effect = conn.execute(select(effects)).one()
         ready_at = conn.execute(select(task_rows.c.ready_at)).scalar_one()
@@ -439,19 +404,19 @@ async def test_an_invalid_effect_option_raises_a_configuration_error_by_startup(
 
 
 async def test_a_parameter_may_have_the_name_of_an_option(app_db: AppDb) -> None:
-    sample_app, seen = SampleApp(app_db), []
+    app, seen = SampleApp(app_db), []
 
-    @sample_app.landed.effect(key="{after}", on_unknown="retry")
+    @app.landed.effect(key="{after}", on_unknown="retry")
     async def export(api, after: int, deadline: str, replaces: str, wait: int) -> None:
         seen.append((after, deadline, replaces, wait))
 
     delayed = export.options(after=HOUR)  # before startup
-    async with sample_app:
-        enqueue(sample_app, delayed, after=1, deadline="d", replaces="r", wait=3)
-        enqueue(sample_app, export, after=2, deadline="d", replaces="r", wait=3)
-        await sample_app.work()
+    async with app:
+        app.enqueue(delayed, after=1, deadline="d", replaces="r", wait=3)
+        app.enqueue(export, after=2, deadline="d", replaces="r", wait=3)
+        await app.work()
         assert seen == [(2, "d", "r", 3)]
         with pytest.raises(TypeError, match="only the option wait="):
             await delayed.now(3, "d", "r", 3)
         with pytest.raises(TypeError, match="does not wait"):
-            enqueue(sample_app, export.options(wait=1), 3, "d", "r", 3)
+            app.enqueue(export.options(wait=1), 3, "d", "r", 3)

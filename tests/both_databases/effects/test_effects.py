@@ -9,12 +9,7 @@ import pytest
 from msgspec import structs
 from sqlalchemy import select, text, update
 
-from landed._internal.task_errors import (
-    NotReplaceableError,
-    OrderConflictError,
-)
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import tasks as task_rows
+from landed import NotReplaceableError
 from landed.effects import attempts as beginning
 from landed.effects import ordering
 from landed.effects import records as contracts
@@ -23,6 +18,10 @@ from landed.effects.models import Ambiguous, EffectState, RejectedByApi, Success
 from landed.effects.transitions import OrderPolicy
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
+from tests.both_databases.conftest import on_postgres
+from tests.both_databases.internals import OrderConflictError
+from tests.both_databases.internals import effects as effect_rows
+from tests.both_databases.internals import tasks as task_rows
 from tests.support.transactions import transact
 
 
@@ -64,7 +63,7 @@ def test_a_second_effect_with_the_same_order_key_and_version_raises_and_writes_n
         assert worker_lives.counts(conn) == before
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 def test_an_order_version_conflict_with_a_concurrent_enqueue_leaves_the_transaction_usable(app_db):
     order = replace(ordered(7), is_numbered_at_commit=True)
 
@@ -146,7 +145,7 @@ def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
     assert rows["landed_effect_causes"] == writers * each
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 def test_the_check_for_a_newer_effect_version_waits_for_a_concurrently_starting_attempt(app_db):
     """Without the lock it would not see the other's attempt, and both would be sent: the old one last.
 

@@ -10,8 +10,7 @@ from dataclasses import replace
 import pytest
 from sqlalchemy.exc import OperationalError
 
-from landed._internal.clock import SystemClock
-from landed._internal.errors import StorageError
+from landed import StorageError
 from landed.db.database import Database
 from landed.effects import attempts as ending
 from landed.effects import sending as attempt
@@ -20,8 +19,10 @@ from landed.effects.executor import Executor
 from landed.effects.models import Ambiguous, EffectState, InFlight, NotExecuted, Success
 from landed.effects.records import effect_queue
 from tests.both_databases import worker_lives, workers
+from tests.both_databases.conftest import on_postgres
 from tests.both_databases.fake_api import fake_apis
-from tests.both_databases.worker.test_dispatcher import until
+from tests.both_databases.internals import SystemClock
+from tests.both_databases.sample_app import until
 
 
 async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
@@ -50,7 +51,7 @@ async def test_every_attempt_sends_the_stored_bytes_and_key(app_db):
         (ValueError("\0\ud800"), EffectState.UNKNOWN),
     ],
 )
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that_the_database_rejects(
     app_db, result, state
 ):
@@ -175,7 +176,7 @@ async def test_no_database_connection_is_held_while_an_effect_waits_for_its_resp
             executor = Executor(worker_context, worker_lives.API, acme.hosts)
             effect_id = acme.ask("k1")
             running = asyncio.ensure_future(executor.run_once())
-            await _until(lambda: len(far.requests) == 1)
+            await until(lambda: len(far.requests) == 1)
             assert single.pool.checkedout() == 0
             await worker_context.database.transact(lambda db: db.now_us())
             far.gate.set()
@@ -183,7 +184,7 @@ async def test_no_database_connection_is_held_while_an_effect_waits_for_its_resp
             assert acme.see(effect_id).state is EffectState.CONFIRMED
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 @pytest.mark.parametrize("off_s", [600.0, -600.0])
 async def test_a_workers_clock_affects_neither_leases_nor_due_times(app_db, off_s):
     """On PostgreSQL; on SQLite every worker is on one machine and shares its clock."""
@@ -212,13 +213,6 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
         monkeypatch.setattr(ending, "overdue", lambda *_args, **_more: [effect_id])
         assert await acme.rescuer.run_once() == 0
         assert acme.see(effect_id).state is EffectState.SENDING
-
-
-async def _until(condition, within_s: float = 60.0) -> None:
-    """Poll until a condition holds, with a timeout."""
-    async with asyncio.timeout(within_s):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 # --- Attempts that start and end in one transaction

@@ -13,22 +13,15 @@ import pytest
 from landed import Api, ConfigurationError, Rejected
 from landed.log import NotSentError
 from landed.providers import Stripe
-from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.sdk_clients import CLIENTS, serve
-from tests.both_databases.effects.test_outcome_rules import fake_api, open_console, run
+from tests.both_databases.effects.test_outcome_rules import fake_api, run
 from tests.both_databases.effects.test_sinks import serving, status
-from tests.both_databases.sample_app import SampleApp
 
 DAY = timedelta(days=1)
 SECRET = "sk_live_" + "K" * 24
-pytestmark = [pytest.mark.parametrize("app_db", ["sqlite"], indirect=True), pytest.mark.real_loop]
+pytestmark = on_sqlite
 SYNC_AND_ASYNC = pytest.mark.parametrize("is_async", [False, True])
-
-
-@pytest.fixture
-def app(app_db, monkeypatch) -> SampleApp:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    return SampleApp(app_db)
 
 
 def register(app, api, send, *, is_async=False, then=lambda response: response, **options):
@@ -163,7 +156,7 @@ async def test_an_unreadable_response_keeps_its_status_and_raises_only_when_it_i
         assert await run(app, ignores, 200, 410, 429) == ["confirmed", "rejected", "retry"]
         assert "landed_omitted" in (await ignores.get(200)).value
         assert await run(app, reads, 200) == ["unknown"]
-        assert "DecodingError" in (await open_console(app).get("/api/incidents")).text
+        assert "DecodingError" in str(await app.incidents())
 
 
 @SYNC_AND_ASYNC

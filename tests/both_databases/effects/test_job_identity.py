@@ -19,17 +19,16 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, KeyEndedError, ReceivedEvent
-from landed.db import tables
 from landed.ops import retention
 from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered
 from landed.testing import harness
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.internals import tables
 from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of
 from tests.support.async_drivers import ASYNC_DRIVERS
 
-pytestmark = pytest.mark.usefixtures("digest_key")
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 
 
@@ -54,7 +53,7 @@ async def test_each_enqueue_of_an_effect_without_a_key_creates_a_new_effect(app_
         assert [(await refresh.wait(one)).succeeded for one in handles] == [True, True, True, False]
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_an_effect_must_state_its_key(app_db: AppDb):
     app = SampleApp(app_db)
 
@@ -143,7 +142,7 @@ async def test_replaying_an_event_repeats_no_job_or_message(app_db: AppDb, drive
         assert await shop.replay() == ["b", "message"]
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_replaying_an_event_repeats_no_effect_without_a_key(app_db: AppDb):
     shop, products = Shop(app_db), [7, 7]
     shop.items = list
@@ -180,7 +179,7 @@ async def test_replaying_an_event_repeats_no_effect_without_a_key(app_db: AppDb)
         ("job", {"retries": 9}, 4 * DAY, False),
     ],
 )
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_by_default_a_failing_task_is_retried_for_three_more_days_after_its_incident_opens(
     app_db: AppDb, kind: str, options: dict[str, Any], outage: timedelta, has_run: bool
 ):
@@ -222,7 +221,7 @@ async def test_by_default_a_failing_task_is_retried_for_three_more_days_after_it
             assert len(runs) == has_run
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize("has_same_arguments", [True, False])
 @pytest.mark.parametrize("kind", ["job", "effect"])
 async def test_replaying_an_event_keeps_work_that_the_handler_cancels_and_enqueues_again(
@@ -257,11 +256,11 @@ async def test_replaying_an_event_keeps_work_that_the_handler_cancels_and_enqueu
             await step()
             states = [(await remind.get(one)).state for one in jobs]
             assert states == ["cancelled"] * (len(jobs) - 1) + ["pending"]
-        listed = (await page_of(shop).get("/api/incidents")).json()["incidents"]
+        listed = await shop.incidents()
         assert (len(jobs), len(listed)) == ((5, 0) if has_same_arguments else (4, 1))
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_replay_runs_a_debounced_job_again_and_only_a_key_protects_its_effects(app_db):
     shop = Shop(app_db)
     shop.items = list
@@ -286,7 +285,6 @@ async def test_a_replay_runs_a_debounced_job_again_and_only_a_key_protects_its_e
 # --- Keys of work that ended without being executed
 
 
-DAY = timedelta(days=1)
 KINDS = pytest.mark.parametrize("kind", ["job", "effect"])
 
 
@@ -308,10 +306,6 @@ def leave_only_markers(app_db: AppDb) -> None:
     for table in (tables.finished_tasks, tables.effects):
         count = select(func.count()).where(table.c.function == "remind")
         assert app_db.transact(lambda conn, count=count: conn.scalar(count)) == 0
-
-
-async def list_incidents(app: SampleApp) -> list[Any]:
-    return (await page_of(app).get("/api/incidents")).json()["incidents"]
 
 
 @KINDS
@@ -348,7 +342,7 @@ async def test_a_rejected_key_raises_in_later_and_now_returns_its_result(app_db,
     assert (len(app.requested), app.notes()) == (1, ["committed"])
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_concurrent_calls_of_later_many_with_keys_in_opposite_orders_both_commit(app_db):
     app = SampleApp(app_db)
     remind, barrier = register(app, "job"), threading.Barrier(2)
@@ -382,7 +376,7 @@ async def test_later_many_enqueues_the_other_keys_and_names_the_cancelled_ones(a
 @KINDS
 @pytest.mark.parametrize("is_deleted", [False, True])
 @pytest.mark.parametrize("first", ["evt_1", "evt_0"])
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_replay_repeats_a_cancelled_key_silently_and_a_new_event_is_parked(
     app_db, kind, is_deleted, first
 ):
@@ -413,11 +407,11 @@ async def test_a_replay_repeats_a_cancelled_key_silently_and_a_new_event_is_park
         is_failing = False
         await shop.handle("evt_2")
         assert "evt_2" not in shop.notes()
-        assert "KeyEndedError" in str(await list_incidents(shop))
+        assert "KeyEndedError" in str(await shop.incidents())
 
 
 @KINDS
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_replay_that_cancels_a_key_and_enqueues_it_again_does_not_lose_it(app_db, kind):
     shop = Shop(app_db)
     shop.items, remind = list, register(shop, kind)
@@ -431,12 +425,12 @@ async def test_a_replay_that_cancels_a_key_and_enqueues_it_again_does_not_lose_i
         await shop.handle()
         await shop.replay()
         assert (await remind.get(1)).state == "pending"
-        assert "KeyEndedError" in str(await list_incidents(shop))
+        assert "KeyEndedError" in str(await shop.incidents())
 
 
 @KINDS
 @pytest.mark.parametrize("key", [None, "{event}"])
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_replay_opens_an_incident_if_an_older_event_has_cancelled_its_timer(
     app_db, kind, key
 ):
@@ -462,16 +456,16 @@ async def test_a_replay_opens_an_incident_if_an_older_event_has_cancelled_its_ti
         for id in ("evt_1", "evt_2", "evt_3"):
             await shop.handle(id)
         await shop.replay()  # its timer was cancelled by a live event
-        assert "KeyEndedError" not in str(await list_incidents(shop))
+        assert "KeyEndedError" not in str(await shop.incidents())
         await shop.replay(id="evt_3")
         await shop.replay(id="evt_2")
         assert "a replay has cancelled it" in (await shop.replay("", "evt_3"))["failures"][0]
         await shop.replay(id="evt_3")
-        assert "KeyEndedError" in str(await list_incidents(shop))
+        assert "KeyEndedError" in str(await shop.incidents())
 
 
 @KINDS
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_replay_does_not_report_a_timer_that_an_earlier_replay_has_replaced(app_db, kind):
     shop, timers = Shop(app_db), []
     shop.items = list

@@ -12,14 +12,12 @@ from sqlalchemy import update
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError
-from landed._internal.clock import SystemClock
-from landed._internal.task_errors import ScheduleMismatchError
-from landed.db.tables import tasks as task_rows
 from landed.testing.boundaries import Crash
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import ScheduleMismatchError, SystemClock
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
 
-pytestmark = pytest.mark.usefixtures("digest_key")
-ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 HOUR, DAY = timedelta(hours=1), timedelta(days=1)
 SPRING, AUTUMN = (
     datetime(2027, 3, 27, 23, 50, tzinfo=UTC),
@@ -104,7 +102,7 @@ async def test_three_crashing_workers_run_each_cron_tick_once_across_a_daylight_
     assert crashes
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize(("catch_up", "count"), [(False, 1), (True, 120), (None, 120)])
 async def test_catch_up_decides_whether_a_cron_job_runs_the_latest_or_all_missed_ticks(
     app_db, catch_up, count
@@ -117,7 +115,7 @@ async def test_catch_up_decides_whether_a_cron_job_runs_the_latest_or_all_missed
     assert max(app.notes()) == "* * * * * 02:50+01:00"
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_cron_job_without_a_tick_runs_once_for_all_missed_ticks(app_db):
     app = SampleApp(app_db)
 
@@ -130,7 +128,7 @@ async def test_a_cron_job_without_a_tick_runs_once_for_all_missed_ticks(app_db):
     assert app.notes() == ["swept"]
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_new_or_changed_cron_expression_runs_no_past_ticks(app_db):
     old, new, noon = SampleApp(app_db), SampleApp(app_db), datetime(2027, 1, 4, 11, tzinfo=UTC)
     add_cron_job(old, "0 9 * * *")
@@ -141,7 +139,7 @@ async def test_a_new_or_changed_cron_expression_runs_no_past_ticks(app_db):
     assert old.notes() == ["0 9 * * * 09:00+01:00", "0 10 * * * 10:00+01:00"]
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize(
     ("options", "message"),
     [

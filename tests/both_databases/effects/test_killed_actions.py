@@ -12,31 +12,20 @@ from sqlalchemy import func, inspect, select
 from landed.db import migrations
 from landed.db.engines import open_engine
 from landed.db.migrations import prepare
-from landed.db.tables import audit_log, markers
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import receipts as receipt_rows
 from landed.db.types import PREFIX, SCHEMA
 from landed.inbox import quarantine as quarantines
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
 from landed.ops import invariants
-from landed.worker.tasks import all_tasks
 from tests.both_databases import cut_short, worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.cut_short import AFTER
+from tests.both_databases.internals import all_tasks, audit_log, markers
+from tests.both_databases.internals import effects as effect_rows
+from tests.both_databases.internals import receipts as receipt_rows
 from tests.both_databases.stories.test_essential import SQLITE_FIRST
 from tests.both_databases.webhooks.test_retention import POLICY, aged, handled_event, settle
-
-
-def count(db: AppDb, table) -> int:
-    with db.engine.connect() as conn:
-        return conn.execute(select(func.count()).select_from(table)).scalar_one()
-
-
-def is_whole(db: AppDb) -> bool:
-    with db.engine.connect() as conn:
-        return invariants.check(db.on(conn)) == []
 
 
 def every(step: int = 1) -> Iterator[int]:
@@ -68,11 +57,11 @@ def test_a_quarantine_release_is_atomic_when_killed_at_any_statement(app_db: App
             cut_short.release, app_db.url, kept.receipt_id, action_id, at=statement
         ):
             break
-        assert (decision(), handlings(), count(app_db, audit_log)) == ("open", 0, 0)
-        assert is_whole(app_db)
+        assert (decision(), handlings(), app_db.count(audit_log)) == ("open", 0, 0)
+        assert app_db.find_violations() == []
     assert statement > 6, "there were statements to be killed at"
-    assert (decision(), handlings(), count(app_db, audit_log)) == ("released", 1, 1)
-    assert is_whole(app_db)
+    assert (decision(), handlings(), app_db.count(audit_log)) == ("released", 1, 1)
+    assert app_db.find_violations() == []
 
 
 @SQLITE_FIRST
@@ -87,11 +76,11 @@ def test_an_operator_action_repeated_after_a_process_kill_takes_effect_once(app_
     again = cut_short.release(app_db.engine, app_db.app_context, *given)
     assert again.is_repeat
     assert again.after["decision"] == "released"
-    assert count(app_db, audit_log) == 1
+    assert app_db.count(audit_log) == 1
     with app_db.engine.connect() as conn:
         found = actions.find(conn, action_id)
     assert found is not None
-    assert is_whole(app_db)
+    assert app_db.find_violations() == []
 
 
 @SQLITE_FIRST
@@ -103,10 +92,10 @@ def test_retention_leaves_a_row_or_its_marker_when_killed_at_any_statement(app_d
     for statement in range(1, 1000, 5):
         if not cut_short.cut_short(cut_short.erase, app_db.url, POLICY, at=statement):
             break
-        assert sum(count(app_db, table) for table in (receipt_rows, effect_rows, markers)) == 6
+        assert sum(app_db.count(table) for table in (receipt_rows, effect_rows, markers)) == 6
     assert statement > 6, "there were statements to be killed at"
-    assert count(app_db, markers) == 6
-    assert is_whole(app_db)
+    assert app_db.count(markers) == 6
+    assert app_db.find_violations() == []
     again = app_db.call(receipts.store_receipts, [worker_lives.arrival("e0")])
     assert type(again[0]) is receipts.DuplicateReceipt
 

@@ -10,16 +10,13 @@ from sqlalchemy import func, select, text, update
 from sqlalchemy.orm import Session
 
 from landed import Api
-from landed.db.tables import effects, order_heads
-from landed.db.tables import tasks as task_rows
 from landed.effects import Contract, Fence
 from landed.outbox import Delivered
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.effects.test_effect_options import enqueue, sqlite_only
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
 from tests.both_databases.effects.test_next_step import Shop
+from tests.both_databases.internals import effects, order_heads
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp
-
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 class Sink:
@@ -35,7 +32,7 @@ class Sink:
         return Delivered()
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 @pytest.mark.parametrize("version", [None, "{revision}"])
 async def test_transactions_that_use_order_keys_in_opposite_order_do_not_deadlock(app_db, version):
     shop, sink = Shop(app_db, contract=Contract(fence=Fence())), Sink()
@@ -72,7 +69,7 @@ async def test_transactions_that_use_order_keys_in_opposite_order_do_not_deadloc
         assert [one for one in fences if f"/{sku}/" in one[0]] == expected
 
 
-@sqlite_only
+@on_sqlite
 @pytest.mark.parametrize(("retries", "crashes", "runs"), [(0, 2, 1), (2, 3, 0), (3, 3, 1)])
 async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retries, crashes, runs):
     shop, calls = Shop(app_db), []
@@ -82,17 +79,17 @@ async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retr
         calls.append(image)
 
     async with shop:
-        enqueue(shop, resize, 7)
+        shop.enqueue(resize, 7)
         with app_db.engine.begin() as conn:  # what the killed workers have left
             conn.execute(update(task_rows).values(expired_leases=crashes))
             conn.execute(text("UPDATE landed_tasks SET attempts = :n"), {"n": crashes - 1})
         await shop.work()
-        assert (len(calls), len(shop.incidents())) == (runs, 1 - runs)
+        assert (len(calls), len(app_db.incidents())) == (runs, 1 - runs)
 
 
 @pytest.mark.parametrize("kind", ["async", "sync"])
 @pytest.mark.parametrize("fault", ["refuses", "hangs"])
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
     app_db: AppDb, kind: str, fault: str
 ) -> None:

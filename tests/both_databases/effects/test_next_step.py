@@ -3,23 +3,18 @@
 import asyncio
 import threading
 from datetime import timedelta
-from uuid import uuid4
 
 import httpx
 import pytest
 from sqlalchemy import update
 from sqlalchemy.orm import Session
 
-from landed import Api, NotFound, Result
-from landed._internal.errors import ConfigurationError
-from landed.db.tables import effects
+from landed import Api, ConfigurationError, NotFound, Result
 from landed.effects import Contract, Fence
-from landed.ops.incidents import IncidentList
-from landed.ops.resolution import ResolutionRequest, decide
-from tests.both_databases.effects.test_effect_options import enqueue, sqlite_only, work
+from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.internals import effects
 from tests.both_databases.sample_app import SampleApp
 
-pytestmark = pytest.mark.usefixtures("digest_key")
 DAY = timedelta(days=1)
 
 
@@ -46,29 +41,8 @@ class Shop(SampleApp):
 
         return write
 
-    def incidents(self):
-        return self.db.transact(lambda conn: IncidentList(self.db.on(conn)).page()[0])
 
-    def resolve(self, incident, action, **more):
-        option = next(one for one in incident["actions"] if one["action"] == action)
-        request = ResolutionRequest(
-            action=action,
-            reason="checked",
-            actor="ann",
-            key=str(uuid4()),
-            seen_us=incident["version"],
-            no_approver=option.get("needs_approver", False),
-            **more,
-        )
-        registry = self.landed.runtime.registry
-        self.db.transact(lambda conn: decide(self.db.on(conn), registry, incident["id"], request))
-
-    def pass_deadlines(self):
-        has_one = effects.c.not_after.is_not(None)
-        self.db.transact(lambda c: c.execute(update(effects).where(has_one).values(not_after=1)))
-
-
-@sqlite_only
+@on_sqlite
 async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release_adds_a_lookup(
     app_db,
 ):
@@ -76,21 +50,22 @@ async def test_an_effect_awaiting_an_operator_is_not_resent_when_a_later_release
     old.statuses["/charge/7/0"] = 503
     charge = old.effect()
     async with old:
-        enqueue(old, charge, 7)
-        await work(old)
-        assert old.incidents()[0]["description"].endswith("It is not sent again until you decide.")
+        old.enqueue(charge, 7)
+        await old.retry()
+        assert app_db.incidents()[0]["description"].endswith(
+            "It is not sent again until you decide."
+        )
     app_db.transact(lambda conn: conn.execute(update(effects).values(send_deadline=1)))
     new.effect().lookup(final_after=timedelta(0))(lambda api, order, revision: NotFound())
     async with new:
-        await work(new, 3)
-        (incident,) = new.incidents()
+        await new.retry(3)
+        (incident,) = app_db.incidents()
         assert (new.requested, incident["kind"]) == ([], "not_executed")
-        new.resolve(incident, "retry")
-        await work(new)
-        assert (len(new.requested), new.incidents()) == (1, [])
+        assert await new.resolve(incident, "retry") == 200
+        assert (len(new.requested), app_db.incidents()) == (1, [])
 
 
-@sqlite_only
+@on_sqlite
 @pytest.mark.parametrize("caller", ["returns it", "times out", "is cancelled"])
 async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting_caller_received_it(
     app_db, caller
@@ -108,12 +83,12 @@ async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting
             await asyncio.wait([call])
         await shop.work()
         await asyncio.wait([call])
-        await work(shop, caller != "times out")
-        assert len(shop.incidents()) == (caller != "returns it")
+        await shop.retry(caller != "times out")
+        assert len(app_db.incidents()) == (caller != "returns it")
 
 
 @pytest.mark.parametrize("is_blocked", [False, True])
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_an_effect_function_that_succeeds_after_its_timeout_confirms_the_effect(
     app_db, is_blocked
 ):
@@ -129,34 +104,34 @@ async def test_an_effect_function_that_succeeds_after_its_timeout_confirms_the_e
             return None
 
     async with shop:
-        enqueue(shop, ship, 7)
+        shop.enqueue(ship, 7)
         await shop.work()
         assert (await ship.get(7)).state == "unknown"
         responded.set()
         await asyncio.to_thread(threads[0].join)
         result = await ship.wait(7, timeout=0.3 if is_blocked else 10)
         expected = (None, None, 1) if is_blocked else (True, {"id": "sh_1"}, 0)
-        assert (result.succeeded, result.value, len(shop.incidents())) == expected
+        assert (result.succeeded, result.value, len(app_db.incidents())) == expected
 
 
 # --- Order keys
 
 
-@sqlite_only
+@on_sqlite
 async def test_latest_wins_does_not_affect_effects_ordered_by_another_field(app_db):
     shop = Shop(app_db, contract=Contract(fence=Fence()))
     ship = shop.effect("ship", order_by="{order}", backoff=3600)
     plan = shop.effect("plan", order_by="{revision}", latest_wins=True, has_done=True)
     shop.statuses["/ship/7/0"] = 429
     async with shop:
-        enqueue(shop, ship, 7)
-        enqueue(shop, plan, 1, 7)
+        shop.enqueue(ship, 7)
+        shop.enqueue(plan, 1, 7)
         await shop.work()
         assert ((await ship.get(7)).state, [one.key for one in shop.results]) == ("retry", ["1"])
         assert len({sent.headers["landed-fence"] for sent in shop.requested}) == 2
 
 
-@sqlite_only
+@on_sqlite
 async def test_delaying_an_ordered_effect_or_sharing_an_order_key_with_conflicting_options_raises(
     app_db,
 ):
@@ -164,7 +139,7 @@ async def test_delaying_an_ordered_effect_or_sharing_an_order_key_with_conflicti
     ship = shop.effect("ship", order_by="{order}")
     async with shop:
         with pytest.raises(TypeError, match="Delay a job"):
-            enqueue(shop, ship.options(after=DAY), 7)
+            shop.enqueue(ship.options(after=DAY), 7)
         with shop.sessions() as db, pytest.raises(TypeError, match="Delay a job"):
             ship.reschedule(db, 7, after=DAY)
     for option, value in ("latest_wins", True), ("version", "{order}"):

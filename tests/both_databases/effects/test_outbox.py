@@ -15,16 +15,15 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.outbox import Delivered, OutgoingMessage
-from landed.providers.standards import CloudEvents
+from landed.providers import CloudEvents
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.test_publisher import Bus
 from tests.both_databases.effects.test_sinks import SECRET, serving, status
 from tests.both_databases.sample_app import SampleApp
 from tests.support.keyed import run_keyed
 
-pytestmark = pytest.mark.usefixtures("digest_key")
 OLD_SECRET = "whsec_" + "b2xkZXIh" * 4
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
-ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 @dataclass
@@ -33,7 +32,7 @@ class Line:
     id: int
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_an_outbox_webhook_is_accepted_by_the_standardwebhooks_library_and_a_landed_receiver(
     app_db, tmp_path, monkeypatch
 ):
@@ -103,7 +102,7 @@ async def test_a_route_a_handler_and_a_job_publish_only_if_they_commit(app_db):
     assert sent == [("placed", 1), ("paid", 2), ("shipped 1", 3)]
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_synchronous_sink_runs_on_one_thread_and_is_retried_unless_it_returns_delivered(
     app_db,
 ):
@@ -133,7 +132,7 @@ async def test_a_synchronous_sink_runs_on_one_thread_and_is_retried_unless_it_re
     assert threading.current_thread() not in threads
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize(
     ("arguments", "options", "message"),
     [
@@ -157,7 +156,7 @@ async def test_a_misconfigured_outbox_fails_at_startup(app_db, arguments, option
         await start(SampleApp(app_db).landed)
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize("arguments", [("a", object()), ("a", {}, object()), ({}, "a")])
 def test_outbox_publish_raises_a_type_error_for_invalid_arguments(app_db, arguments):
     app = SampleApp(app_db)

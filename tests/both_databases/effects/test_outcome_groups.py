@@ -3,13 +3,9 @@
 import asyncio
 from collections import defaultdict
 
-import pytest
-
 from landed import Api
 from landed.worker import loops
 from tests.both_databases.sample_app import SampleApp
-
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_is_stored_even_at_shutdown(

@@ -12,23 +12,16 @@ from typing import Any
 import httpx
 import pytest
 import requests
-from sqlalchemy import select, update
+from sqlalchemy import select
 
-from landed import Api, ConfigurationError, Operator
-from landed.db.tables import tasks as task_rows
-from landed.effects.contracts import Contract, KeySupport, StatusMap
+from landed import Api, ConfigurationError
+from landed.effects import Contract, KeySupport, StatusMap
 from landed.providers import Smtp, Stripe
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp
 
 DAY = timedelta(days=1)
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-
-
-@pytest.fixture
-def app(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> SampleApp:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    return SampleApp(app_db)
 
 
 def fake_api(respond: Any, **options: Any) -> Api:
@@ -44,11 +37,6 @@ async def run(app: SampleApp, effect: Any, *orders: int) -> list[str]:
             effect.later(db, order)
     await app.work()
     return [(await effect.get(order)).state for order in orders]
-
-
-def open_console(app: SampleApp) -> httpx.AsyncClient:
-    transport = httpx.ASGITransport(app.landed.asgi(auth=lambda _: Operator("ann")))
-    return httpx.AsyncClient(transport=transport, base_url="http://console")
 
 
 @on_sqlite
@@ -102,9 +90,9 @@ async def test_an_effects_post_to_a_host_other_than_its_deduplicating_apis_is_bl
     async def pay(api, order: int):
         await api.post(f"https://other.example/{'secret'.upper()}")
 
-    async with app, open_console(app) as console:
+    async with app:
         assert await run(app, pay, 1) == ["unknown"]
-        (incident,) = (await console.get("/api/incidents")).json()["incidents"]
+        (incident,) = await app.incidents()
         with app.db.engine.connect() as conn:
             stored = "".join(conn.connection.iterdump())
     assert "POST to other.example was not sent" in stored
@@ -144,13 +132,12 @@ async def test_a_retry_after_a_lost_response_is_sent_only_to_the_same_endpoint(
     async def pay(api, order: int):
         await api.request(*(retry if sent else first).split())
 
-    async with app, open_console(app) as console:
+    async with app:
         await run(app, pay, 1)
         for _ in range(2):
-            with app.sessions.begin() as db:
-                db.execute(update(task_rows).values(ready_at=0))
+            app.db.make_due()
             states = await run(app, pay, 1)
-        incidents = (await console.get("/api/incidents")).json()["incidents"]
+        incidents = await app.incidents()
     expected = (2, ["confirmed"], []) if is_sent else (1, ["unknown"], ["endpoint_changed"])
     assert (len(sent), states, [one["kind"] for one in incidents]) == expected
 
@@ -177,12 +164,11 @@ async def test_a_retried_effect_cannot_send_an_earlier_attempts_post_to_another_
             client.post("https://login/token")
             client.post(f"https://{next(hosts)}/v1/pay")
 
-    async with app, open_console(app) as console:
+    async with app:
         await run(app, pay, 1)
-        with app.sessions.begin() as db:
-            db.execute(update(task_rows).values(ready_at=0))
+        app.db.make_due()
         assert await run(app, pay, 1) == ["unknown"]
-        (incident,) = (await console.get("/api/incidents")).json()["incidents"]
+        (incident,) = await app.incidents()
     assert sent == ["https://login/token", "https://primary/v1/pay", "https://login/token"]
     assert incident["kind"] == "endpoint_changed"
 

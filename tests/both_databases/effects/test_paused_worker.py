@@ -6,11 +6,12 @@ import httpx
 import pytest
 
 from landed import Api
-from landed._internal.clock import SystemClock
-from landed.outbox.sinks import HttpSink, OutgoingMessage
-from tests.both_databases.conftest import DIGEST_KEY
+from landed.outbox import OutgoingMessage
+from landed.outbox.sinks import HttpSink
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.sdk_clients import CLIENTS, serve
 from tests.both_databases.fake_api import fake_apis
+from tests.both_databases.internals import SystemClock
 from tests.both_databases.sample_app import SampleApp
 
 
@@ -27,7 +28,7 @@ class PausedClock(SystemClock):
         return super().monotonic_ms() + (0 if self.is_suspended else self.paused_ms)
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize("is_async", [False, True])
 @pytest.mark.parametrize(
     ("moment", "is_suspended", "state"),
@@ -40,7 +41,6 @@ class PausedClock(SystemClock):
 async def test_a_worker_paused_past_its_deadline_while_connecting_sends_no_request(
     app_db, monkeypatch, is_async, moment, is_suspended, state
 ):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     app = SampleApp(app_db)
     clock = app.landed.runtime.clock = PausedClock(is_suspended=is_suspended)
 
@@ -67,12 +67,11 @@ async def test_a_worker_paused_past_its_deadline_while_connecting_sends_no_reque
             assert ((await effect.get(1)).state, provider.requests) == (state, [])
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize("kind", CLIENTS)
 async def test_an_effects_sdk_client_sends_no_request_if_the_deadline_passes_while_it_connects(
     app_db, monkeypatch, kind
 ):
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     app = SampleApp(app_db)
     clock = app.landed.runtime.clock = PausedClock()
     connect = socket.socket.connect
@@ -97,7 +96,6 @@ async def test_an_effects_sdk_client_sends_no_request_if_the_deadline_passes_whi
     assert state == ("unknown" if kind == "boto3" else "retry")  # boto3 has sent its headers
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize("http", ["httpx", "aiohttp"])
 async def test_the_outbox_http_sink_sends_nothing_if_its_process_was_suspended_past_the_timeout(
     http,

@@ -13,19 +13,12 @@ import httpx
 import pytest
 
 from landed import Api
-from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.sdk_clients import serve
 from tests.both_databases.effects.test_outcome_rules import run
-from tests.both_databases.sample_app import SampleApp
 from tests.support.pages import Page
 
-pytestmark = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-
-
-@pytest.fixture
-def app(app_db, monkeypatch) -> SampleApp:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    return SampleApp(app_db)
+pytestmark = on_sqlite
 
 
 @pytest.fixture
@@ -84,7 +77,6 @@ async def test_effects_and_an_outbox_present_a_client_certificate_through_a_prox
     assert bank.tunnels == [bank.url.removeprefix("https://")] * 3
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize("http", ["httpx", "aiohttp"])
 async def test_a_request_is_sent_only_to_a_server_whose_certificate_is_valid(app, bank, http):
     tls = ssl.create_default_context(cafile=bank.pem)

@@ -15,15 +15,14 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
-from landed.db.tables import finished_tasks
-from landed.db.tables import tasks as task_rows
 from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import SendResult
 from landed.worker.loops import Loop, WorkerRun
-from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
+from tests.both_databases.internals import all_tasks, finished_tasks
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.workers import dispatch
 
 RETRIES = 4

@@ -7,8 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from landed.db.tables import tasks as task_rows
-from landed.effects.contracts import Lookup
+from landed.effects import Lookup
 from landed.effects.models import EffectState, Finality, Inconclusive, Present
 from landed.effects.records import effect_queue
 from landed.effects.transitions import OrderPolicy
@@ -17,6 +16,7 @@ from landed.ops.audit import Action
 from landed.worker import queue as schedule
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_api import fake_apis
+from tests.both_databases.internals import tasks as task_rows
 
 RESEND_ONLY = replace(worker_lives.REPLAYS, lookup=None)
 

@@ -14,19 +14,12 @@ from landed import Api, ConfigurationError, Found
 from landed.effects import Contract, KeySupport
 from landed.effects.recording import BlockedWriteError
 from landed.providers import Smtp
-from tests.both_databases.conftest import DIGEST_KEY
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.sdk_clients import CLIENTS, LOST, serve
 from tests.both_databases.effects.test_outcome_rules import fake_api, run
-from tests.both_databases.sample_app import SampleApp
 
 DAY = timedelta(days=1)
-pytestmark = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-
-
-@pytest.fixture
-def app(app_db, monkeypatch) -> SampleApp:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
-    return SampleApp(app_db)
+pytestmark = on_sqlite
 
 
 def register(app, api, call, name="call", **options):

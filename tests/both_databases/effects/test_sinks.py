@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from landed._internal.errors import ConfigurationError
+from landed import ConfigurationError
 from landed._internal.signing_keys import SigningKey
 from landed.inbox.events import Verified
 from landed.inbox.signatures import StandardScheme, verify

@@ -8,10 +8,6 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import select, update
 
-from landed._internal.task_errors import ActionRejectedError
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import incidents, reconciliations
-from landed.db.tables import tasks as task_rows
 from landed.effects import attempts as beginning
 from landed.effects import attempts as ending
 from landed.effects import attempts as late_responses
@@ -34,8 +30,16 @@ from landed.effects.models import (
 from landed.effects.records import view
 from landed.ops import audit as actions
 from landed.ops import effect_actions, invariants
-from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives, workers
+from tests.both_databases.conftest import on_postgres
+from tests.both_databases.internals import (
+    ActionRejectedError,
+    all_tasks,
+    incidents,
+    reconciliations,
+)
+from tests.both_databases.internals import effects as effect_rows
+from tests.both_databases.internals import tasks as task_rows
 
 QUEUE = effects.effect_queue(worker_lives.API)
 ASK = effects.reconcile_queue(worker_lives.API)
@@ -355,7 +359,7 @@ def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db)
     assert now(app_db, stale) == before
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_late_success_that_races_with_a_new_attempt_is_not_lost(app_db, monkeypatch):
     async with workers.acme(app_db) as acme:
         app_context, contract = acme.worker_context.database.context, acme.contract

@@ -9,16 +9,11 @@ import pytest
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Key, Landed, Result
-from tests.both_databases.idempotency.shop import (  # noqa: F401
-    ON_SQLITE,
-    make_shop,
-    shop,
-    write,
-)
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.idempotency.conftest import make_shop, shop  # noqa: F401
+from tests.both_databases.idempotency.shop import write
 
 # ruff: noqa: F811
-
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 def declare(landed, gates):
@@ -64,7 +59,7 @@ async def test_waiting_for_an_effect_also_waits_for_its_done_function(shop):
         assert (result.succeeded, result.value, shop.notes()) == (True, 1, ["charged 1"])
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_each_misuse_of_effect_wait_raises_an_error_whose_suggested_fix_works(shop):
     def open_payment(db: Session, waits: bool) -> int:
         charge.later(db, 1)

@@ -19,8 +19,6 @@ from landed import ConfigurationError, Key, Rejected
 from tests.both_databases.idempotency import sites
 from tests.both_databases.idempotency.sites import Reply
 
-pytestmark = pytest.mark.real_loop
-
 
 @pytest.fixture
 def site():

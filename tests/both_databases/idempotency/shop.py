@@ -1,19 +1,14 @@
-"""A FastAPI application with a synchronous engine, and its fixtures."""
+"""A FastAPI application with a synchronous engine."""
 
-import asyncio
 from typing import Annotated
 
 import httpx
-import pytest
 from fastapi import Depends, FastAPI
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed
 from landed.fastapi import install
-
-ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-ON_POSTGRES = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 
 
 def write(db, what):
@@ -52,23 +47,3 @@ class Shop:
             transport=httpx.ASGITransport(self.app), base_url="http://shop"
         ) as http:
             return await http.post(path, headers=headers, **options)
-
-
-@pytest.fixture
-def make_shop(app_db):
-    made = []
-
-    def make(*args, **options):
-        made.append(Shop(app_db.url, *args, **options))
-        return made[-1]
-
-    yield make
-    for shop in made:
-        asyncio.run(shop.landed.close())
-        assert shop.engine.pool.checkedout() == 0, "a connection leaked"
-        shop.engine.dispose()
-
-
-@pytest.fixture
-def shop(make_shop):
-    return make_shop()

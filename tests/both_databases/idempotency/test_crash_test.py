@@ -13,8 +13,6 @@ from landed.fastapi import install
 from landed.testing import crash_test
 from tests.both_databases.idempotency.shop import write
 
-pytestmark = pytest.mark.real_loop
-
 
 @pytest.mark.parametrize(
     ("form", "ends"), [("run", {(200, 1)}), ("once", {(200, 1), (500, 0), (500, 1)})]

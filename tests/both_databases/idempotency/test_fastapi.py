@@ -1,7 +1,5 @@
 """What only FastAPI has: dependencies, ASGI messages, OpenAPI, and the routes for key lookups."""
 
-# ruff: noqa: F811
-
 from itertools import count
 from typing import Annotated
 from urllib.parse import quote
@@ -17,15 +15,8 @@ from landed import ConfigurationError, Landed, Rejected
 from landed.effects import Contract
 from landed.effects.contracts import check_contract
 from landed.fastapi import Capabilities, install, key_router
-from tests.both_databases.idempotency.shop import (  # noqa: F401
-    ON_POSTGRES,
-    ON_SQLITE,
-    make_shop,
-    shop,
-    write,
-)
+from tests.both_databases.conftest import on_postgres, on_sqlite
 
-pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
 KEY = {"Idempotency-Key": "k"}
 
 
@@ -36,7 +27,7 @@ class Login(BaseModel):
 # --- Dependencies
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_failure_before_the_function_uses_up_no_key(shop):
     errors = [HTTPException(429), None, None]
 
@@ -55,7 +46,7 @@ async def test_a_failure_before_the_function_uses_up_no_key(shop):
     assert len(shop.sql("SELECT state FROM landed_idempotency_keys")) == 1
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_response_is_not_replayed_if_a_dependency_fails_to_commit_after_it(shop):
     def commit_late():
         yield
@@ -67,7 +58,7 @@ async def test_a_response_is_not_replayed_if_a_dependency_fails_to_commit_after_
     assert (await shop.post()).json()["code"] == "outcome_unknown"
 
 
-@ON_POSTGRES
+@on_postgres
 async def test_the_response_is_stored_although_landeds_connection_was_closed_meanwhile(shop):
     @shop.route("/")
     @shop.once
@@ -78,7 +69,7 @@ async def test_the_response_is_stored_although_landeds_connection_was_closed_mea
     assert [(await shop.post()).status_code for _ in "ab"] == [200, 200]
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_method_or_a_function_with_string_annotations_is_a_route_and_can_be_called(shop):
     numbers = count(1)
 
@@ -107,7 +98,7 @@ def test_once_works_with_a_tests_database_in_memory(url):
 # --- Bodies
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_the_database_holds_neither_the_caller_nor_an_unkeyed_hash_of_a_completed_request(
     make_shop, monkeypatch
 ):
@@ -148,7 +139,7 @@ def start(landed, *, is_above=False, is_installed=True, has_later_middleware=Fal
         return http.post("/api/", headers=KEY).status_code
 
 
-@ON_SQLITE
+@on_sqlite
 def test_a_misplaced_decorator_or_middleware_raises_at_startup(shop):
     assert start(shop.landed) == 200
     with pytest.raises(ConfigurationError, match="below the route's own decorator"):
@@ -159,7 +150,7 @@ def test_a_misplaced_decorator_or_middleware_raises_at_startup(shop):
         start(shop.landed, has_later_middleware=True)
 
 
-@ON_SQLITE
+@on_sqlite
 def test_an_invalid_option_or_function_raises_when_it_is_decorated(shop):
     def stream():
         yield
@@ -177,7 +168,7 @@ def test_an_invalid_option_or_function_raises_when_it_is_decorated(shop):
             mistake()
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize("caller", [object(), True, " ", 1.5])
 async def test_a_caller_that_would_differ_on_a_retry_raises(shop, caller):
     shop.route("/")(shop.once(caller=lambda: caller)(lambda: None))
@@ -240,7 +231,7 @@ def test_a_service_responds_as_the_contract_that_it_publishes_describes(bank):
     ]
 
 
-@ON_SQLITE
+@on_sqlite
 def test_every_valid_key_can_be_looked_up_and_an_invalid_one_is_not_reported_as_absent(bank):
     for key in ["a/b", "a/tombstone", '"a b"', r'"a\"b"', '"100%"', '".."', "a//"]:
         path = f"/idempotency-keys/{quote(key, safe='')}"

@@ -1,7 +1,5 @@
 """One lifecycle: a test's own session, a mounted application, and a separate worker."""
 
-# ruff: noqa: F811
-
 import itertools
 
 import httpx
@@ -14,19 +12,13 @@ from sqlalchemy.orm import Session, sessionmaker
 from starlette.applications import Starlette
 
 from landed import ConfigurationError, Landed
-from landed.db.tables import tasks as task_rows
 from landed.fastapi import install
-from tests.both_databases.idempotency.shop import (  # noqa: F401
-    ON_SQLITE,
-    make_shop,
-    shop,
-)
-
-pytestmark = pytest.mark.usefixtures("digest_key")
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import tasks as task_rows
 
 
 @pytest.mark.parametrize("kind", ["sqlite", "postgres"])
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_a_route_can_enqueue_work_through_an_overridden_session_on_another_database_only_under_pytest(
     shop, request, monkeypatch, kind
 ):
@@ -57,7 +49,7 @@ async def test_a_route_can_enqueue_work_through_an_overridden_session_on_another
     engine.dispose()
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize("advice", [None, "install", "lifespan", "worker=False"])
 async def test_a_mounted_app_rejects_effects_unless_a_worker_is_started_or_declared_external(
     shop, advice
@@ -88,7 +80,7 @@ async def test_a_mounted_app_rejects_effects_unless_a_worker_is_started_or_decla
     await landed.close()
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize("is_async", [False, True])
 async def test_landed_logs_every_enqueued_job_that_is_lost_because_its_session_closes_without_a_commit(
     shop, caplog, is_async

@@ -18,11 +18,10 @@ from sqlalchemy.orm import Session
 
 from landed import Key, Landed, Operator
 from landed._internal import keys as payload_keys
-from landed.cli.app import run
 from landed.fastapi import install
+from tests.both_databases.internals import run
 from tests.both_databases.webhooks.test_encryption import stored
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 CALLER, SECRET = "ann@example", "s3cret-token"
 REVIEWED = {"reason": "checked the orders", "no_approver": True}
 

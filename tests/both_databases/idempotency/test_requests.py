@@ -22,7 +22,6 @@ from landed.idempotency.records import KeyState
 from tests.both_databases.idempotency import sites
 from tests.both_databases.idempotency.sites import Reply
 
-pytestmark = pytest.mark.real_loop
 DJANGO_DATABASE = os.environ.get("DJANGO_DATABASE")
 KINDS = {
     "fastapi-sqlite": partial(sites.FastApiSite, is_async=False),

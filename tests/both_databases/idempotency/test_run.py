@@ -1,7 +1,5 @@
 """``landed.run`` with SQLAlchemy: its session, its value, and keys that a task names itself."""
 
-# ruff: noqa: F811
-
 import asyncio
 import dataclasses
 import uuid
@@ -17,15 +15,9 @@ from sqlalchemy import event, text
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Key, KeyProblem, Landed, Rejected
-from tests.both_databases.idempotency.shop import (  # noqa: F401
-    ON_POSTGRES,
-    ON_SQLITE,
-    make_shop,
-    shop,
-    write,
-)
+from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.idempotency.shop import write
 
-pytestmark = [pytest.mark.usefixtures("digest_key"), pytest.mark.real_loop]
 KEY = partial(Key.shared, "k")
 
 
@@ -63,7 +55,7 @@ def test_a_retry_of_a_shared_key_is_the_same_function_with_equal_arguments(shop)
     assert shop.notes() == ["tea"]
 
 
-@ON_SQLITE
+@on_sqlite
 def test_a_call_that_a_retry_could_not_be_compared_with_raises_before_it_runs(shop):
     with pytest.raises(ConfigurationError, match=r"must be a Key, not str"):
         run(shop, place, key="a header's value")
@@ -85,7 +77,7 @@ def test_a_retry_raises_the_same_subclass_of_rejected(shop):
         assert (raised.value.item, raised.value.status, shop.notes()) == ("jam", 402, [])
 
 
-@ON_POSTGRES
+@on_postgres
 def test_a_rejection_is_not_reported_if_a_duplicate_takes_the_key_before_it_is_stored(shop):
     """Its caller might compensate for an operation that the duplicate completes."""
     is_sold_out = iter([True, False])
@@ -135,7 +127,7 @@ def look_up(db, name):
     return VALUES[name]
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize(
     ("name", "kind"),
     [("vague", dict), ("entity", object), ("pair", Any), ("huge", str), ("model", "Undefined")],
@@ -149,7 +141,7 @@ def test_a_value_that_a_retry_would_not_receive_unchanged_saves_nothing(
     assert shop.notes() == []
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_retry_whose_value_has_an_older_type_or_was_erased_is_not_a_rejection(
     shop, monkeypatch
 ):
@@ -186,7 +178,7 @@ async def place_async(db, item="tea") -> str:
     return await db.run_sync(place, item)
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize(
     ("function", "fix"),
     [
@@ -213,7 +205,7 @@ def relax_durability(db) -> None:
     db.execute(text("SET LOCAL synchronous_commit = off"))
 
 
-@ON_POSTGRES
+@on_postgres
 def test_the_commit_is_durable_although_the_application_has_turned_that_off(shop):
     seen = []
     with shop.sessions() as db:

@@ -10,10 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from landed.cli.app import run
 from landed.ops import metrics
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import run
 from tests.both_databases.monitoring.shop import Shop
-from tests.both_databases.monitoring.test_metrics import on_sqlite, sessions_for
+from tests.both_databases.monitoring.test_metrics import sessions_for
 from tests.support.pages import ROOT
 
 GUIDE = (ROOT / "docs/operations/monitoring.md").read_text()
@@ -61,8 +62,6 @@ def test_promtool_accepts_the_configuration_and_queries_in_the_monitoring_guide(
 
 
 @on_sqlite
-@pytest.mark.real_loop
-@pytest.mark.usefixtures("digest_key")
 async def test_the_rendered_prometheus_metrics_pass_promtool_check_metrics(app_db):
     landed = Shop(sessions_for(app_db.url)).landed
     scraped = metrics.render(landed.runtime)

@@ -23,17 +23,15 @@ from sqlalchemy.pool import NullPool
 
 from landed import Api, Key, Landed
 from landed.cli.worker import serve_metrics
-from landed.db import migrations, tables
+from landed.db import migrations
 from landed.fastapi import install
 from landed.log.server import metrics as server_metrics
 from landed.ops import health, metrics
 from landed.worker import brokers, projections
+from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.internals import tables
 from tests.both_databases.monitoring.shop import Shop, create_app
 from tests.support.pages import ROOT, Page
-
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-on_postgres = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 
 BEARER = {"authorization": "Bearer scraper"}
 

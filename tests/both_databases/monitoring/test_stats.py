@@ -10,19 +10,17 @@ from collections import Counter
 import pytest
 from sqlalchemy import func, select, update
 
-from landed import __version__
-from landed._internal.errors import StorageError
-from landed.db import tables
+from landed import StorageError, __version__
 from landed.db.database import Database
 from landed.ops import stats
 from landed.worker import counters, queue
 from landed.worker.counters import Counters, Key
 from landed.worker.queue import QueueEntry
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.worker.test_dispatcher import App, until
-
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.internals import tables
+from tests.both_databases.sample_app import until
+from tests.both_databases.worker.test_dispatcher import App
 
 MINUTE_US = 60_000_000
 DAY_MINUTES = 1_440
@@ -91,7 +89,7 @@ def test_statistics_cleanup_deletes_old_minute_and_hour_buckets_and_keeps_the_to
     assert run(app_db, stats.totals) == {Key("job", "a", "failed"): (4, 0)}
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize("is_committed", [False, True])
 def test_a_failed_write_of_statistics_counters_is_retried_unless_it_may_have_committed(
     app_db, monkeypatch, is_committed

@@ -17,9 +17,8 @@ from sqlalchemy import Engine, event, text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import Batch
-from landed.worker.registry import ReceivedEvent
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from landed import Batch, ReceivedEvent
+from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.monitoring.shop import Shop
 from tests.both_databases.monitoring.test_metrics import sessions_for
 from tests.both_databases.sample_app import SampleApp
@@ -29,7 +28,6 @@ DATABASES = ["postgres"]
 
 @pytest.fixture
 def spans(monkeypatch: pytest.MonkeyPatch) -> InMemorySpanExporter:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     exporter, provider = InMemorySpanExporter(), TracerProvider()
     provider.add_span_processor(SimpleSpanProcessor(exporter))
     monkeypatch.setattr(trace, "_TRACER_PROVIDER", provider)
@@ -89,7 +87,7 @@ def ancestries(spans: InMemorySpanExporter) -> list[str]:
     return sorted(map(path, by_id.values()))
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_that_trace(
     app_db: AppDb, spans: InMemorySpanExporter
 ) -> None:
@@ -119,7 +117,6 @@ async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_t
     ]
 
 
-@pytest.mark.real_loop
 async def test_work_done_by_a_separate_worker_joins_the_trace_of_the_request_that_enqueued_it(
     app_db: AppDb, spans: InMemorySpanExporter
 ) -> None:
@@ -163,7 +160,6 @@ async def test_work_done_by_a_separate_worker_joins_the_trace_of_the_request_tha
     ]
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize("is_async", [False, True])
 async def test_a_worker_traces_a_jobs_sql_queries_but_not_its_own_polling_queries(
     app_db: AppDb, spans: InMemorySpanExporter, is_async: bool

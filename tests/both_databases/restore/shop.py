@@ -18,11 +18,9 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, ReceivedEvent, Result
-from landed._internal.clock import SystemClock
-from landed.cli.app import run
-from landed.db import tables
 from landed.db.types import use_main_schema
 from landed.providers import Stripe
+from tests.both_databases.internals import SystemClock, run, tables
 from tests.support.async_drivers import async_url
 
 SECRET = "whsec_of_the_tests_0123456789"

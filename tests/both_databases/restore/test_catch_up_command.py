@@ -13,14 +13,12 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Landed, ReceivedEvent
-from landed.cli.app import run
 from landed.providers import Stripe
 from tests.both_databases.effects.sdk_clients import serve
+from tests.both_databases.internals import run
 from tests.both_databases.restore.shop import PastClock, command, now
 from tests.both_databases.sample_app import SECRET, note, notes
 from tests.support.payments import StripeEvents
-
-pytestmark = pytest.mark.real_loop
 
 
 @pytest.fixture

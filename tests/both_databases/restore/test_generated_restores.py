@@ -8,10 +8,10 @@ from contextlib import AsyncExitStack
 import pytest
 from sqlalchemy import select
 
-from landed.db import tables
 from landed.effects import restores
 from landed.testing import invariants
 from landed.worker.transactions import Cause
+from tests.both_databases.internals import tables
 from tests.both_databases.restore.shop import Shop, command, now, orders
 
 QUEUES = [(), ("handle",), ("effect",), ("effect", "reconcile")]

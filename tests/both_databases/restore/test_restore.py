@@ -12,16 +12,14 @@ from prometheus_client import CollectorRegistry
 from sqlalchemy import select, update
 from sqlalchemy.orm import Session
 
-from landed import Api, NotFound, Operator, ReceivedEvent
-from landed._internal.task_errors import NotReplaceableError, RetryTransactionError
-from landed.cli.app import run
-from landed.db import tables
+from landed import Api, NotFound, NotReplaceableError, Operator, ReceivedEvent
 from landed.effects import Contract, Fence
 from landed.inbox import Message, MessageBatch
 from landed.ops import restores
 from landed.outbox import Delivered
 from landed.providers import GitHub, StandardWebhooks
 from landed.testing import invariants
+from tests.both_databases.internals import RetryTransactionError, run, tables
 from tests.both_databases.restore.shop import SECRET, Shop, command, listed_incidents, now
 from tests.support.pages import Page
 from tests.support.pooler import pooled

@@ -45,15 +45,15 @@ from landed import (
 )
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.db.database import Database
-from landed.db.tables import effects, receipts
-from landed.db.tables import incidents as incident_rows
-from landed.db.tables import tasks as task_rows
 from landed.ops.worker import Worker, create_loops
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers import CloudEvents
 from landed.testing import FaultyApi
 from landed.worker.context import WorkerContext, WorkerSettings
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
+from tests.both_databases.internals import effects, receipts
+from tests.both_databases.internals import incidents as incident_rows
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.worker_lives import invariants
 
 INVOICE, TERMS = "invoice.finalized", "terms.changed"

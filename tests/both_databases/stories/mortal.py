@@ -13,18 +13,11 @@ from pathlib import Path
 
 import psutil
 
-from landed.db.connection import AppContext
-from landed.db.engines import open_engine
 from landed.testing import FaultyApi
-from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
-from tests.both_databases.crash_child import _import_path, _processes
+from tests.both_databases.conftest import AppDb
+from tests.both_databases.crash_child import processes, run_child, start_child
 from tests.both_databases.stories.billing import billing
 from tests.support.crash_points import crash_at
-
-# Children are forked from one server; let it have everything imported that they need.
-_processes.set_forkserver_preload(
-    ["tests.both_databases.crash_child", "tests.both_databases.stories.mortal"]
-)
 
 
 def killed(
@@ -41,18 +34,10 @@ def killed(
     ``passes``: how often the point is passed unharmed first.
     """
     crash_point = (point, passes)
-    reader, writer = _processes.Pipe(duplex=False)
-    process = _processes.Process(
-        target=_main, args=(crash_point, db.dialect, db.url, bank.port, str(bus), invoices, writer)
-    )
-    with _import_path():
-        process.start()
+    reader, writer = processes.Pipe(duplex=False)
+    code = run_child(_main, crash_point, db.dialect, db.url, bank.port, str(bus), invoices, writer)
     writer.close()
-    process.join(60)
-    if process.is_alive():
-        process.kill()
-        process.join(60)
-    assert process.exitcode == -9, f"{point} was never passed"
+    assert code == -9, f"{point} was never passed"
     try:
         return reader.poll(30) and reader.recv() == 200
     except EOFError:
@@ -70,7 +55,7 @@ def _main(
     n: int,
     reported: Connection,
 ) -> None:
-    db = AppDb(dialect, url, AppContext(APP_NAME, DIGEST_KEY), open_engine(url))
+    db = AppDb.connect(dialect, url)
     asyncio.run(_live(crash, db, port, Path(bus), n, reported))
 
 
@@ -95,11 +80,7 @@ def asleep(
 
     It receives an invoice, or with ``terms`` that version of the terms. Its end is waited for.
     """
-    process = _processes.Process(
-        target=_sleeper, args=(point, db.dialect, db.url, bank.port, str(bus), terms)
-    )
-    with _import_path():
-        process.start()
+    process = start_child(_sleeper, point, db.dialect, db.url, bank.port, str(bus), terms)
     try:
         seen = psutil.Process(process.pid)
         end = time.monotonic() + 60
@@ -126,7 +107,7 @@ def _sleeper(point: str, dialect: str, url: str, port: int, bus: str, terms: int
             os.kill(os.getpid(), signal.SIGSTOP)
 
     async def live() -> None:
-        db = AppDb(dialect, url, AppContext(APP_NAME, DIGEST_KEY), open_engine(url))
+        db = AppDb.connect(dialect, url)
         bank = FaultyApi()
         bank.port = port
         async with billing(db, bank, Path(bus), on_event=on_event) as service:

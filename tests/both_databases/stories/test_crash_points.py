@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from sqlalchemy import create_engine, event, select, update
 
-from landed.db.tables import attempts, effects
 from landed.testing import FaultyApi
 from landed.testing.boundaries import Crash
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.internals import attempts, effects
 from tests.both_databases.stories import test_essential as essential
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.mortal import asleep, killed
@@ -142,7 +142,7 @@ async def test_the_api_fence_rejects_the_outdated_request_of_a_frozen_worker_tha
         service.check()
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_a_webhook_gets_503_and_leaves_no_partial_rows_when_the_disk_is_full(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
@@ -195,7 +195,7 @@ def behind(app_db: AppDb) -> Iterator[AppDb]:
         assert proxy.hops >= 3, "connections got other servers in between"
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_message_is_published_again_after_a_worker_crash_behind_a_connection_pooler(
     behind, bank: FaultyApi, bus: Path
 ):
@@ -209,7 +209,7 @@ async def test_a_message_is_published_again_after_a_worker_crash_behind_a_connec
         assert len(service.published()) == 2, "again, under the same id"
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_charge_whose_response_was_lost_is_resolved_by_a_lookup_behind_a_connection_pooler(
     behind, bank: FaultyApi, bus: Path
 ):

@@ -14,13 +14,11 @@ import pytest
 from sqlalchemy.orm import Session
 
 from landed import Api, ConfigurationError, ReceivedEvent, Result
-from landed.cli.app import run
 from landed.testing import settle
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.internals import run
 from tests.both_databases.sample_app import SampleApp, note
 
-pytestmark = pytest.mark.usefixtures("digest_key")
-ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 DAY = timedelta(days=1)
 
 
@@ -94,7 +92,7 @@ CHANGES = [
 ]
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize(("change", "waiting", "fix"), CHANGES)
 async def test_the_doctor_command_and_startup_report_the_same_error_for_an_incompatible_release(
     app_db, monkeypatch, capsys, change, waiting, fix
@@ -118,7 +116,7 @@ async def test_the_doctor_command_and_startup_report_the_same_error_for_an_incom
             pass
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize("is_withdrawn", [True, False])
 @pytest.mark.parametrize("guarantee", ["on_unknown", "idempotency_ttl"])
 async def test_an_enqueued_effect_is_not_resent_if_the_new_release_no_longer_declares_resends_safe(

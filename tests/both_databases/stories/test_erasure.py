@@ -8,20 +8,17 @@ from types import SimpleNamespace
 from typing import Any
 
 import httpx
-import pytest
 from sqlalchemy import select
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent, Result
-from landed.cli.app import run
-from landed.db.tables import metadata
 from landed.outbox import Delivered
 from landed.providers import Stripe
 from tests.both_databases.conftest import AppDb
+from tests.both_databases.internals import metadata, run
 from tests.both_databases.sample_app import SECRET, SampleApp
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 
-pytestmark = pytest.mark.usefixtures("digest_key")
 ANN, BOB = "ann@example.org", "bob@example.org"
 
 

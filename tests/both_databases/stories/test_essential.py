@@ -15,14 +15,12 @@ import pytest
 from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
-from landed import Landed
-from landed._internal.clock import SystemClock
-from landed._internal.errors import ConfigurationError
-from landed.db.tables import receipts
+from landed import ConfigurationError, Landed
 from landed.effects.models import Certainty
 from landed.providers import GitHub, Stripe
 from landed.testing import FaultyApi
 from tests.both_databases.conftest import AppDb
+from tests.both_databases.internals import SystemClock, receipts
 from tests.both_databases.stories.billing import MAX_EVENT_AGE, Billing, billing, bills
 from tests.both_databases.stories.mortal import killed
 from tests.both_databases.webhooks.test_retention import aged

@@ -7,10 +7,8 @@ from sqlalchemy import select
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, ReceivedEvent
-from landed.db.tables import receipts
+from tests.both_databases.internals import receipts
 from tests.both_databases.sample_app import SampleApp
-
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 async def test_a_receipt_stores_the_events_id_body_arrival_time_and_signature_result(app_db):

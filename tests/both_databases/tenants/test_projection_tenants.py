@@ -12,8 +12,8 @@ from sqlalchemy.orm import Session
 
 from landed import Key
 from landed.aggregates import AggregateEvent, Store
-from landed.db.tables import projection_versions
 from tests.both_databases.aggregates.shop import Cart, add, evolve_cart
+from tests.both_databases.internals import projection_versions
 from tests.both_databases.tenants.shop import TENANTS, Shop, create_tables, notes, stored_notes
 
 
@@ -21,7 +21,6 @@ def add_twice(own: Cart, shared: Cart):
     return add(own, "new"), add(shared, "new")
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize(
     ("style", "driver"), [("search_path", None), ("rls", "psycopg"), ("translate", None)]
 )
@@ -77,7 +76,6 @@ async def test_a_projection_writes_each_tenants_rows_only_under_that_tenant(
         await disposed
 
 
-@pytest.mark.real_loop
 async def test_a_projection_rebuild_skips_a_tenant_that_was_erased_and_dropped(empty_postgres):
     create_tables(empty_postgres)
     shop = Shop(empty_postgres, "search_path", None)

@@ -20,9 +20,6 @@ from sqlalchemy import create_engine, event, func, select, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, ConfigurationError, Landed, Tenants
-from landed._internal.errors import TenantError
-from landed.cli.app import run
-from landed.db import tables
 from landed.effects import Contract, Fence
 from landed.flask import init_app
 from landed.inbox import Message, MessageBatch
@@ -32,7 +29,8 @@ from landed.ops.replays.retained import replay_event
 from landed.outbox import Delivered
 from landed.providers import Stripe
 from landed.testing import harness, settle
-from landed.worker.tasks import all_tasks
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import TenantError, all_tasks, run, tables
 from tests.both_databases.tenants.shop import (
     CLEAN,
     GUIDE,
@@ -50,7 +48,6 @@ from tests.support.pages import Page
 DATABASES = ["postgres"]
 SECRET = "whsec_" + "a" * 32
 PAIR = ("acme", "globex")
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 CURRENT: dict[str, Any] = {}
 """The application that `landed --app` loads."""
 
@@ -126,7 +123,7 @@ class App:
 
 
 @pytest.fixture
-def app(app_db, digest_key) -> Iterator[App]:
+def app(app_db) -> Iterator[App]:
     made = App(app_db.url)
     yield made
     asyncio.run(made.landed.close())

@@ -13,12 +13,11 @@ import pytest
 from sqlalchemy import create_engine, inspect, select
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Key, Landed
+from landed import Key, Landed, ReceivedEvent
 from landed.aggregates import AggregateEvent, Store
 from landed.testing import harness
-from landed.worker.registry import ReceivedEvent
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.sample_app import SampleApp, note, notes
 
 DATABASES = ["postgres"]
@@ -84,8 +83,7 @@ async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publ
     sample_app.sessions.kw["bind"].dispose()
 
 
-@pytest.mark.real_loop
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize("client", ["urllib", "httpx", "open connection", "allowed"])
 async def test_the_test_harness_blocks_an_effects_network_access_and_fails_the_test(app_db, client):
     """The effect swallows the error, as an SDK with its own retries might."""
@@ -124,7 +122,6 @@ async def test_the_test_harness_blocks_an_effects_network_access_and_fails_the_t
     sample_app.sessions.kw["bind"].dispose()
 
 
-@pytest.mark.real_loop
 async def test_the_harness_does_not_handle_aggregate_events_left_by_an_earlier_test(app_db):
     engine, seen = create_engine(app_db.url), []
     landed = Landed("tests", sessionmaker(engine), caller="anonymous")

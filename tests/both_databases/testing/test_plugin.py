@@ -10,7 +10,6 @@ import pytest
 # A run within this process forgets what it imported; imported here, everything exists only once.
 
 pytest_plugins = ["pytester"]
-pytestmark = pytest.mark.real_loop
 
 APPLICATION = """
 import asyncio

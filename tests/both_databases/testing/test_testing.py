@@ -9,8 +9,6 @@ from landed.effects.contracts import check_contract
 from landed.testing import FaultyApi
 from tests.support.manual_clock import ManualClock
 
-pytestmark = pytest.mark.real_loop
-
 
 @pytest.fixture
 def far():

@@ -17,23 +17,19 @@ import pytest
 from sqlalchemy import event, insert, select, update
 from sqlalchemy.orm import Session
 
-from landed import Result
-from landed.db.tables import audit_log, effects, finished_tasks
-from landed.db.tables import tasks as task_rows
+from landed import ReceivedEvent, Result
 from landed.ops import activity
-from landed.ops.invariants import check
 from landed.outbox import Delivered, NotDelivered
-from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.internals import audit_log, effects, finished_tasks
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
 SECRET = "4242-4242"
 HOUR = timedelta(hours=1)
-ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 class Shop(SampleApp):
@@ -297,7 +293,7 @@ async def test_bulk_retry_and_cancel_reject_work_that_may_have_been_executed(app
         assert (await shop.states(), len(shop.requested), shop.audited()) == (before, sent, audited)
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_the_dashboard_cannot_cancel_or_retry_a_parked_effect_that_the_api_reports_as_executed(
     app_db: AppDb,
 ) -> None:
@@ -354,10 +350,10 @@ async def test_bulk_cancel_requires_a_reason_and_runs_the_done_functions_of_canc
         assert set(await shop.states(state="cancelled")) == set(labels)
         assert sorted(shop.notes()) == ["refunded later: False", "refunded ok: True", "shipped ok"]
         assert [one[0] for one in shop.audited()] == ["effect.cancel"] * 2 + ["task.cancel"] * 3
-        assert shop.db.transact(lambda conn: check(shop.db.on(conn))) == []
+        assert app_db.find_violations() == []
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_the_activity_list_hides_payloads_and_errors_until_an_operator_requests_them(
     app_db: AppDb,
 ) -> None:
@@ -373,7 +369,7 @@ async def test_the_activity_list_hides_payloads_and_errors_until_an_operator_req
         assert shop.audited() == [("payload.reveal", "ann", "ticket 7")] * 4
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_a_bulk_action_stops_with_503_at_the_first_database_error(
     app_db: AppDb, caplog: pytest.LogCaptureFixture
 ) -> None:

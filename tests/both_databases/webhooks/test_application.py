@@ -16,18 +16,16 @@ from sqlalchemy import create_engine, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import ConfigurationError, KeyEndedError, Landed
-from landed._internal.task_errors import PayloadMismatchError
-from landed.cli.app import app, run
-from landed.db.tables import tasks as task_rows
-from landed.effects.api import Api
-from landed.providers.services import GitHub, Slack, Stripe
+from landed import Api, ConfigurationError, KeyEndedError, Landed, PayloadMismatchError
+from landed.cli.app import app
+from landed.providers import GitHub, Slack, Stripe
 from tests.both_databases.conftest import AppDb
+from tests.both_databases.internals import run
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support.async_drivers import ASYNC_DRIVERS
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
 on_each_driver = pytest.mark.parametrize(("app_db", "driver"), ASYNC_DRIVERS, indirect=["app_db"])
 
 

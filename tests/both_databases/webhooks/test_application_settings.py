@@ -10,7 +10,7 @@ import pytest
 from sqlalchemy import create_engine
 
 from landed import ConfigurationError, Landed
-from landed.providers.services import Stripe
+from landed.providers import Stripe
 
 
 @pytest.fixture

@@ -4,19 +4,17 @@ import json
 from datetime import timedelta
 from random import Random
 
-import httpx
 import pytest
 from sqlalchemy.orm import Session
 
-from landed import ConfigurationError, Landed, Operator, ReceivedEvent
-from landed._internal.clock import SystemClock
+from landed import ConfigurationError, Landed, ReceivedEvent
 from landed.providers import GitHub, Stripe
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.sdk_clients import LOST, serve
+from tests.both_databases.internals import SystemClock
 from tests.both_databases.sample_app import SECRET, SampleApp, note
 from tests.support.payments import StripeEvents
 
-pytestmark = pytest.mark.usefixtures("digest_key")
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 EVERY_S = 600
 TYPES = ("charge.succeeded", "charge.refunded")
 
@@ -72,10 +70,7 @@ class Shop(SampleApp):
         await self.landed.worker(queues=["handle"]).run_until_idle()
 
     async def incidents(self):
-        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: Operator("ann")))
-        async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
-            found = (await client.get("/api/incidents")).json()["incidents"]
-        return [one for one in found if one["kind"] != "no_worker"]
+        return [one for one in await super().incidents() if one["kind"] != "no_worker"]
 
 
 @pytest.mark.parametrize(

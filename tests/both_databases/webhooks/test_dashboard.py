@@ -9,16 +9,12 @@ import pytest
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import Operator
-from landed.ops.invariants import check
-from landed.worker.registry import ReceivedEvent
+from landed import Operator, ReceivedEvent
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support.async_drivers import ASYNC_DRIVERS
 
 DATABASES = ["postgres"]
-DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
 JSON = {"content-type": "application/json"}
 
 
@@ -77,7 +73,7 @@ async def test_retrying_a_rejected_effect_in_the_dashboard_uses_a_new_idempotenc
         assert (requested.created, requested.state) == (False, "confirmed")
         found = (await page.get("/api/find?q=order/77")).json()["found"]
         assert len(found) == 3
-        assert app_db.transact(lambda conn: check(app_db.on(conn))) == []
+        assert app_db.find_violations() == []
 
 
 @pytest.mark.parametrize(

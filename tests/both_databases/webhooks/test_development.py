@@ -8,12 +8,10 @@ import httpx
 import pytest
 from sqlalchemy.orm import Session
 
-from landed import Operator
+from landed import Operator, ReceivedEvent, Result
 from landed._internal.config import dev_token
-from landed.effects.effect import Result
-from landed.providers.services import Paystack, Stripe
-from landed.worker.registry import ReceivedEvent
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from landed.providers import Paystack, Stripe
+from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 
 DATABASES = ["postgres"]
@@ -21,7 +19,6 @@ DATABASES = ["postgres"]
 
 @pytest.fixture(autouse=True)
 def _dev(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     monkeypatch.setenv("LANDED_DEV", "1")
     monkeypatch.setattr("tests.both_databases.sample_app.SECRET", None)
 

@@ -14,25 +14,26 @@ import pytest
 from sqlalchemy import Connection, LargeBinary, delete, select, text, type_coerce, update
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import ConfigurationError, KeyProblem, Landed, Operator, Rejected
+from landed import (
+    ConfigurationError,
+    KeyProblem,
+    Landed,
+    Operator,
+    ReceivedEvent,
+    Rejected,
+    Result,
+    StorageError,
+)
 from landed._internal import keys as payload_keys
-from landed._internal.errors import StorageError
-from landed.cli.app import run
-from landed.db import tables
 from landed.db.migrations import DIGEST_KEY_CHECK
-from landed.db.tables import audit_log, meta
-from landed.db.tables import tasks as task_rows
-from landed.effects.effect import Result
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.ops.incidents import IncidentList
-from landed.ops.resolution import ResolutionRequest, decide
-from landed.worker.registry import ReceivedEvent
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.internals import audit_log, meta, run, tables
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support.keyed import run_keyed
-from tests.support.transactions import read
 
 ONE, TWO = (base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2))
 PERSON = "ann.smith@example.org"
@@ -44,8 +45,7 @@ def hold(*keys: str) -> None:
 
 
 @pytest.fixture(autouse=True)
-def _keys(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+def _keys() -> Iterator[None]:
     hold(ONE)
     yield
     payload_keys._HELD.clear()
@@ -53,17 +53,17 @@ def _keys(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 def declared(db: AppDb) -> SampleApp:
     """An application that receives personal data in every possible place."""
-    sample_app = SampleApp(db, subject="customer/{customer}")
-    sample_app.responses = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
+    shop = SampleApp(db, subject="customer/{customer}")
+    shop.responses = lambda _request: httpx.Response(200, json={"receipt_for": PERSON})
 
-    @sample_app.stripe.on("charge.refunded")
+    @shop.stripe.on("charge.refunded")
     def refunded(event: ReceivedEvent, db: Session) -> None:
         if event.object["id"] == "ch_bad":
             raise ValueError(f"there is no {event.object['email']}")
         thank.later(db, event.object["id"], to=event.object["email"])
         remember.later(db, event.object["id"], who=event.object["email"])
 
-    @sample_app.landed.effect(sample_app.api, key="{charge}")
+    @shop.landed.effect(shop.api, key="{charge}")
     async def thank(api: Any, charge: str, to: str) -> Any:
         return (await api.post("/mails", json={"to": to})).json()
 
@@ -71,11 +71,11 @@ def declared(db: AppDb) -> SampleApp:
     def thanked(result: Result, db: Session) -> None:
         db.execute(note(f"thanked {result.key} {result.arguments['to'] == PERSON}"))
 
-    @sample_app.landed.job(key="{charge}")
+    @shop.landed.job(key="{charge}")
     def remember(db: Session, charge: str, who: str) -> None:
         db.execute(note(f"remembered {charge} {who == PERSON}"))
 
-    return sample_app
+    return shop
 
 
 def refund(id: str, **more: Any) -> dict[str, Any]:
@@ -107,19 +107,11 @@ def in_files(db: AppDb) -> bool:
     return any(b"ann.smith" in file.read_bytes() for file in files)
 
 
-def make_due(db: AppDb) -> None:
-    db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-
-
-def entries(db: AppDb) -> list[dict[str, Any]]:
-    return read(db.engine, lambda conn: IncidentList(db.on(conn)).page()[0])
-
-
 async def test_no_table_contains_a_payload_in_plain_text(
     app_db: AppDb,
 ) -> None:
     """Guards against a column that holds a payload, or quotes one, and was forgotten."""
-    sample_app = declared(app_db)
+    shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
@@ -127,34 +119,30 @@ async def test_no_table_contains_a_payload_in_plain_text(
     def reject(email: str, db: Session) -> None:
         raise Rejected("unknown", f"nobody is called {email}")
 
-    @sample_app.landed.effect(key="{about}", on_unknown="incident")
+    @shop.landed.effect(key="{about}", on_unknown="incident")
     def complain(api: Any, about: int, to: str) -> None:
         raise ValueError(f"no mail box {to}")
 
     aside = QuarantinedEvent(QuarantineReason.SCHEMA_INVALID, f"{PERSON} is no number")
     sent = worker_lives.arrival("e", f'"{PERSON}"'.encode(), disposition=aside)
-    async with sample_app:
+    async with shop:
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
-            assert await sample_app.deliver("charge.refunded", refund(id), event) == 200
-        assert await sample_app.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
+            assert await shop.deliver("charge.refunded", refund(id), event) == 200
+        assert await shop.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
         app_db.transact(lambda conn: receipts.store_receipts(app_db.on(conn), [sent]))
-        with sample_app.sessions.begin() as db:
+        with shop.sessions.begin() as db:
             complain.later(db, 1, to=PERSON)
-        await sample_app.work()
-        assert run_keyed(sample_app.landed, order, "o", email=PERSON) == {"placed_for": PERSON}
+        await shop.work()
+        assert run_keyed(shop.landed, order, "o", email=PERSON) == {"placed_for": PERSON}
         with pytest.raises(Rejected, match=PERSON):
-            run_keyed(sample_app.landed, reject, "r", email=PERSON)
-        assert sorted(sample_app.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
-        assert run_keyed(sample_app.landed, order, "o", email=PERSON) == {"placed_for": PERSON}
+            run_keyed(shop.landed, reject, "r", email=PERSON)
+        assert sorted(shop.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
+        assert run_keyed(shop.landed, order, "o", email=PERSON) == {"placed_for": PERSON}
         app_db.transact(lambda conn: conn.execute(update(task_rows).values(attempts=9)))
-        make_due(app_db)
-        await sample_app.work()
-        (failing,) = (entry for entry in entries(app_db) if entry["kind"] == "failing")
+        await shop.retry()
+        (failing,) = (entry for entry in app_db.incidents() if entry["kind"] == "failing")
         assert PERSON in failing["error"]["text"]
-        press = ResolutionRequest(
-            action="discard", reason="not wanted", actor="ann", key="1", seen_us=failing["version"]
-        )
-        app_db.transact(lambda conn: decide(app_db.on(conn), None, failing["id"], press))
+        assert await shop.resolve(failing, "discard") == 200
     tables = stored(app_db)
     assert [name for name, kept in tables.items() if b"ann.smith" in b" ".join(kept)] == []
     assert b"ch_1" in tables["landed_effects.effect_key"], "what is searched by stays"
@@ -164,50 +152,47 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
     app_db: AppDb,
 ) -> None:
     """Guards against an application that repeats its work, or fails everywhere, because a key is missing."""
-    sample_app = declared(app_db)
+    shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         db.execute(note("ordered"))
         return {"placed_for": email}
 
-    async with sample_app:
-        run_keyed(sample_app.landed, order, "o", email=PERSON)
-        with sample_app.sessions.begin() as db:
-            sample_app.landed._resources.effects["thank"].later(db, "ch_0", to=PERSON)
-            sample_app.landed._resources.jobs["remember"].later(db, "ch_0", who=PERSON)
-        assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
+    async with shop:
+        run_keyed(shop.landed, order, "o", email=PERSON)
+        with shop.sessions.begin() as db:
+            shop.landed._resources.effects["thank"].later(db, "ch_0", to=PERSON)
+            shop.landed._resources.jobs["remember"].later(db, "ch_0", who=PERSON)
+        assert await shop.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
 
         hold(TWO)
         with pytest.raises(KeyProblem, match="response_expired"):
-            run_keyed(sample_app.landed, order, "o", email=PERSON)
+            run_keyed(shop.landed, order, "o", email=PERSON)
         with pytest.raises(KeyProblem, match="a different request"):
-            run_keyed(sample_app.landed, order, "o", email="bob@example.org")
+            run_keyed(shop.landed, order, "o", email="bob@example.org")
         for cents in (None, 5):  # a repeat, and another content
             event = refund("ch_1") if cents is None else refund("ch_1", cents=cents)
-            assert await sample_app.deliver("charge.refunded", event, "evt_1") == 200
-        with sample_app.sessions.begin() as db:
-            assert (
-                not sample_app.landed._resources.jobs["remember"].later(db, "ch_0", PERSON).created
-            )
-        await sample_app.work()
-        assert (sample_app.notes(), sample_app.requested) == (["ordered"], [])
-        found = {entry["kind"]: entry for entry in entries(app_db)}
+            assert await shop.deliver("charge.refunded", event, "evt_1") == 200
+        with shop.sessions.begin() as db:
+            assert not shop.landed._resources.jobs["remember"].later(db, "ch_0", PERSON).created
+        await shop.work()
+        assert (shop.notes(), shop.requested) == (["ordered"], [])
+        found = {entry["kind"]: entry for entry in app_db.incidents()}
         assert set(found) == {"no_key", "conflict"}
         (name,) = payload_keys.PayloadKeys([ONE])._ciphers
         assert f"Its key {name.hex()} is missing. Add it to LANDED_ENCRYPTION_KEYS" in str(found)
 
         hold(TWO, ONE)
         for _ in range(2):
-            make_due(app_db)
-            await sample_app.work()
-        assert sorted(sample_app.notes()) == [
+            await shop.retry()
+        assert sorted(shop.notes()) == [
             *("ordered", "remembered ch_0 True", "remembered ch_1 True"),
             *("thanked ch_0 True", "thanked ch_1 True"),
         ]
-        assert [entry["kind"] for entry in entries(app_db)] == ["conflict"]
+        assert [entry["kind"] for entry in app_db.incidents()] == ["conflict"]
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 @pytest.mark.parametrize("forgery", ["plain text", "another row", "another row, re-encrypted"])
 @pytest.mark.parametrize(
     "place", ["tasks.body", "effects.payload", "effects.result", "receipts.body"]
@@ -215,17 +200,17 @@ async def test_a_missing_encryption_key_blocks_work_until_it_is_restored_and_rep
 async def test_a_payload_that_was_swapped_in_the_database_is_not_executed(
     app_db, place: str, forgery: str
 ) -> None:
-    sample_app, executed = SampleApp(app_db), []
+    shop, executed = SampleApp(app_db), []
 
-    @sample_app.stripe.on("paid")
+    @shop.stripe.on("paid")
     def paid(event: ReceivedEvent, db: Session) -> None:
         executed.append(("receipts.body", event.object))
 
-    @sample_app.landed.job
+    @shop.landed.job
     def credit(db: Session, account: int) -> None:
         executed.append(("tasks.body", account))
 
-    @sample_app.landed.effect(sample_app.api, key="{account}")
+    @shop.landed.effect(shop.api, key="{account}")
     async def charge(api: Any, account: int) -> Any:
         executed.append(("effects.payload", account))
         await api.post("/charges")
@@ -246,14 +231,14 @@ async def test_a_payload_that_was_swapped_in_the_database_is_not_executed(
         forged = type_coerce(bytes(plain if forgery == "plain text" else encrypted), LargeBinary)
         conn.execute(update(column.table).where(id == victim[0]).values({column: forged}))
 
-    async with sample_app:
+    async with shop:
         for account in (1, 2):
-            assert await sample_app.deliver("paid", account, f"evt_{account}") == 200
-            with sample_app.sessions.begin() as db:
+            assert await shop.deliver("paid", account, f"evt_{account}") == 200
+            with shop.sessions.begin() as db:
                 credit.later(db, account)
                 charge.later(db, account)
         if place == "effects.result":
-            await sample_app.landed.worker(queues=["effect:acme"]).run_until_idle()
+            await shop.landed.worker(queues=["effect:acme"]).run_until_idle()
         if (place, forgery) == ("effects.payload", "plain text"):
             with pytest.raises(StorageError, match="immutable"):
                 app_db.transact(forge)
@@ -262,32 +247,31 @@ async def test_a_payload_that_was_swapped_in_the_database_is_not_executed(
         if forgery.endswith("re-encrypted"):
             hold(TWO, ONE)
             assert run(["admin", "encrypt", "--database", app_db.url]) == 0
-        await sample_app.work()
+        await shop.work()
     assert len([one for one in executed if one[0] == place]) == 1
-    assert {entry["kind"] for entry in entries(app_db)} == {"no_key"}
+    assert {entry["kind"] for entry in app_db.incidents()} == {"no_key"}
 
 
 async def test_work_stored_before_encryption_was_enabled_runs_once_it_is_encrypted(
     app_db: AppDb,
 ) -> None:
     hold()
-    async with declared(app_db) as sample_app:
-        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
+    async with declared(app_db) as shop:
+        assert await shop.deliver("charge.refunded", refund("ch_1")) == 200
         hold(ONE)
-        await sample_app.work()
-        assert "landed admin encrypt" in str(entries(app_db))
+        await shop.work()
+        assert "landed admin encrypt" in str(app_db.incidents())
         assert run(["admin", "encrypt", "--database", app_db.url]) == 0
-        make_due(app_db)
-        await sample_app.work()
-    assert sorted(sample_app.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
-    assert entries(app_db) == []
+        await shop.retry()
+    assert sorted(shop.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
+    assert app_db.incidents() == []
 
 
 async def test_stored_payload_hashes_are_not_plain_sha256_digests(
     app_db: AppDb,
 ) -> None:
     """Guards against a digest kept for comparing, by which an amount or a name is found by trying."""
-    sample_app = declared(app_db)
+    shop = declared(app_db)
     seen: set[bytes] = set()
     monitor = hashlib.sha256
 
@@ -298,14 +282,14 @@ async def test_stored_payload_hashes_are_not_plain_sha256_digests(
 
     def order(email: str, db: Session) -> None: ...
 
-    async with sample_app:
+    async with shop:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(hashlib, "sha256", hashed)
             for cents in (1, 2):
                 event = refund("ch_1", cents=cents)
-                assert await sample_app.deliver("charge.refunded", event, "evt_1") == 200
-            run_keyed(sample_app.landed, order, "o", email=PERSON)
-            await sample_app.work()
+                assert await shop.deliver("charge.refunded", event, "evt_1") == 200
+            run_keyed(shop.landed, order, "o", email=PERSON)
+            await shop.work()
     private = {
         *("landed_receipts.fingerprint", "landed_receipt_conflicts.fingerprint"),
         *("landed_effects.fingerprint", "landed_effects.result_digest"),
@@ -320,7 +304,7 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against an old key that can never go, and against payloads that its end takes with it."""
-    sample_app = declared(app_db)
+    shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         return {"placed_for": email}
@@ -330,12 +314,12 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
         return capsys.readouterr().out
 
     hold()
-    async with sample_app:
+    async with shop:
         for id, event in (("ch_1", "evt_1"), ("ch_bad", "evt_2")):
-            assert await sample_app.deliver("charge.refunded", refund(id), event) == 200
-        assert await sample_app.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
-        await sample_app.work()
-        run_keyed(sample_app.landed, order, "o", email=PERSON)
+            assert await shop.deliver("charge.refunded", refund(id), event) == 200
+        assert await shop.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
+        await shop.work()
+        run_keyed(shop.landed, order, "o", email=PERSON)
         assert run(["admin", "encrypt", "--database", app_db.url]) == 2
         assert "LANDED_ENCRYPTION_KEYS" in capsys.readouterr().err
         one, two = (next(iter(payload_keys.PayloadKeys([k])._ciphers)).hex() for k in (ONE, TWO))
@@ -349,9 +333,9 @@ async def test_payloads_are_reencrypted_while_the_application_runs(
             run(["doctor", "--database", app_db.url])
             assert f"payloads need key {newest}\n" in capsys.readouterr().out
         hold(TWO)
-        assert run_keyed(sample_app.landed, order, "o", email=PERSON) == {"placed_for": PERSON}
+        assert run_keyed(shop.landed, order, "o", email=PERSON) == {"placed_for": PERSON}
         hold(ONE)
-        sample_app.landed.runtime.counters.close()  # otherwise a thread writes them in between
+        shop.landed.runtime.counters.close()  # otherwise a thread writes them in between
         before = stored(app_db)
         assert run(["admin", "encrypt", "--database", app_db.url]) == 1
         assert stored(app_db) == before, "what cannot be read is left as it is"
@@ -362,7 +346,7 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a place that was forgotten, and against an erasure that makes a repeat a first."""
-    sample_app = declared(app_db)
+    shop = declared(app_db)
 
     def order(email: str, db: Session) -> dict[str, str]:
         db.execute(note("ordered"))
@@ -374,16 +358,16 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         return capsys.readouterr().out
 
     hold()
-    async with sample_app:
+    async with shop:
         for id, event in (("ch_1", "evt_1"), ("ch_2", "evt_2")):
-            assert await sample_app.deliver("charge.refunded", refund(id), event) == 200
+            assert await shop.deliver("charge.refunded", refund(id), event) == 200
         other = {"id": "ch_3", "email": "bob@example.org"}
-        assert await sample_app.deliver("charge.refunded", other, "evt_3") == 200
-        assert await sample_app.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
-        sample_app.responses = lambda _request: httpx.Response(200, json={"ok": True})
-        await sample_app.work()
-        run_keyed(sample_app.landed, order, "o", email=PERSON)
-        done = sample_app.notes()
+        assert await shop.deliver("charge.refunded", other, "evt_3") == 200
+        assert await shop.deliver("charge.refunded", refund("ch_1", cents=5), "evt_1") == 200
+        shop.responses = lambda _request: httpx.Response(200, json={"ok": True})
+        await shop.work()
+        run_keyed(shop.landed, order, "o", email=PERSON)
+        done = shop.notes()
 
         shown = erase()
         assert "Would erase the data in 2 events, 2 effects, 2 jobs, 1 response" in shown
@@ -397,17 +381,15 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
         assert not in_files(app_db), "nor in what SQLite keeps beside its tables"
         assert [name for name, kept in left.items() if b"bob@" in b" ".join(kept)]
 
-        assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
+        assert await shop.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         with pytest.raises(KeyProblem, match="response_expired"):
-            run_keyed(sample_app.landed, order, "o", email=PERSON)
-        with sample_app.sessions.begin() as db:
-            again = sample_app.landed._resources.effects["thank"].later(db, "ch_1", to=PERSON)
+            run_keyed(shop.landed, order, "o", email=PERSON)
+        with shop.sessions.begin() as db:
+            again = shop.landed._resources.effects["thank"].later(db, "ch_1", to=PERSON)
             assert not again.created
-            assert (
-                not sample_app.landed._resources.jobs["remember"].later(db, "ch_1", PERSON).created
-            )
-        await sample_app.work()
-        assert sample_app.notes() == done
+            assert not shop.landed._resources.jobs["remember"].later(db, "ch_1", PERSON).created
+        await shop.work()
+        assert shop.notes() == done
     with app_db.engine.connect() as conn:
         (operation,) = conn.execute(
             select(audit_log).where(audit_log.c.action == "data.erase")
@@ -419,10 +401,10 @@ async def test_erase_with_the_names_option_removes_an_email_address_used_as_an_e
     app_db: AppDb,
 ) -> None:
     """Guards against personal data that remains in a key, and against a repeated greeting after its erasure."""
-    sample_app = SampleApp(app_db)
+    shop = SampleApp(app_db)
     greeted = []
 
-    @sample_app.landed.effect(key="{address}", on_unknown="incident")
+    @shop.landed.effect(key="{address}", on_unknown="incident")
     def greet(api: Any, address: str) -> None:
         greeted.append(address)
 
@@ -430,24 +412,24 @@ async def test_erase_with_the_names_option_removes_an_email_address_used_as_an_e
     def noted(result: Result, db: Session) -> None:
         greet_also.later(db, 7)
 
-    @sample_app.landed.effect(key="{order}", on_unknown="incident")
+    @shop.landed.effect(key="{order}", on_unknown="incident")
     def greet_also(api: Any, order: int) -> str:
         return "came of it, and is found with it"
 
     erase = ["erase", PERSON, "--database", app_db.url, "--yes"]
     hold()
-    async with sample_app:
-        with sample_app.sessions.begin() as db:
+    async with shop:
+        with shop.sessions.begin() as db:
             greet.later(db, PERSON)
-        await sample_app.work()
+        await shop.work()
         assert run(erase) == 0
         assert PERSON.encode() in stored(app_db)["landed_effects.effect_key"]
         assert run([*erase, "--names"]) == 0
         left = b" ".join(value for kept in stored(app_db).values() for value in kept)
         assert (PERSON.encode() in left, b"came of it" in left) == (False, False)
-        with sample_app.sessions.begin() as db:
+        with shop.sessions.begin() as db:
             assert not greet.later(db, PERSON).created
-        await sample_app.work()
+        await shop.work()
     assert greeted == [PERSON]
 
 
@@ -455,20 +437,20 @@ async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_s
     app_db: AppDb,
 ) -> None:
     """Guards against an erasure that takes everybody with it who was paid on the same day."""
-    sample_app = SampleApp(app_db)
+    shop = SampleApp(app_db)
 
-    @sample_app.landed.effect(key="{customer}", on_unknown="incident")
+    @shop.landed.effect(key="{customer}", on_unknown="incident")
     def thank(api: Any, customer: int, to: str) -> None: ...
 
-    @sample_app.stripe.on("payout.paid")
+    @shop.stripe.on("payout.paid")
     def paid(event: ReceivedEvent, db: Session) -> None:
         thank.later(db, 1, to=PERSON)
         thank.later(db, 2, to="bob@example.org")
 
     hold()
-    async with sample_app:
-        assert await sample_app.deliver("payout.paid", {"id": "po_1"}) == 200
-        await sample_app.work()
+    async with shop:
+        assert await shop.deliver("payout.paid", {"id": "po_1"}) == 200
+        await shop.work()
         assert run(["erase", "customer/1", "--database", app_db.url, "--yes"]) == 0
     left = b" ".join(stored(app_db)["landed_effects.payload"])
     assert (b"ann.smith" in left, b"bob@" in left) == (False, True)
@@ -479,9 +461,9 @@ async def test_erase_fails_and_changes_nothing_if_the_value_is_only_inside_paylo
 ) -> None:
     """Guards against reporting an erasure that has erased nothing."""
     hold()
-    async with declared(app_db) as sample_app:
-        assert await sample_app.deliver("charge.refunded", refund("ch_1")) == 200
-        await sample_app.work()
+    async with declared(app_db) as shop:
+        assert await shop.deliver("charge.refunded", refund("ch_1")) == 200
+        await shop.work()
     before = stored(app_db)
     for words in ([PERSON], [PERSON, "--yes", "--names"], ["--caller", "7", "--yes"]):
         assert run(["erase", *words, "--database", app_db.url]) == 1
@@ -495,17 +477,17 @@ async def test_erase_skips_the_payload_of_unfinished_work_until_the_work_finishe
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a charge that is sent without its amount, since its order was erased meanwhile."""
-    sample_app = declared(app_db)
+    shop = declared(app_db)
     erase = ["erase", "customer/cus_1", "--database", app_db.url, "--yes"]
-    async with sample_app:
-        assert await sample_app.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
+    async with shop:
+        assert await shop.deliver("charge.refunded", refund("ch_1"), "evt_1") == 200
         assert run(erase) == 1
         assert "Unfinished: 1." in capsys.readouterr().out
         for queue_name in ("handle", "effect"):
-            await sample_app.landed.worker(queues=[queue_name]).run_until_idle()
+            await shop.landed.worker(queues=[queue_name]).run_until_idle()
         assert run(erase) == 1  # the effect's done function has yet to read its arguments
-        await sample_app.work()
-        assert sorted(sample_app.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
+        await shop.work()
+        assert sorted(shop.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
         assert run(erase) == 0
 
 
@@ -513,13 +495,13 @@ async def test_viewing_a_payload_in_the_cli_or_dashboard_is_recorded_in_the_audi
     app_db: AppDb, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Guards against a door that shows contents, or errors that quote them, without a trace."""
-    sample_app = declared(app_db)
+    shop = declared(app_db)
     place = ["--database", app_db.url]
-    app: Any = sample_app.landed.asgi(auth=lambda request: Operator(request.headers["x-staff"]))
+    app: Any = shop.landed.asgi(auth=lambda request: Operator(request.headers["x-staff"]))
 
-    async with sample_app:
-        assert await sample_app.deliver("charge.refunded", refund("ch_bad"), "evt_1") == 200
-        await sample_app.work()
+    async with shop:
+        assert await shop.deliver("charge.refunded", refund("ch_bad"), "evt_1") == 200
+        await shop.work()
         assert run(["explain", "evt_1", *place, "--actor", "bob"]) == 0
         assert PERSON in capsys.readouterr().out
         command = ["explain", "evt_1", *place, "--reveal", "--actor", "ann", "--reason", "ticket 7"]

@@ -17,21 +17,18 @@ from sqlalchemy import create_engine, select, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import ConfigurationError, Landed, Operator, ReceivedEvent
-from landed._internal.errors import StorageError
-from landed.db.tables import quarantine, receipts, tasks
+from landed import ConfigurationError, Landed, ReceivedEvent, StorageError
 from landed.inbox import Message, MessageBatch
 from landed.inbox import reader as reader_module
 from landed.outbox import Delivered, NotDelivered
 from landed.testing import check_broker, harness, settle
 from landed.worker import brokers
-from landed.worker.tasks import all_tasks
-from tests.both_databases.sample_app import SampleApp, note
+from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.internals import all_tasks, quarantine, receipts, tasks
+from tests.both_databases.sample_app import SampleApp, note, until
 from tests.support.broker_peers import STRUCTURED, cloudevent
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 @pytest.fixture(autouse=True)
@@ -96,22 +93,9 @@ class Warehouse(SampleApp):
         for type in ("placed", "cancelled"):
             self.inbox.on(type, name=type)(handle_async if driver else handle)
 
-    async def http(self, method: str, path: str, **request: Any) -> httpx.Response:
-        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: Operator("ann")))
-        async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
-            return await client.request(
-                method, path, headers={"sec-fetch-site": "same-origin"}, **request
-            )
-
-    async def incidents(self) -> list[dict[str, Any]]:
-        return (await self.http("GET", "/api/incidents")).json()["incidents"]
-
-    async def resolve(self, action: str) -> int:
+    async def resolve_all(self, action: str) -> int:
         (incident,) = await self.incidents()
-        decision = {"action": action, "reason": "checked", "version": incident["version"]}
-        response = await self.http("POST", f"/api/incidents/{incident['id']}", json=decision)
-        await self.work()
-        return response.status_code
+        return await self.resolve(incident, action)
 
     async def until_metric(self, name: str, value: int, **labels: str) -> None:
         registry = CollectorRegistry()
@@ -142,11 +126,6 @@ def binary(prefix: str, id: str, body: bytes, content_type="application/json") -
 
 def own_id(message: Message) -> str | None:
     return message.id
-
-
-async def until(condition) -> None:
-    while not condition():
-        await asyncio.sleep(0.01)
 
 
 @pytest.mark.parametrize(
@@ -210,7 +189,7 @@ async def test_duplicate_messages_quarantined_for_a_missing_id_are_handled_once_
     async with Warehouse(app_db, broker) as shop:
         await shop.work()
     async with Warehouse(app_db, broker, id="{n}") as shop:
-        assert await shop.resolve("release") == 200
+        assert await shop.resolve_all("release") == 200
         broker.messages += [Message(b'{"n": %d}' % n, type="placed", key="k") for n in (2, 3)]
         await shop.work()
         assert (shop.notes(), await shop.incidents()) == (["1", "2", "3"], [])
@@ -236,7 +215,7 @@ async def test_a_plain_message_is_quarantined_until_the_inbox_states_its_id_and_
         (incident,) = await shop.incidents()
         assert (shop.notes(), fix in incident["error"]["text"]) == ([], True)
     async with Warehouse(app_db, broker, id="{n}", key="{sku}") as shop:
-        assert await shop.resolve("release") == 200
+        assert await shop.resolve_all("release") == 200
         assert shop.notes() == ["0", "1", "2"]
 
 
@@ -293,7 +272,7 @@ async def test_every_unreadable_message_is_quarantined_with_its_bytes_and_stops_
         assert await shop.incidents()
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_an_inbox_acknowledges_every_randomly_generated_message(app_db):
     texts = st.text(st.characters() | st.sampled_from("\0\ud800"), max_size=4)
     names = st.sampled_from(
@@ -334,10 +313,10 @@ async def test_a_quarantined_message_blocks_its_order_key_and_keeps_its_position
     broker = Memory(first, later, structured("other", {"count": 1}, "another key"))
     async with Warehouse(app_db, broker, **strict) as shop:
         await shop.work()
-        assert await shop.resolve("release") == 409
+        assert await shop.resolve_all("release") == 409
         assert shop.notes() == ["other"]
     async with Warehouse(app_db, broker, **fixed) as shop:
-        assert await shop.resolve(action) == 200
+        assert await shop.resolve_all(action) == 200
         assert shop.notes() == ["other", *handled]
 
 

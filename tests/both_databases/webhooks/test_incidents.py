@@ -8,24 +8,19 @@ from typing import Any
 import pytest
 from sqlalchemy import Connection
 
-from landed import Landed
-from landed._internal.task_errors import ActionRejectedError
+from landed import Api, Landed
 from landed.cli import app as door_of_cli
 from landed.effects import records as contracts
-from landed.effects.api import Api
 from landed.inbox import receipts
-from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
 from landed.worker import incidents as reviews
 from landed.worker import tasks as outbox
-from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import APP_NAME, AppDb
+from tests.both_databases.conftest import APP_NAME, AppDb, on_sqlite
+from tests.both_databases.internals import ActionRejectedError, all_tasks
 from tests.both_databases.sample_app import SampleApp
-from tests.support.transactions import read
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
 NOTHING = worker_lives.NOTHING
 
 
@@ -39,10 +34,6 @@ def declared(db: AppDb) -> Landed:
         raise AssertionError("nothing is sent here")
 
     return landed
-
-
-def listed(db: AppDb) -> list[dict[str, Any]]:
-    return read(db.engine, lambda conn: IncidentList(db.on(conn)).page()[0])
 
 
 def pressed(db: AppDb, entry: dict[str, Any], do: str, **more: Any) -> dict[str, Any]:
@@ -80,7 +71,7 @@ def test_only_the_first_of_two_concurrent_resolutions_of_an_incident_is_applied(
 ) -> None:
     """Guards against a charge that one operator retries while another marks it as succeeded."""
     app_db.transact(lambda conn: create_unknown_outcome(conn, app_db))
-    (entry,) = listed(app_db)
+    (entry,) = app_db.incidents()
     with pytest.raises(ReasonMissingError):
         pressed(app_db, entry, "mark-succeeded", reason="")
     reported = worker_lives.together(
@@ -106,15 +97,15 @@ def test_a_retried_incident_stays_listed_as_in_progress_and_reopens_if_the_task_
 ) -> None:
     """Guards against an entry that ends with the press of a button while the money still waits."""
     app_db.transact(lambda conn: parked_row(conn, app_db))
-    (entry,) = listed(app_db)
+    (entry,) = app_db.incidents()
     assert entry["error"] == {"text": "KeyError: 'x'", "where": "paid, in shop.py line 3"}
     assert pressed(app_db, entry, "retry")["progress"] == {"done": 0, "of": 1, "failed": 0}
-    (going,) = listed(app_db)
+    (going,) = app_db.incidents()
     assert going["progress"] == {"done": 0, "of": 1, "failed": 0}
     with pytest.raises(ActionRejectedError, match="You already applied this resolution"):
         pressed(app_db, entry, "retry", key="another press")
     app_db.transact(lambda conn: parked_again(conn, app_db))
-    (back,) = listed(app_db)
+    (back,) = app_db.incidents()
     assert (back["note"]["text"], back.get("progress")) == ("It failed again.", None)
     assert pressed(app_db, back, "retry", key="third")["progress"]
 
@@ -127,7 +118,7 @@ def parked_again(conn: Connection, db: AppDb) -> None:
     reviews.open_incident(db.on(conn), reviews.NewIncident(**{n: review[n] for n in fields}))
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_cli_commands_escape_control_characters_when_printing_stored_data(
     app_db, capsys
 ) -> None:

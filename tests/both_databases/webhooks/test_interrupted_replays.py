@@ -17,21 +17,13 @@ from typing import Any
 
 import pytest
 
-from landed.db.tables import receipts, replays, tasks
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import receipts, replays, tasks
 from tests.both_databases.sample_app import SECRET
-from tests.both_databases.webhooks.test_replays import (
-    APPROVED,
-    SINCE,
-    Shop,
-    driver,  # noqa: F401  # a fixture
-    line,
-    on_sqlite,
-    shop,  # noqa: F401  # a fixture
-)
+from tests.both_databases.webhooks.test_replays import APPROVED, SINCE, Shop, driver, line, shop  # noqa: F401
 from tests.support import forked
 
 DATABASES = ["postgres"]
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 ORDERS = range(12)
 MODULE = """
 from sqlalchemy import create_engine

@@ -13,17 +13,15 @@ from sqlalchemy import select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed._internal.errors import ConfigurationError
-from landed.db.tables import tasks as task_rows
-from landed.worker.registry import ReceivedEvent
-from landed.worker.tasks import all_tasks
+from landed import ConfigurationError, ReceivedEvent
+from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.internals import all_tasks
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
 KINDS = ["handler", "job", "done"]
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
-ON_POSTGRES = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 
 
 class LimitedApp(SampleApp):
@@ -82,7 +80,7 @@ class LimitedApp(SampleApp):
         ({"retry": 1}, "unknown option retry="),
     ],
 )
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_invalid_execution_limits_of_a_function_are_rejected_at_registration(
     app_db, limits, message
 ):
@@ -147,7 +145,7 @@ async def test_a_job_that_keeps_running_short_queries_is_rolled_back_at_its_time
         assert app.row().last_error == "The handler exceeded its timeout of 0.5 s."
 
 
-@ON_POSTGRES
+@on_postgres
 @pytest.mark.parametrize("is_async", [False, True])
 async def test_a_long_handler_timeout_extends_the_postgres_statement_and_idle_timeouts(
     app_db, is_async
@@ -173,7 +171,7 @@ async def test_a_worker_crash_does_not_count_against_a_jobs_retry_limit(app_db):
         assert app.notes() == ["ran"]
 
 
-@ON_POSTGRES
+@on_postgres
 @pytest.mark.parametrize("concurrency", [1, 10])
 async def test_a_handler_runs_at_exactly_its_concurrency_limit_without_delaying_other_handlers(
     app_db, concurrency

@@ -18,20 +18,18 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Operator
-from landed.cli.app import run
-from landed.db.tables import attempts, incidents, quarantine, tasks
 from landed.ops import retention
 from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered
 from landed.providers import Stripe
 from landed.testing import deliver, settle
 from landed.worker import history
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.internals import attempts, incidents, quarantine, run, tasks
 from tests.both_databases.webhooks.test_encryption import PERSON, stored
 
 DATABASES = ["postgres"]
 Json = dict[str, Any]
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
 
 class Shop:
@@ -280,7 +278,7 @@ async def test_a_redelivery_with_a_changed_payload_is_handled_only_if_the_operat
         assert amounts == [1, 3]
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_resolving_an_incident_stores_no_error_text_unencrypted(app_db: AppDb) -> None:
     shop = Shop(app_db.url, encryption_keys=[base64.b64encode(bytes(range(32))).decode()])
 
@@ -366,7 +364,7 @@ async def test_each_attempt_has_its_own_times_and_traceback(app_db: AppDb) -> No
     assert functions == {"pack", "mail", "refunded", "send"}
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_a_tasks_capped_attempt_history_keeps_the_first_and_the_latest_attempts(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ) -> None:

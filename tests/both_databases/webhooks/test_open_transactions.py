@@ -9,14 +9,11 @@ from sqlalchemy import func, select, text
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
-from landed.db.tables import receipts
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.internals import receipts
 from tests.both_databases.sample_app import SampleApp
 
-pytestmark = [
-    pytest.mark.real_loop,
-    pytest.mark.parametrize("app_db", ["postgres"], indirect=True),
-]
+pytestmark = on_postgres
 TYPE = "invoice.finalized"
 HANGS_S = 30.0
 """Nothing here waits for so long, unless it waits for the open transaction."""
@@ -24,7 +21,6 @@ HANGS_S = 30.0
 
 @pytest.fixture
 def app(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> SampleApp:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     app = SampleApp(app_db)
 
     @app.stripe.on(TYPE)

@@ -8,34 +8,26 @@ from typing import Any
 
 import pytest
 from prometheus_client import CollectorRegistry
-from sqlalchemy import create_engine, func, select, update
+from sqlalchemy import create_engine, update
 from sqlalchemy.orm import sessionmaker
 from sqlalchemy.pool import NullPool
 
 from landed import Landed
 from landed._internal import event_lines as log_lines
-from landed._internal.clock import SystemClock
-from landed.db.tables import incidents, quarantine
-from landed.db.tables import receipts as receipt_rows
-from landed.db.tables import tasks as task_rows
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.testing import FaultyApi
-from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, AppDb
+from tests.both_databases.internals import SystemClock, all_tasks, incidents, quarantine
+from tests.both_databases.internals import receipts as receipt_rows
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.test_essential import bank, bus
 from tests.both_databases.worker_lives import invariants
 
 __all__ = ["bank", "bus"]  # fixtures
 DATABASES = ["postgres"]
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
-
-
-def count(db: AppDb, table: Any, *conditions: Any) -> int:
-    with db.engine.connect() as conn:
-        return conn.execute(select(func.count()).select_from(table).where(*conditions)).scalar_one()
 
 
 # --- Alerts --------------------------------------------------------------------------------------
@@ -75,9 +67,9 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
     worker = landed.worker(queues=["alert", "housekeeping"])
     await worker.run_until_idle(rounds_max=5)
     raised = [count for count in (1, 10, 100, 1000, 10_000) if count <= events]
-    assert count(app_db, receipt_rows) == count(app_db, quarantine) == events
-    assert count(app_db, incidents, incidents.c.state == "open") == events
-    assert count(app_db, all_tasks, all_tasks.c.kind == "alert") == len(raised)
+    assert app_db.count(receipt_rows) == app_db.count(quarantine) == events
+    assert app_db.count(incidents, incidents.c.state == "open") == events
+    assert app_db.count(all_tasks, all_tasks.c.kind == "alert") == len(raised)
     registry = CollectorRegistry()
     registry.register(landed.metrics_collector())
 
@@ -135,7 +127,7 @@ async def test_logs_contain_no_payloads_and_show_keys_or_event_ids_only_in_funct
         assert rejected.status_code in (400, 401)
         await service.recover()
         assert bank.effects == 4
-        assert count(app_db, incidents) >= 2
+        assert app_db.count(incidents) >= 2
     out, err = capsys.readouterr()
     assert len(facts) > 20
     reported = [line for line in [*facts, *out.splitlines(), *err.splitlines()] if secret in line]

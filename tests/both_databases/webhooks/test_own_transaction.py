@@ -14,14 +14,11 @@ from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import Key
-from landed._internal.errors import ConfigurationError
-from landed.worker.registry import ReceivedEvent
-from landed.worker.tasks import all_tasks
+from landed import ConfigurationError, Key, ReceivedEvent
 from tests.both_databases.conftest import AppDb
+from tests.both_databases.internals import all_tasks
 from tests.both_databases.sample_app import SampleApp, note, notes
 
-pytestmark = pytest.mark.usefixtures("digest_key")
 WAYS = [
     ("postgres", "sync"),
     ("postgres", "postgresql+asyncpg"),

@@ -12,18 +12,17 @@ import httpx
 import pytest
 from sqlalchemy.orm import Session
 
-from landed import Operator, ReceivedEvent
-from landed.cli.app import run
+from landed import ReceivedEvent
 from landed.inbox.events import QUERY
 from landed.ops.replays import backfill
 from landed.providers import Adyen, Braintree, Mollie, Paddle, PayPal, Webhook, paypal
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.internals import run
 from tests.both_databases.sample_app import SampleApp, note
 from tests.support import payments
 from tests.support.payments import CERTIFICATE_URL, OTHER_SECRET, SECRET, Delivery, adyen_item
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 CAPTURE = {"id": "WH-2N16", "event_type": "PAYMENT.CAPTURE.COMPLETED", "resource": {"id": "C1"}}
 PAID = {"event_id": "evt_1", "event_type": "transaction.paid", "data": {"id": "txn_1"}}
@@ -96,11 +95,6 @@ class Shop(SampleApp):
             self.seen.append(event)
             db.execute(note(event.id))
 
-    async def http(self, method, path, **request):
-        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: Operator("ann")))
-        async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:
-            return await client.request(method, path, **request)
-
     async def post(self, *deliveries: Delivery) -> list[int]:
         statuses = []
         for headers, body, query in deliveries:
@@ -110,9 +104,6 @@ class Shop(SampleApp):
             )
         await self.work()
         return statuses
-
-    async def incidents(self):
-        return (await self.http("GET", "/api/incidents")).json()["incidents"]
 
 
 @on_sqlite

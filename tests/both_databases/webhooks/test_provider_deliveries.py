@@ -6,17 +6,15 @@ import json
 from collections.abc import Mapping
 
 import httpx
-import pytest
 from sqlalchemy.orm import Session
 
-from landed.inbox.provider import Provider
-from landed.providers.services import SendGrid, Slack, Twilio
-from landed.worker.registry import ReceivedEvent
+from landed import ReceivedEvent
+from landed.inbox import Provider
+from landed.providers import SendGrid, Slack, Twilio
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
 
 
 async def deliver(

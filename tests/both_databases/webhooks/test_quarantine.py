@@ -7,17 +7,16 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import select
 
-from landed._internal.task_errors import ActionRejectedError
-from landed.db.tables import quarantine as quarantine_rows
-from landed.db.tables import receipts as receipt_rows
 from landed.effects import records as effects
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
 from landed.inbox.receipts import DuplicateReceipt
 from landed.ops import audit as actions
-from landed.worker.tasks import all_tasks
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
+from tests.both_databases.internals import ActionRejectedError, all_tasks
+from tests.both_databases.internals import quarantine as quarantine_rows
+from tests.both_databases.internals import receipts as receipt_rows
 from tests.support.transactions import transact
 
 SHOP = SourceConfig(

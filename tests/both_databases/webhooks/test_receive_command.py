@@ -19,22 +19,20 @@ import pytest
 from sqlalchemy import delete, select, text, update
 
 from landed.cli import app as door_of_cli
-from landed.db.tables import audit_log
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import quarantine as quarantined
-from landed.db.tables import tasks as task_rows
 from landed.effects import records as contracts
 from landed.effects import records as effects
 from landed.worker import pauses
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
+from tests.both_databases.conftest import APP_NAME, AppDb, on_postgres, on_sqlite
 from tests.both_databases.delivering import SECRET, TYPE, sign
+from tests.both_databases.internals import audit_log
+from tests.both_databases.internals import effects as effect_rows
+from tests.both_databases.internals import quarantine as quarantined
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.webhooks.test_incidents import create_unknown_outcome
 from tests.support import forked
 from tests.support.async_drivers import async_url
 from tests.support.lines import next_line
-
-pytestmark = pytest.mark.real_loop
 
 MODULE = """
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -83,7 +81,6 @@ def write_module(tmp_path: Path, db: AppDb, name: str, *, more: str = "") -> Non
 def cli(capsys, app_db: AppDb, tmp_path: Path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     monkeypatch.setenv("SHOP_WEBHOOK_SECRET", "whsec_" + base64.b64encode(SECRET).decode())
     name = f"shop_{random.randrange(10**12)}"
     write_module(tmp_path, app_db, name)
@@ -207,7 +204,7 @@ def test_doctor_reports_tasks_without_a_function_and_violated_invariants(
     assert cli("doctor", "--database", cli.url)[0] == 1
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 def test_the_doctor_command_reports_a_postgres_session_that_stays_idle_in_a_transaction(
     cli: Cli, app_db: AppDb
 ):
@@ -253,7 +250,7 @@ def test_a_bulk_quarantine_release_is_rejected_if_the_events_changed_since_the_p
     assert [row.actor for row in kept] == ["ann"] * 3
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_the_retention_explain_command_shows_the_retention_period_and_response_ttl(cli: Cli):
     assert cli.json("retention", "explain", cli.target) == {
         "retention_s": 14 * 86_400,
@@ -269,7 +266,7 @@ def test_retention_usage_shows_the_rows_and_bytes_of_each_table(cli: Cli):
     assert "landed_meta" in cli("retention", "usage", "--database", cli.url)[1]
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_a_cli_usage_error_prints_one_line_to_stderr_and_exits_nonzero(cli: Cli, tmp_path: Path):
     nowhere = f"sqlite:///{tmp_path}/nowhere.db"
     for code, *arguments in (
@@ -294,7 +291,7 @@ def test_a_cli_usage_error_prints_one_line_to_stderr_and_exits_nonzero(cli: Cli,
     assert not (tmp_path / "nowhere.db").exists()
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_the_receive_command_prints_its_address_accepts_webhooks_and_exits_with_0_on_sigterm(
     cli: Cli, tmp_path: Path
 ):

@@ -9,13 +9,10 @@ from datetime import timedelta
 import pytest
 from sqlalchemy import select
 
-from landed._internal.clock import SystemClock
 from landed._internal.fingerprint import canonical_json
-from landed.db.tables import receipt_conflicts, receipts
 from landed.inbox.asgi import STATUSES
 from landed.inbox.receiver import ReceiverLimits
 from landed.providers import StandardWebhooks, Stripe, Webhook
-from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import (
     NEXT_KEY,
@@ -26,9 +23,9 @@ from tests.both_databases.delivering import (
     ignore,
     whsec,
 )
+from tests.both_databases.internals import SystemClock, all_tasks, receipt_conflicts, receipts
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.real_loop
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 

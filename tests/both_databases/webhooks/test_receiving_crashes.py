@@ -6,19 +6,14 @@ import asyncio
 import signal
 
 import pytest
-from sqlalchemy import func, select
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
-from landed.db.tables import alerts, incidents, quarantine, receipts
-from landed.db.tables import tasks as task_rows
-from landed.ops import invariants
-from landed.worker.tasks import all_tasks
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import application, cloudevents
+from tests.both_databases.internals import alerts, all_tasks, incidents, quarantine, receipts
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.receiver import Receivers, receivers
-
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
 UNKNOWN = {"id": "e1", "type": "acme.unknown.v1"}
 
@@ -27,16 +22,6 @@ UNKNOWN = {"id": "e1", "type": "acme.unknown.v1"}
 def lives():
     with receivers() as made:
         yield made
-
-
-def rows(db: AppDb, table) -> int:
-    with db.engine.connect() as conn:
-        return conn.execute(select(func.count()).select_from(table)).scalar_one()
-
-
-def is_whole(db: AppDb) -> bool:
-    with db.engine.connect() as conn:
-        return invariants.check(db.on(conn)) == []
 
 
 def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
@@ -49,7 +34,7 @@ def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
     assert {response["status"] for response in responses} == {200}
     assert len({response["receipt"] for response in responses}) == 1
     assert sorted(a["disposition"] for a in responses).count("accepted") == 1
-    assert rows(app_db, receipts) == 1
+    assert app_db.count(receipts) == 1
     assert handled(app_db) == ["e1"]
     assert handled(app_db) == []
 
@@ -69,12 +54,12 @@ def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_re
 ):
     (died,) = lives.live(app_db.url, [{"id": "e1"}], **kill)
     assert died == {"answers": [], "signal": -signal.SIGKILL}
-    assert rows(app_db, receipts) == is_kept
+    assert app_db.count(receipts) == is_kept
     (lived,) = lives.live(app_db.url, [{"id": "e1"}, {"id": "e1"}])
     dispositions = [response["disposition"] for response in lived["answers"]]
     assert dispositions == ["duplicate" if is_kept else "accepted", "duplicate"]
-    assert rows(app_db, receipts) == rows(app_db, all_tasks) == rows(app_db, task_rows) == 1
-    assert is_whole(app_db)
+    assert app_db.count(receipts) == app_db.count(all_tasks) == app_db.count(task_rows) == 1
+    assert app_db.find_violations() == []
 
 
 def test_an_event_is_handled_although_the_receiver_is_killed_right_after_responding(
@@ -82,7 +67,7 @@ def test_an_event_is_handled_although_the_receiver_is_killed_right_after_respond
 ):
     (died,) = lives.live(app_db.url, [{"id": "e1"}, {"id": "e2"}], point="crash-4")
     assert died["signal"] == -signal.SIGKILL
-    assert rows(app_db, receipts) == 1, "crash-4 comes after the response was sent"
+    assert app_db.count(receipts) == 1, "crash-4 comes after the response was sent"
     assert handled(app_db) == ["e1"]
 
 
@@ -94,17 +79,17 @@ def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_lea
         (result,) = lives.live(app_db.url, [UNKNOWN], statement=statement)
         if result["signal"] == 0:
             break
-        assert [rows(app_db, table) for table in tables] == [0] * 5
+        assert [app_db.count(table) for table in tables] == [0] * 5
         assert result["answers"] == []
     else:
         pytest.fail("it never came to its end")
     assert statement > 5, "there were statements to be killed at"
     assert result["answers"][0]["disposition"] == "quarantined"
-    assert [rows(app_db, table) for table in tables] == [1] * 5
+    assert [app_db.count(table) for table in tables] == [1] * 5
     (killed,) = lives.live(app_db.url, [UNKNOWN | {"id": "e2"}], point="crash-5")
     assert killed["signal"] == -signal.SIGKILL
-    assert [rows(app_db, table) for table in tables] == [1] * 5
-    assert is_whole(app_db)
+    assert [app_db.count(table) for table in tables] == [1] * 5
+    assert app_db.find_violations() == []
 
 
 def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_event(
@@ -113,16 +98,16 @@ def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_even
     events = [{"id": f"e{n}"} for n in range(5)]
     (died,) = lives.live(app_db.url, events, at_once=True, point="crash-6")
     assert died == {"answers": [], "signal": -signal.SIGKILL}
-    assert rows(app_db, receipts) == 0
+    assert app_db.count(receipts) == 0
     for statement in (2, 3, 4):
         (died,) = lives.live(app_db.url, events, at_once=True, statement=statement)
-        kept = rows(app_db, receipts)
+        kept = app_db.count(receipts)
         # Timing decides which deliveries share a commit, so the number kept is not fixed.
-        assert len(died["answers"]) <= kept == rows(app_db, all_tasks) == rows(app_db, task_rows)
+        assert len(died["answers"]) <= kept == app_db.count(all_tasks) == app_db.count(task_rows)
     (lived,) = lives.live(app_db.url, events, at_once=True)
     assert {response["status"] for response in lived["answers"]} == {200}
-    assert rows(app_db, receipts) == rows(app_db, all_tasks) == 5
-    assert is_whole(app_db)
+    assert app_db.count(receipts) == app_db.count(all_tasks) == 5
+    assert app_db.find_violations() == []
 
 
 def handled(db: AppDb) -> list[str]:

@@ -10,10 +10,8 @@ import pytest
 from sqlalchemy import event, text
 
 from landed.inbox.receiver import GroupLimits, ReceiverLimits
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.delivering import TYPE, Door, checking, door
-
-pytestmark = pytest.mark.real_loop
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 
@@ -183,7 +181,7 @@ async def test_receiver_returns_503_when_its_queue_is_full(app_db: AppDb):
         assert {response.status_code for response in await asyncio.gather(*posting)} == {200}
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 async def test_storing_a_receipt_does_not_block_the_event_loop(app_db: AppDb):
     loop_thread = threading.get_ident()
     on_loop: list[str] = []

@@ -9,15 +9,13 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
-from sqlalchemy import func, select
 
-from landed.db.tables import receipts
 from landed.inbox.asgi import STATUSES
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import TYPE, cloudevents, door
+from tests.both_databases.internals import receipts
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.real_loop
 
 names = st.sampled_from(
     [
@@ -125,10 +123,10 @@ def test_a_fuzzed_webhook_request_never_gets_a_server_error_and_is_not_stored_if
                 return int(sent[0]["status"])
 
             for raw, content in drawn:
-                before = count(app_db)
+                before = app_db.count(receipts)
                 status = await send_request(raw, content)
                 assert status in STATUSES - {503}
-                assert count(app_db) == before
+                assert app_db.count(receipts) == before
                 signed = at.webhook(content)["headers"]
                 kept = [(n, v) for n, v in raw if n.lower() not in signed or n == "content-type"]
                 own = [(n, v) for n, v in signed.items() if n != "content-type"]
@@ -147,8 +145,3 @@ def test_a_fuzzed_webhook_request_never_gets_a_server_error_and_is_not_stored_if
         asyncio.run(run(drawn))
 
     many()
-
-
-def count(db: AppDb) -> int:
-    with db.engine.connect() as conn:
-        return conn.execute(select(func.count()).select_from(receipts)).scalar_one()

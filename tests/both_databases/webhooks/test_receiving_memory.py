@@ -4,18 +4,15 @@ from __future__ import annotations
 
 import random
 
-import pytest
 from sqlalchemy import update
 
 from landed.db.database import Database
-from landed.db.tables import incidents
 from landed.ops.worker import LOADERS
 from landed.worker.runner import HandlerRunner
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import TYPE, door
+from tests.both_databases.internals import incidents
 from tests.both_databases.webhooks.test_retention import event_ids, expire
-
-pytestmark = pytest.mark.real_loop
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 

@@ -17,19 +17,15 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import Batch, ReceivedEvent
-from landed.cli.app import run
-from landed.db.tables import attempts, effects, finished_tasks, receipts, replays
 from landed.ops.replays.retained import Replay, Selection
 from landed.providers import Stripe, Webhook
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.internals import attempts, effects, finished_tasks, receipts, replays, run
 from tests.both_databases.sample_app import SECRET, SampleApp, note
 from tests.both_databases.webhooks.test_catch_up import Clock
 from tests.both_databases.webhooks.test_dashboard import page_of, press
 
 DATABASES = ["postgres"]
-DATABASES = ["postgres"]
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 sync_and_async = pytest.mark.parametrize(
     ("app_db", "driver"),
     [("sqlite", None), ("postgres", "postgresql+asyncpg")],

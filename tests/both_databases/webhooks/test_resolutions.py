@@ -13,11 +13,8 @@ import pytest
 from sqlalchemy import Connection, func, select, update
 from sqlalchemy.orm import Session
 
+from landed import ReceivedEvent
 from landed.cli import app as door_of_cli
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import finished_tasks, incidents
-from landed.db.tables import quarantine as quarantined
-from landed.db.tables import tasks as task_rows
 from landed.effects import completion as settle
 from landed.effects import records as contracts
 from landed.effects import records as effects
@@ -34,18 +31,18 @@ from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
 from landed.ops import effect_actions
 from landed.ops.incident_text import KIND_OF, KINDS, RESOLUTIONS
-from landed.ops.incidents import IncidentList
 from landed.ops.resolution import ResolutionRequest, decide
-from landed.providers.standards import StandardWebhooks
+from landed.providers import StandardWebhooks
 from landed.worker import incidents as reviews
 from landed.worker import pauses
 from landed.worker import tasks as outbox
-from landed.worker.registry import ReceivedEvent
-from landed.worker.tasks import all_tasks
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb
+from tests.both_databases.internals import all_tasks, finished_tasks, incidents
+from tests.both_databases.internals import effects as effect_rows
+from tests.both_databases.internals import quarantine as quarantined
+from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.webhooks.test_incidents import declared, parked_row
-from tests.support.transactions import read
 
 DATABASES = ["sqlite"]
 NOTHING = worker_lives.NOTHING
@@ -248,7 +245,6 @@ def program(app_db: AppDb, monkeypatch: pytest.MonkeyPatch) -> Any:
     def bill(event: ReceivedEvent, db: Session) -> None:
         raise AssertionError("no worker runs here")
 
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
     monkeypatch.setitem(__import__("sys").modules, "ways_out", module)
     return landed
 
@@ -260,7 +256,7 @@ def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_reso
     """Guards against work that is stuck, because no list shows it or one of its actions does not end it."""
     kind, make = MADE[state]
     app_db.transact(lambda conn: make(conn, app_db))
-    (entry,) = entries(app_db)
+    (entry,) = app_db.incidents()
     assert entry["kind"] == kind
     command = shlex.split(entry["command"].replace("…", "in their list"))
     assert command[0] == "landed"
@@ -275,11 +271,7 @@ def test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_reso
         assert door_of_cli.run([*command[1:3], "--help"]) == 0
         command = ["landed", "incidents", "resolve", entry["id"], "discard", "--reason", "why not"]
     assert door_of_cli.run([*command[1:], "--app", "ways_out:landed"]) == 0
-    assert all(one.get("progress") for one in entries(app_db))
-
-
-def entries(db: AppDb) -> list[dict[str, Any]]:
-    return read(db.engine, lambda conn: IncidentList(db.on(conn)).page()[0])
+    assert all(one.get("progress") for one in app_db.incidents())
 
 
 class TakenBackError(Exception):

@@ -4,10 +4,6 @@ from __future__ import annotations
 
 from sqlalchemy import select, update
 
-from landed.db.tables import effects as effect_rows
-from landed.db.tables import finished_tasks, incidents
-from landed.db.tables import receipts as receipt_rows
-from landed.db.tables import tasks as task_rows
 from landed.effects import completion
 from landed.effects import records as effects
 from landed.effects.models import Ambiguous, Success
@@ -17,9 +13,12 @@ from landed.ops import erasure, retention
 from landed.ops.housekeeping import Housekeeper
 from landed.worker import incidents as reviews
 from landed.worker import tasks as outbox
-from landed.worker.tasks import all_tasks
 from landed.worker.transactions import Cause
 from tests.both_databases import cut_short, worker_lives, workers
+from tests.both_databases.internals import all_tasks, finished_tasks, incidents
+from tests.both_databases.internals import effects as effect_rows
+from tests.both_databases.internals import receipts as receipt_rows
+from tests.both_databases.internals import tasks as task_rows
 
 DAY = 86_400_000_000
 POLICY = retention.RetentionPolicy(age_us=DAY)

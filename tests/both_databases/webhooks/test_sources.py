@@ -8,30 +8,33 @@ from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlencode
 
-import httpx
 import pytest
 from pydantic import BaseModel
-from sqlalchemy import create_engine, update
+from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, sessionmaker
 from twilio.request_validator import RequestValidator
 
-from landed import ConfigurationError, Landed, Operator, ReceivedEvent, Tenants
-from landed.cli.app import run
-from landed.db.tables import tasks as task_rows
+from landed import ConfigurationError, Landed, ReceivedEvent, Tenants
 from landed.inbox.source import Source
-from landed.ops.incidents import IncidentList
 from landed.ops.replays.retained import Replay, Selection
-from landed.providers.adyen import Adyen
-from landed.providers.services import GitHub, Paddle, Shopify, Slack, Stripe, Twilio
-from landed.providers.standards import CloudEvents, Svix
-from tests.both_databases.conftest import AppDb
+from landed.providers import (
+    Adyen,
+    CloudEvents,
+    GitHub,
+    Paddle,
+    Shopify,
+    Slack,
+    Stripe,
+    Svix,
+    Twilio,
+)
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.internals import run
 from tests.both_databases.sample_app import SECRET, SampleApp, note
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
 KEY = "whsec_" + "QUJD" * 8
-on_sqlite = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 sync_and_async = pytest.mark.parametrize(
     ("app_db", "driver"),
     [("sqlite", None), ("postgres", "postgresql+asyncpg")],
@@ -80,13 +83,6 @@ class Shop(SampleApp):
 
         self.source.on(*types, name=name, **options)(handle_async if self.is_async else handle)
 
-    async def http(self, method: str, path: str, **request: Any) -> httpx.Response:
-        transport = httpx.ASGITransport(self.landed.asgi(auth=lambda _: Operator("ann")))  # type: ignore[arg-type]
-        async with httpx.AsyncClient(
-            transport=transport, base_url="https://shop.example"
-        ) as client:
-            return await client.request(method, path, **request)
-
     async def post(self, headers: dict[str, str], body: bytes, path: str = "/in") -> int:
         return (await self.http("POST", path, headers=headers, content=body)).status_code
 
@@ -97,26 +93,6 @@ class Shop(SampleApp):
             data = {name: data}
         assert await self.post(*vendor.sign_document(type, {**data, **envelope}, id)) == 200
         await self.work()
-
-    async def an_hour_passes(self) -> None:
-        due = update(task_rows).where(task_rows.c.ready_at.is_not(None)).values(ready_at=1)
-        self.db.transact(lambda conn: conn.execute(due))
-        await self.work()
-
-    async def incidents(self) -> list[dict[str, Any]]:
-        found: list[dict[str, Any]] = (await self.http("GET", "/api/incidents")).json()["incidents"]
-        return found
-
-    async def resolve(self, incident: dict[str, Any], action: str) -> int:
-        decision = {"action": action, "reason": "checked", "version": incident["version"]}
-        response = await self.http(
-            "POST",
-            f"/api/incidents/{incident['id']}",
-            json=decision,
-            headers={"sec-fetch-site": "same-origin"},
-        )
-        await self.work()
-        return response.status_code
 
 
 # --- Ordering ---
@@ -140,7 +116,7 @@ async def test_events_with_one_order_key_run_in_order_across_different_handlers(
         await shop.send("3", "deleted", {"customer": "bob", "status": "canceled"})
         await shop.send("4", "deleted", {"customer": None, "status": "canceled"})
         assert shop.notes() == ["bob canceled", "None canceled"]
-        await shop.an_hour_passes()
+        await shop.retry()
         assert shop.notes()[2:] == ["ann active", "ann canceled"]
 
 
@@ -216,13 +192,13 @@ async def test_events_for_a_deleted_handler_open_incidents_until_remove_handler_
     old.on("refunded")
     async with old, new:
         await new.send("1", "refunded", {})
-        await new.an_hour_passes()
+        await new.retry()
         (incident,) = await new.incidents()
         assert 'landed admin remove-handler "in.handle/refunded"' in incident["error"]["text"]
         assert run(["admin", "remove-handler", "in.handle/refunded", "--database", app_db.url]) == 0
         assert await new.resolve(incident, "discard") == 200
         await new.send("2", "refunded", {})
-        await new.an_hour_passes()
+        await new.retry()
         assert await new.incidents() == []
 
 
@@ -537,11 +513,10 @@ async def test_a_copy_with_another_tenant_in_an_unsigned_part_is_not_handled_if_
             body = body.replace(b'"shop": "a"', b'"shop": "%b"' % shop.encode())
         assert (await source.receive(headers, body, query=f"shop={shop}")).status_code == 200
     await landed.worker().run_until_idle()
-    listed, _ = await landed.runtime.database.read(lambda db: IncidentList(db).page())
     await landed.close()
     engine.dispose()
     assert sorted(handled) == expected
-    assert ("sees only what the provider signs" in str(listed)) == (not expected)
+    assert ("sees only what the provider signs" in str(app_db.incidents())) == (not expected)
 
 
 @sync_and_async
@@ -560,7 +535,7 @@ async def test_a_cloudevents_source_handles_the_payloads_of_one_partition_key_in
         await shop.send("2", "changed", {"step": "cancelled"}, partitionkey="77")
         await shop.send("3", "changed", {"step": "unordered"})
         broken.clear()
-        await shop.an_hour_passes()
+        await shop.retry()
         assert shop.notes() == ["unordered", "placed", "cancelled"]
 
 

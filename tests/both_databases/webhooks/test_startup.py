@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from dataclasses import replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -15,23 +15,17 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
-from landed import Api, Landed, ReceivedEvent
-from landed._internal.errors import ConfigurationError
-from landed._internal.task_errors import PayloadMismatchError
-from landed.db.tables import contracts, effects
-from landed.effects.contracts import Contract, Tombstone
+from landed import Api, ConfigurationError, Landed, PayloadMismatchError, ReceivedEvent
+from landed.effects import Contract, Lookup, Tombstone
 from landed.effects.registry import effects_of
 from landed.outbox.sinks import LogSink
-from tests.both_databases.conftest import APP_NAME, AppDb
-from tests.both_databases.declarations import ACME, Charge, shop
+from tests.both_databases.conftest import APP_NAME, AppDb, on_sqlite
+from tests.both_databases.declarations import Shop
 from tests.both_databases.delivering import TYPE, cloudevents, ignore, prepare
+from tests.both_databases.internals import contracts, effects
 from tests.both_databases.sample_app import SampleApp
 
 DATABASES = ["postgres"]
-pytestmark = pytest.mark.usefixtures("digest_key")
-
-CHARGE = Charge("i1", 1200)
-ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 
 
 def create_app(url: str, name: str = APP_NAME) -> Landed:
@@ -50,12 +44,12 @@ async def collect(api, key: str):
     await api.post("/charges")
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize(
     ("contract", "needs"),
     [
-        (ACME, "look-?up"),
-        (replace(ACME, lookup=None, fence=None, tombstone=Tombstone()), "seal|tombstone"),
+        (Contract(lookup=Lookup()), "look-?up"),
+        (Contract(tombstone=Tombstone()), "seal|tombstone"),
     ],
 )
 async def test_startup_fails_if_an_effect_lacks_a_function_that_its_api_contract_requires(
@@ -67,7 +61,7 @@ async def test_startup_fails_if_an_effect_lacks_a_function_that_its_api_contract
         await landed.start()
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_registering_a_source_effect_outbox_or_handler_name_twice_is_rejected(app_db: AppDb):
     landed = create_app(app_db.url)
     create_app(app_db.url)  # another application may use the same names
@@ -86,13 +80,13 @@ async def test_registering_a_source_effect_outbox_or_handler_name_twice_is_rejec
         await landed.start()
 
 
-@ON_SQLITE
+@on_sqlite
 async def test_registration_after_startup_is_rejected(app_db: AppDb):
-    with shop(app_db) as made:
+    async with Shop(app_db) as made:
         await made.landed.start()  # a second start does nothing
         for late in (
             lambda: made.landed.webhooks(cloudevents(name="other")),
-            lambda: made.source.on(TYPE)(ignore),
+            lambda: made.stripe.on(TYPE)(ignore),
             lambda: made.landed.effect(name="other", key="{key}")(collect),
             lambda: made.landed.outbox("other", LogSink()),
             lambda: made.landed.on_incident(print),
@@ -109,7 +103,7 @@ async def test_startup_fails_on_a_database_that_belongs_to_another_application_n
 
 async def test_api_contracts_are_stored_at_startup_and_old_versions_can_be_loaded(app_db: AppDb):
     known = []
-    for contract in (replace(ACME, lookup=None), None):
+    for contract in (Contract(retry_window_s=3600.0), None):
         landed = create_app(app_db.url)
         api = Api("acme", "https://acme.example", contract=contract)
         landed.effect(api, key="{key}")(collect)
@@ -145,6 +139,12 @@ async def test_the_payload_hashing_key_is_read_from_an_environment_variable_or_a
         await create_app(url).start()
 
 
+@dataclass
+class Charge:
+    invoice: str
+    cents: int
+
+
 class ChargeDict(TypedDict):
     invoice: str
     cents: int
@@ -163,7 +163,7 @@ class ChargeModel(pydantic.BaseModel):
 MODELS = pytest.mark.parametrize("model", [Charge, ChargeDict, ChargeStruct, ChargeModel])
 
 
-@ON_SQLITE
+@on_sqlite
 @MODELS
 def test_an_effect_argument_is_stored_as_the_same_json_for_every_model_library(
     app_db: AppDb, model: Any
@@ -181,23 +181,23 @@ def test_an_effect_argument_is_stored_as_the_same_json_for_every_model_library(
     assert stored == b'{"charge":{"cents":1200,"invoice":"i1"},"key":"one"}'
 
 
-def test_enqueuing_an_effect_with_an_invalid_key_or_argument_raises_and_stores_nothing(
-    app_db: AppDb,
+async def test_enqueuing_an_effect_with_an_invalid_key_or_argument_raises_and_stores_nothing(
+    app_db,
 ):
-    with shop(app_db) as made, made.sessions.begin() as db:
-        made.collect.later(db, "known", CHARGE)
-        with pytest.raises(PayloadMismatchError):
-            made.collect.later(db, "known", Charge("i1", 1300))
-        for cents in (float("nan"), object()):
-            with pytest.raises(TypeError):
-                made.collect.later(db, "one", Charge("i1", cents))
-        for key in ("", "k" * 5000):
-            with pytest.raises((ConfigurationError, TypeError), match="key"):
-                made.collect.later(db, key, CHARGE)
-        assert db.scalars(select(effects.c.effect_key)).all() == ["known"]
+    async with Shop(app_db) as shop:
+        with shop.sessions.begin() as db:
+            shop.collect.later(db, "known")
+            with pytest.raises(PayloadMismatchError):
+                shop.collect.later(db, "known", 1300)
+            for cents in (float("nan"), object()):
+                with pytest.raises(TypeError):
+                    shop.collect.later(db, "one", cents)
+            for key in ("", "k" * 5000):
+                with pytest.raises((ConfigurationError, TypeError), match="key"):
+                    shop.collect.later(db, key)
+            assert db.scalars(select(effects.c.effect_key)).all() == ["known"]
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize("by", ["webhook", "session"])
 async def test_committing_new_work_wakes_an_idle_worker_in_the_same_process(app_db: AppDb, by: str):
     """The worker is idle and polls once an hour, so only the commit can wake it."""

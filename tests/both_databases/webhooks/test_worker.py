@@ -15,10 +15,9 @@ import pytest
 from msgspec import structs
 from sqlalchemy import func, select
 
-from landed._internal.errors import ConfigurationError
+from landed import ConfigurationError
 from landed._internal.instrumentation import ignore_event
 from landed.db.database import Database
-from landed.db.tables import effects as effect_rows
 from landed.effects.delays import delays_of
 from landed.effects.hosts import HostLimiter
 from landed.effects.models import EffectState
@@ -32,17 +31,14 @@ from landed.worker.loops import (
 )
 from landed.worker.registry import Registry
 from tests.both_databases import worker_lives, workers
+from tests.both_databases.conftest import on_postgres, on_sqlite
 from tests.both_databases.fake_api import fake_apis
+from tests.both_databases.internals import effects as effect_rows
+from tests.both_databases.sample_app import until
 from tests.support import forked
 from tests.support.lines import next_line
 
 DATABASES = ["postgres"]
-
-
-async def until(condition, within_s: float = 60.0) -> None:
-    async with asyncio.timeout(within_s):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 async def test_a_coroutine_shielded_from_cancellation_finishes_before_cancelled_error_is_raised():
@@ -244,7 +240,7 @@ def landed(*arguments: str, folder: Path, url: str, app: str = APP) -> subproces
     )
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_the_worker_runs_until_sigterm_and_exits_with_0(app_db, tmp_path):
     worker = landed("worker", "shop_app:landed", folder=tmp_path, url=app_db.url, app=APP + ENQUEUE)
     try:
@@ -258,7 +254,7 @@ def test_the_worker_runs_until_sigterm_and_exits_with_0(app_db, tmp_path):
         worker.communicate(timeout=120)
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_the_worker_command_with_once_processes_due_work_and_prints_the_count(app_db, tmp_path):
     command = ["worker", "shop_app:landed", "--once", "--json", "--queues", "effect"]
     worker = landed(*command, folder=tmp_path, url=app_db.url, app=APP + ENQUEUE)
@@ -266,7 +262,7 @@ def test_the_worker_command_with_once_processes_due_work_and_prints_the_count(ap
     assert (worker.returncode, out) == (0, 'collected k1\n{"succeeded": 1, "failed": 0}\n')
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 def test_the_worker_command_with_once_counts_failed_attempts_as_failed(app_db, tmp_path):
     job = """
 @landed.job(retries=1, backoff=0)
@@ -281,7 +277,7 @@ with Session(engine) as db, db.begin():
     assert worker.communicate(timeout=120)[0] == "landed worker: 0 succeeded, 2 failed\n"
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 def test_the_concurrency_flag_sets_how_many_jobs_a_worker_runs_at_once(app_db, tmp_path):
     """The jobs finish only if twelve run at once; the default is eight."""
     jobs = """
@@ -324,7 +320,7 @@ async def test_a_worker_executes_every_effect_once_despite_lost_responses_and_ap
                 on_event=acme.worker_context.on_event,
             )
             running = asyncio.ensure_future(worker.run())
-            await until(lambda: _settled(app_db) == len(ids), within_s=60)
+            await until(lambda: _settled(app_db) == len(ids))
             worker.stop()
             await running
             assert {acme.see(effect_id).state for effect_id in ids} == {EffectState.CONFIRMED}

@@ -10,15 +10,15 @@ from collections import deque
 import httpx
 import pytest
 
-from landed import Api
+from landed import Api, ApiClient
 from landed._internal import fences
-from landed._internal.clock import SystemClock
 from landed._internal.fences import FenceText
-from landed.effects.client import ApiClient, Recorder
+from landed.effects.client import Recorder
 from landed.effects.models import Ambiguous, NotSent, Success
 from landed.effects.transport import SendDeadline, is_public, pin_public_address
 from tests.both_databases import worker_lives
 from tests.both_databases.fake_api import fake_apis
+from tests.both_databases.internals import SystemClock
 
 
 async def send(url, *, api=None, timeout_s=5.0, body=b'{"id": "i1", "key": "k1"}', headers=None):
@@ -77,7 +77,6 @@ async def test_an_http_error_outside_the_not_sent_allowlist_is_an_unknown_outcom
     assert isinstance(await send_failing(error), Ambiguous)
 
 
-@pytest.mark.real_loop
 async def test_a_tls_failure_before_the_request_counts_as_not_sent():
     with fake_apis() as far:
         response = await send(far.url.replace("http:", "https:"))
@@ -85,7 +84,6 @@ async def test_a_tls_failure_before_the_request_counts_as_not_sent():
         assert far.requests == []
 
 
-@pytest.mark.real_loop
 @pytest.mark.parametrize("fault", ["drop", "half", "wait"])
 async def test_an_http_failure_after_connecting_is_an_unknown_outcome_and_is_not_resent(fault):
     with fake_apis(fault=fault) as far:
@@ -94,7 +92,6 @@ async def test_an_http_failure_after_connecting_is_an_unknown_outcome_and_is_not
         assert len(far.requests) == 1
 
 
-@pytest.mark.real_loop
 async def test_a_request_on_a_broken_keepalive_connection_is_not_resent():
     body = b'{"key": "k1", "pad": "%b"}' % (b"x" * 2_198)
     assert len(body) == 2_222
@@ -106,14 +103,12 @@ async def test_a_request_on_a_broken_keepalive_connection_is_not_resent():
         assert [len(sent) for _, _, sent in far.requests] == [2_222, 2_222]
 
 
-@pytest.mark.real_loop
 async def test_a_redirect_is_not_followed():
     with fake_apis(faults=deque(["status:307"])) as far:
         assert isinstance(await send(far.url + "/effects"), Ambiguous)
         assert len(far.requests) == 1
 
 
-@pytest.mark.real_loop
 async def test_custom_headers_cannot_override_an_effects_idempotency_key_header():
     with fake_apis() as far:
         await send(far.url + "/effects", headers={"Idempotency-Key": "other", "X-Auth": "s"})
@@ -137,7 +132,6 @@ def test_the_ssrf_check_classifies_external_addresses_as_public():
     assert is_public("2606:2800:220:1:248:1893:25c8:1946")
 
 
-@pytest.mark.real_loop
 async def test_a_public_only_api_sends_no_request_to_an_internal_address():
     with fake_apis() as far:
         for url in (far.url, f"http://localhost:{far.port}/", "file:///etc/passwd", "http://"):
@@ -145,7 +139,6 @@ async def test_a_public_only_api_sends_no_request_to_an_internal_address():
         assert far.requests == []
 
 
-@pytest.mark.real_loop
 async def test_a_request_is_pinned_to_the_ip_address_that_passed_the_ssrf_check():
     pinned = pin_public_address(httpx.Request("POST", "http://93.184.216.34:8080/hook?a=1"))
     assert pinned.url == "http://93.184.216.34:8080/hook?a=1"

@@ -8,15 +8,10 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, ReceivedEvent
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.sample_app import SampleApp, note
 
-pytestmark = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
-
-
-@pytest.fixture(autouse=True)
-def _key(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("LANDED_DIGEST_KEY", DIGEST_KEY.decode())
+pytestmark = on_sqlite
 
 
 def logged(function: Any) -> Any:

@@ -14,11 +14,11 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Batch, Landed
-from tests.both_databases.worker.test_dispatcher import until
+from tests.both_databases.sample_app import until
 from tests.support import forked
 from tests.support.async_drivers import async_url
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
+pytestmark = pytest.mark.slow
 TASKS, KILLS = 5000, 9
 POISON = range(250, TASKS, 500)
 

@@ -19,14 +19,12 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Batch, ConfigurationError, ReceivedEvent, Result
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.sample_app import SampleApp, note
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.sample_app import SampleApp, note, until
 from tests.both_databases.webhooks.test_own_transaction import EACH_WAY, ON_POSTGRES, failures
-from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
+from tests.both_databases.worker.test_dispatcher import App
 from tests.both_databases.worker.test_turns import Shop as TenantShop
 from tests.both_databases.worker.test_turns import tenant
-
-pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("digest_key")]
 
 
 @dataclass
@@ -195,7 +193,7 @@ async def test_tenants_with_few_tasks_share_one_turn(app_db):
     assert {*shop.ran[:30]} == {"big", *"cdefghij"}
 
 
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_call_that_is_not_awaited_keeps_its_cause(app_db):
     app, causes = Shop(app_db, "postgresql+asyncpg"), {}
     out = app.landed.outbox("out", "https://out.example", secret="whsec_" + "a" * 32)
@@ -358,7 +356,7 @@ def own(items: Batch[int]) -> None: ...
 def send(api: Any, order: int) -> None: ...
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize(
     ("register", "message"),
     [

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 import re
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from types import SimpleNamespace
@@ -23,13 +23,11 @@ from landed.providers import Stripe
 from landed.worker import queue
 from landed.worker.queue import ClaimRequest, QueueEntry
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb
+from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.sample_app import until
 from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
 from tests.support.async_drivers import async_url
 from tests.support.counting_proxy import CountingProxy
-
-pytestmark = pytest.mark.usefixtures("digest_key")
-on_postgres = pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
 
 NEVER_S = 3600.0
 """A poll interval with which only a wake-up can start a task."""
@@ -38,12 +36,6 @@ DOCUMENTED = (Path(__file__).parents[3] / "docs/development/statements.md").read
 
 def documented(path: str) -> int:
     return int(re.search(rf"^\| {path} \| (\d+) \|", DOCUMENTED, re.MULTILINE)[1])
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(60):
-        while not condition():
-            await asyncio.sleep(0.005)
 
 
 class App:

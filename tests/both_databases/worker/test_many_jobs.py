@@ -14,13 +14,11 @@ from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import ConfigurationError
-from landed._internal.task_errors import PayloadMismatchError
+from landed import ConfigurationError, PayloadMismatchError
 from landed.worker import jobs
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
-
-pytestmark = pytest.mark.usefixtures("digest_key")
+from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.sample_app import until
+from tests.both_databases.worker.test_dispatcher import App
 
 HOUR = timedelta(hours=1)
 

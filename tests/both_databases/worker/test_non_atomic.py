@@ -12,13 +12,10 @@ import pytest
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import ConfigurationError, Result
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.sample_app import SampleApp, note
+from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.sample_app import SampleApp, note, until
 from tests.both_databases.webhooks.test_own_transaction import EACH_WAY, failures
-from tests.both_databases.worker.test_dispatcher import until
 
-pytestmark = pytest.mark.usefixtures("digest_key")
-ON_SQLITE = pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
 HOUR = timedelta(hours=1)
 
 
@@ -152,7 +149,7 @@ def without_session(argument: Any) -> None: ...
 def with_session(db: Session, argument: Any) -> None: ...
 
 
-@ON_SQLITE
+@on_sqlite
 @pytest.mark.parametrize("kind", ["job", "handler", "done"])
 @pytest.mark.parametrize(
     ("function", "options", "message"),

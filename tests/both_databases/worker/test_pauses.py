@@ -13,13 +13,11 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import Api, ConfigurationError, Operator, ReceivedEvent, Result
-from landed.db.tables import audit_log
 from landed.outbox import Delivered
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.sample_app import SampleApp
-from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
-
-pytestmark = pytest.mark.usefixtures("digest_key")
+from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.internals import audit_log
+from tests.both_databases.sample_app import SampleApp, until
+from tests.both_databases.worker.test_dispatcher import App
 
 
 async def request(app: App | SampleApp, path: str, **body: str) -> httpx.Response:
@@ -113,7 +111,7 @@ async def test_pausing_an_api_is_audited_and_listed_and_effect_deadlines_still_a
     ]
 
 
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize(("catch_up", "hours"), [(False, [3]), (True, [1, 2, 3])])
 async def test_cron_runs_due_while_a_job_is_paused_follow_its_catch_up_option_when_it_resumes(
     app_db: AppDb, catch_up, hours

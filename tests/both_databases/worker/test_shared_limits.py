@@ -17,8 +17,9 @@ from landed import Api
 from landed.outbox import Delivered
 from landed.worker import limits, queue
 from landed.worker.dispatcher import LEASE_S
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.worker.test_dispatcher import App, on_postgres, until
+from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.sample_app import until
+from tests.both_databases.worker.test_dispatcher import App
 from tests.simulation.shop import run, scenario
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.deployment import Deployment
@@ -98,8 +99,7 @@ def test_under_a_rate_limit_one_functions_backlog_does_not_delay_another(workers
     assert "e2" in [fact.work.function for fact in sent]
 
 
-@pytest.mark.usefixtures("digest_key")
-@pytest.mark.parametrize("app_db", ["postgres"], indirect=True)
+@on_postgres
 async def test_a_call_leaves_the_line_at_once_if_its_permit_would_come_after_the_deadline(app_db):
     app = App(app_db.url)
     async with app.started():
@@ -175,7 +175,6 @@ def test_a_worker_that_loses_its_lease_after_taking_a_concurrency_slot_sends_no_
 
 
 @on_postgres
-@pytest.mark.usefixtures("digest_key")
 async def test_competing_workers_never_exceed_a_concurrency_limit(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ):

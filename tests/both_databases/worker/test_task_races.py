@@ -14,18 +14,15 @@ import pytest
 from sqlalchemy import Connection, create_engine, text
 from sqlalchemy.orm import Session
 
-from landed import Landed
-from landed._internal.task_errors import PayloadMismatchError, RetryTransactionError
+from landed import Landed, PayloadMismatchError
 from landed.worker import queue
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.worker.test_dispatcher import scalar, until
+from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.internals import RetryTransactionError
+from tests.both_databases.sample_app import until
+from tests.both_databases.worker.test_dispatcher import scalar
 
-pytestmark = [
-    pytest.mark.usefixtures("digest_key"),
-    pytest.mark.real_loop,
-    pytest.mark.parametrize("app_db", ["postgres"], indirect=True),
-]
+pytestmark = on_postgres
 _LEASE_END = "SELECT lease_until FROM landed.landed_tasks WHERE kind = 'job'"
 _WAITING = """SELECT count(*) FROM pg_stat_activity
     WHERE datname = current_database() AND wait_event_type = 'Lock'"""

@@ -13,12 +13,11 @@ from sqlalchemy import create_engine, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Tenants
-from landed.db.tables import tasks
 from landed.worker import turns
-from tests.both_databases.conftest import AppDb
-from tests.both_databases.worker.test_dispatcher import _ROWS_READ, on_postgres, scalar, until
-
-pytestmark = pytest.mark.usefixtures("digest_key")
+from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.internals import tasks
+from tests.both_databases.sample_app import until
+from tests.both_databases.worker.test_dispatcher import _ROWS_READ, scalar
 
 tenant: ContextVar[str] = ContextVar("tenant")
 

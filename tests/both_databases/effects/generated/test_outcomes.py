@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.both_databases.conftest import DIGEST_KEY, AppDb
+from tests.both_databases.conftest import DIGEST_KEY, AppDb, on_sqlite
 from tests.both_databases.effects.generated import grammar
 from tests.both_databases.effects.generated.grammar import (
     KILLS,
@@ -202,7 +202,7 @@ async def test_outcomes_of_randomly_generated_effects_agree_with_what_the_faulty
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("app_db", ["sqlite"], indirect=True)
+@on_sqlite
 @pytest.mark.parametrize("mutation", MUTATIONS)
 async def test_the_random_effect_test_detects_a_bug_injected_into_the_code_that_classifies_outcomes(
     app_db: AppDb, mutation: str, tmp_path: Path

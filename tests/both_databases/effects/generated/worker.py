@@ -24,12 +24,12 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import Api, Landed, Operator
-from landed.db.tables import effects as rows
 from landed.effects import attempts as ending
 from landed.effects import executor
 from landed.providers import Smtp, Stripe
 from landed.worker.context import WorkerSettings
 from tests.both_databases.effects.generated.mutations import apply_mutation
+from tests.both_databases.internals import effects as rows
 
 ENDED = ("confirmed", "rejected", "cancelled")
 STALLED_ROUNDS = 150
