@@ -119,7 +119,6 @@ SLOW = (
     "tests/both_databases/webhooks/test_receiving_crashes.py",
     "tests/both_databases/webhooks/test_receiving_fuzz.py",
     "tests/both_databases/webhooks/test_resolutions.py::test_work_in_any_stuck_state_is_listed_as_an_incident_with_actions_that_resolve_it",
-    "tests/both_databases/webhooks/test_worker_crashes.py",
     "tests/both_databases/worker/test_shared_limits.py",
     "tests/both_databases/worker/test_turns.py",
     "tests/brokers/",

@@ -14,7 +14,6 @@ from typing import Any
 from unittest.mock import patch
 
 import httpx
-import pydantic
 from sqlalchemy import create_engine, func, select
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
@@ -169,22 +168,6 @@ async def door(
     finally:
         await intake.close()
         await landed.close()
-
-
-def checking(check: Callable[[Any], object]) -> Callable[..., None]:
-    """Return a handler whose model calls ``check`` with the event's data while it is validated."""
-
-    class Checked(pydantic.BaseModel):
-        @pydantic.model_validator(mode="before")
-        @classmethod
-        def _check(cls, data: Any) -> Any:
-            check(data)
-            return {}
-
-    def handler(event, db): ...
-
-    handler.__annotations__ = {"event": ReceivedEvent[Checked], "db": Session}
-    return handler
 
 
 def ignore(event: ReceivedEvent, db: Session) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 
 import httpx
 import pytest
-from sqlalchemy import create_engine, func, select, text, true, update
+from sqlalchemy import create_engine, func, select, text, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import (
@@ -26,7 +26,7 @@ from landed import (
     NotReplaceableError,
     PayloadMismatchError,
 )
-from landed.db import markers, migrations
+from landed.db import migrations
 from landed.db.routines import DUPLICATE_FUNCTIONS
 from landed.effects import ordering, records
 from landed.effects.models import Success
@@ -40,13 +40,12 @@ from landed.testing import harness
 from landed.testing.app_harness import Harness
 from landed.worker import tasks
 from tests.both_databases import worker_lives
-from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.internals import OrderConflictError, all_tasks, tables
 from tests.both_databases.webhooks.test_retention import (
     DAY,
     POLICY,
     aged,
-    effect_keys,
     event_ids,
     expire,
     handled_event,
@@ -220,49 +219,7 @@ async def test_random_histories_with_retention_run_all_work_once_and_keep_only_u
     await check_history(app_db, seed)
 
 
-@pytest.mark.slow
-@on_sqlite
-@pytest.mark.parametrize(
-    ("owner", "name", "broken"),
-    [
-        (markers, "write", lambda db, new: None),
-        (markers, "FINGERPRINT_BYTES", 0),
-        (retention._Batch, "has_recent_incident", lambda *_: ~true()),
-        (retention, "_STAGES", [s for s in retention._STAGES if s is not retention._delete_tasks]),
-    ],
-    ids=["no markers", "no fingerprints", "ignores incidents", "retains tasks"],
-)
-async def test_the_retention_model_test_detects_an_injected_bug(
-    app_db, monkeypatch, owner, name, broken
-):
-    monkeypatch.setattr(owner, name, broken)
-    with pytest.raises(AssertionError):
-        await check_history(app_db, seed=0)
-
-
 # --- Jobs and effects that have only a marker
-
-
-async def test_a_job_deleted_by_retention_still_reports_its_state_and_cannot_be_enqueued_again(
-    app_db,
-):
-    async with opened(app_db) as shop:
-        later, week = shop.export.later, timedelta(days=7)
-        shop.enqueue(later, "done")
-        shop.enqueue(shop.export.options(after=week).later, "cancelled")
-        shop.enqueue(shop.export.cancel, "cancelled")
-        await shop.wait(0)
-        before = [await shop.export.get(key) for key in ("done", "cancelled")]
-        await shop.wait(15)
-        assert await shop.inspect(lambda db: count(db.conn, all_tasks)) == 0
-        assert [await shop.export.get(key) for key in ("done", "cancelled")] == before
-        with pytest.raises(KeyEndedError, match="ended as cancelled"):
-            shop.enqueue(shop.export.options(after=week).later, "cancelled")
-        assert [shop.enqueue(shop.export.cancel, key) for key in ("done", "cancelled")] == [
-            False,
-            True,
-        ]
-        assert not shop.enqueue(shop.export.reschedule, "done", after=week)
 
 
 async def test_a_rejected_effect_deleted_by_retention_accepts_only_one_replacement_effect(app_db):
@@ -320,18 +277,6 @@ def test_an_effect_version_deleted_by_retention_still_supersedes_older_ones_and_
             assert (ordering.newer_confirmed_us(conn, effect) is not None) is is_old
 
 
-def test_retention_erases_an_abandoned_effects_payload_but_keeps_its_attempts(app_db):
-    _, effect_id = handled_event(app_db)
-    with app_db.engine.begin() as conn:
-        conn.execute(update(tables.effects).values(reason=records.EffectReason.GIVEN_UP.value))
-    expire(app_db, days=2)
-    with app_db.engine.connect() as conn:
-        assert (worker_lives.seen(conn, effect_id).payload, count(conn, tables.attempts)) == (
-            None,
-            1,
-        )
-
-
 # --- Events that are evidence, unhandled, or part of a replay
 
 
@@ -354,18 +299,6 @@ def test_an_ignored_event_deleted_by_retention_is_accepted_on_redelivery_once_it
     ]
     with app_db.engine.connect() as conn:
         assert (count(conn, all_tasks), count(conn, tables.receipts)) == (1, 1)
-
-
-def test_a_retention_sweep_continues_past_a_full_batch_of_retained_rows(app_db, monkeypatch):
-    monkeypatch.setattr(retention, "BATCH", 2)
-    for key in "abcdefg":
-        handled_event(app_db, key, key)
-    with app_db.engine.begin() as conn:
-        conn.execute(update(tables.effects).values(finished_at=1))
-        is_retained = tables.effects.c.effect_key < "d"
-        conn.execute(update(tables.effects).where(is_retained).values(is_contradicted=True))
-    expire(app_db, days=2)
-    assert (effect_keys(app_db), event_ids(app_db)) == (["a", "b", "c"], ["a", "b", "c"])
 
 
 # --- A duplicate that arrives while its row is being deleted

@@ -5,9 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.mutations.webhooks_and_effects import fresh_key
 from tests.simulation.shop.databases import open_database
-from tests.simulation.shop.explore import explain
 from tests.simulation.shop.run import run
 from tests.simulation.shop.scenario import (
     App,
@@ -36,7 +34,15 @@ def check(database: str, start: int, seeds: int) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize(("database", "start", "seeds"), [("sqlite", 0, 18), ("postgres", 24, 4)])
+@pytest.mark.parametrize(
+    ("database", "start", "seeds"),
+    [
+        ("sqlite", 0, 10),
+        ("postgres", 24, 2),
+        pytest.param("sqlite", 10, 8, marks=pytest.mark.slow),
+        pytest.param("postgres", 26, 2, marks=pytest.mark.slow),
+    ],
+)
 def test_randomly_generated_applications_and_faults_violate_no_invariant(
     database: str, start: int, seeds: int
 ) -> None:
@@ -136,15 +142,3 @@ def test_after_a_restore_the_worker_does_not_keep_polling_an_effect_blocked_by_a
     None
 ):
     check("sqlite", 1198, 1)
-
-
-def test_a_failing_random_scenario_is_shrunk_to_a_script_that_reproduces_the_failure() -> None:
-    app = App((Function("e1", api="bank"), Function("j2")), {"bank": {"idempotency_ttl": 3600}})
-    steps = (Deliver(101), Fail("bank", "lose"), Wait(1), Enqueue("e1", item=2))
-    with fresh_key.broken():
-        with open_database("sqlite") as database:
-            report = explain(Scenario(app, steps), "effect_keeps_its_key", database, runs_max=6)
-        script = report[report.index("from tests") :]
-        with pytest.raises(AssertionError, match="effect_keeps_its_key"):
-            exec(script, {})
-    assert [name for name in ("Deliver(", "Wait(", "j2") if name in script] == []

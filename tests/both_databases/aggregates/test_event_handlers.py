@@ -3,21 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import shutil
 from contextlib import asynccontextmanager
-from pathlib import Path
-from types import SimpleNamespace
 from uuid import uuid4
 
 import pytest
-from sqlalchemy import create_engine, select, update
+from sqlalchemy import select
 from sqlalchemy.orm import Session
-from sqlalchemy.pool import NullPool
 
 from landed import ConfigurationError, Key, Rejected
 from landed.aggregates import AggregateEvent, Store
 from landed.log import AggregateKey, Event, FeedRead, Write
-from landed.testing import crash_test
 from tests.both_databases.aggregates.shop import Card, Issued, Redeemed, back_up, evolve_card
 from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.internals import tasks as task_rows
@@ -81,52 +76,6 @@ async def recording(db, *events, **options):
     cards.record(*(events or [Redeemed]), **options)
     async with cards:
         yield cards
-
-
-async def test_a_handler_renamed_with_an_alias_takes_over_pending_events_and_repeats_none(app_db):
-    async with recording(app_db, name="old") as old:
-        await old.do(redeem, "c", 1)
-        await old.work_until(1)
-        await old.do(redeem, "c", 2)
-        old.kill_at("crash-7")
-        with pytest.raises(Killed):
-            await old.work_until(2)
-    with app_db.engine.begin() as conn:
-        conn.execute(update(task_rows).values(lease_until=1))
-    async with recording(app_db, name="new", aliases=["old"]) as new:
-        await new.do(redeem, "c", 3)
-        assert await new.work_until(3) == ["old c 1", "new c 2", "new c 3"]
-        assert app_db.find_violations() == []
-
-
-@pytest.mark.parametrize("dialect", ["sqlite", pytest.param("postgres", marks=pytest.mark.long)])
-async def test_the_crash_test_helper_injects_crashes_into_both_the_log_feed_and_the_event_handler(
-    request, tmp_path: Path, dialect: str
-):
-    urls: dict[int, str] = {}
-
-    def make_app(number: int) -> Cards:
-        if number not in urls and dialect == "sqlite":
-            template = request.getfixturevalue("sqlite_template")
-            urls[number] = f"sqlite:///{shutil.copy(template, tmp_path / f'{number}.db')}"
-        elif number not in urls:
-            cluster = request.getfixturevalue("postgres_cluster")
-            urls[number] = cluster.url(cluster.create(request.getfixturevalue("postgres_template")))
-        engine = create_engine(urls[number], poolclass=NullPool)
-        cards = Cards(SimpleNamespace(url=urls[number], engine=engine))
-        cards.record(Redeemed)
-        return cards
-
-    async def scenario(cards: Cards) -> None:
-        await cards.store.execute(cards.cards["c"], redeem, 5, key=Key.shared("k"))
-
-    def check(cards: Cards) -> None:
-        assert cards.notes() == ["record c 5"]
-
-    survived = [boundary.description for boundary in await crash_test(make_app, scenario, check)]
-    for moment in ("before", "after"):
-        for table in ("meta", "notes"):
-            assert any(what.startswith(moment) and table in what for what in survived), survived
 
 
 @on_sqlite

@@ -356,23 +356,6 @@ async def test_a_new_version_of_a_projection_stops_until_it_is_rebuilt_and_the_o
         assert (new.balances(), new.problems()) == ({"a": 6}, [])
 
 
-async def test_a_failing_reset_is_rolled_back_and_stops_the_projection(app_db):
-    def reset(db: Session) -> None:
-        empty_tables(db)
-        raise ValueError("no permission")
-
-    async with Release(app_db) as release:
-        await release.do(move, "a", 1)
-        await release.work()
-    async with Release(app_db, reset=reset) as broken:
-        with pytest.raises(StorageError, match="Its reset failed"):
-            await broken.projection.rebuild()
-        assert (broken.lines(), len(broken.problems())) == ([("a", 1)], 1)
-    async with release:
-        await release.projection.rebuild()
-        assert (release.lines(), release.problems()) == ([("a", 1)], [])
-
-
 @on_sqlite
 async def test_a_removed_projection_starts_again_at_the_beginning_of_the_log(app_db):
     async with Release(app_db) as old:

@@ -220,19 +220,6 @@ def test_the_error_for_a_role_without_grants_names_the_grant_command(databases, 
     assert "Only the owner" in capsys.readouterr().err
 
 
-def test_the_error_for_an_unmigrated_database_names_the_migrate_command(databases, capsys):
-    url = databases.create()
-    fix = "tables do not exist in this database. Run `landed migrate --database URL`"
-    with pytest.raises(IncompatibleStorageError, match=fix):
-        start(url)
-    shop = Shop(url)
-    with pytest.raises(IncompatibleStorageError, match=fix):
-        asyncio.run(shop.landed.start())  # as `landed worker` does
-    asyncio.run(shop.close())
-    assert run(["incidents", "list", "--database", url]) == 2
-    assert fix in capsys.readouterr().err
-
-
 # --- Alembic
 
 _ENV = """

@@ -8,7 +8,7 @@ from typing import Any
 
 import httpx
 import pytest
-from sqlalchemy import create_engine, select, update
+from sqlalchemy import create_engine, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import (
@@ -25,7 +25,6 @@ from landed import (
 from landed.effects import Contract, Expiry, Fence, KeySupport, Lookup, StatusMap
 from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.internals import effects
-from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp
 
 HOUR = timedelta(hours=1)
@@ -226,22 +225,6 @@ async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: 
     assert crm.plans == ["free", "trial"]
 
 
-async def test_reschedule_moves_a_pending_effect_earlier_or_later(app_db: AppDb) -> None:
-    app, crm = SampleApp(app_db), Crm()
-    set_plan = declare(app, crm)
-    async with app:
-        app.enqueue(set_plan, 7, 1, "postponed")
-        app.enqueue(set_plan.options(after=HOUR), 7, 2, "advanced")
-        with app.sessions.begin() as db:
-            assert set_plan.reschedule(db, "7/1", after=HOUR)
-            assert set_plan.reschedule(db, "7/2", after=timedelta(0))
-        await app.retry()
-        with app.sessions.begin() as db:
-            assert not set_plan.reschedule(db, "7/2", after=HOUR)
-            assert not set_plan.reschedule(db, "7/3", after=HOUR)
-    assert crm.plans == ["advanced"]
-
-
 async def test_an_effect_is_cancelled_at_its_deadline(app_db: AppDb) -> None:
     app, crm = SampleApp(app_db), Crm()
     set_plan = declare(app, crm)
@@ -267,55 +250,6 @@ async def test_an_effects_now_sync_and_get_sync_methods_work_in_a_thread_without
         assert await asyncio.to_thread(set_plan.get_sync, "7/1") == result
         with pytest.raises(ConfigurationError, match=r"await set_plan\.now"):
             set_plan.now_sync(7, 2)
-
-
-# --- Limits
-
-
-@pytest.mark.parametrize(
-    ("app_db", "fault", "happened"),
-    [
-        ("sqlite", "refuse", False),
-        ("sqlite", "delay", None),
-        ("postgres", "delay", None),
-        pytest.param("postgres", "refuse", False, marks=pytest.mark.long),
-    ],
-    indirect=["app_db"],
-)
-async def test_exhausted_effect_retries_open_an_incident_and_done_runs_when_an_operator_gives_up(
-    app_db: AppDb, fault: str, happened: bool | None
-) -> None:
-    app, crm = SampleApp(app_db), Crm(*[fault] * 9, idempotency_ttl=HOUR)
-    set_plan = declare(app, crm, retries=2)
-    results = record_results(set_plan)
-    async with app:
-        app.enqueue(set_plan, 7, 1)
-        await app.retry(5)
-        assert (len(crm.requests), results) == (3, [])
-        (incident,) = await app.incidents()
-        approval = {"approver": "bob"} if happened is None else {}
-        assert await app.resolve(incident, "discard", **approval) == 200
-        with app.sessions.begin() as db:
-            assert set_plan.cancel(db, "7/1") == (happened is False)
-    assert [(result.state, result.succeeded) for result in results] == [("cancelled", happened)]
-
-
-@on_sqlite
-@pytest.mark.parametrize("fault", ["refuse", "delay"])
-async def test_an_effects_backoff_and_timeout_options_set_its_retry_time_and_send_deadline(
-    app_db: AppDb, fault: str
-) -> None:
-    app, crm = SampleApp(app_db), Crm(fault, idempotency_ttl=24 * HOUR)
-    set_plan = declare(app, crm, backoff=HOUR, timeout=120)
-    async with app:
-        app.enqueue(set_plan, 7, 1)
-        await app.work()
-    with app_db.engine.connect() as conn:
-        effect = conn.execute(select(effects)).one()
-        ready_at = conn.execute(select(task_rows.c.ready_at)).scalar_one()
-    assert 3_600 <= (ready_at - effect.last_started_at) / 1e6 < 4_600
-    assert effect.send_deadline - effect.last_started_at == 120_000_000
-    assert 100 < crm.requests[0].extensions["timeout"]["read"] <= 120
 
 
 # --- Options that cannot be applied

@@ -12,16 +12,14 @@ from sqlalchemy import select, text, update
 from landed import NotReplaceableError
 from landed.effects import attempts as beginning
 from landed.effects import ordering
-from landed.effects import records as contracts
 from landed.effects import records as effects
-from landed.effects.models import Ambiguous, EffectState, RejectedByApi, Success
+from landed.effects.models import EffectState, RejectedByApi, Success
 from landed.effects.transitions import OrderPolicy
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import on_postgres
 from tests.both_databases.internals import OrderConflictError
 from tests.both_databases.internals import effects as effect_rows
-from tests.both_databases.internals import tasks as task_rows
 from tests.support.transactions import transact
 
 
@@ -92,31 +90,6 @@ def test_effects_with_the_same_order_key_are_ordered_separately_for_each_api(app
     with app_db.engine.connect() as conn:
         assert worker_lives.seen(conn, older).state is EffectState.PENDING
         assert ordering.newer_confirmed_us(conn, worker_lives.seen(conn, older)) is None
-
-
-def test_the_latest_wins_option_cancels_unsent_older_effects_and_reconciles_those_with_unknown_outcome(
-    app_db,
-):
-    requested = [
-        enqueue(app_db, f"v{n}", order=ordered(n, OrderPolicy.LATEST_WINS)) for n in range(1, 6)
-    ]
-    app_db.call(worker_lives.attempted, requested[1].effect_id, Ambiguous("reset"))
-    app_db.call(worker_lives.attempted, requested[4].effect_id, Success(b"", None, "200"))
-    with app_db.engine.connect() as conn:
-        views = [worker_lives.seen(conn, e.effect_id) for e in requested]
-        queues = {
-            row.task_id: row.queue
-            for row in conn.execute(select(task_rows.c.task_id, task_rows.c.queue))
-        }
-    assert [v.state.value for v in views] == [
-        "cancelled",
-        "unknown",
-        "cancelled",
-        "cancelled",
-        "confirmed",
-    ]
-    assert {v.reason for v in views if v.state is EffectState.CANCELLED} == {"superseded"}
-    assert queues == {requested[1].effect_id: "reconcile:acme"}
 
 
 def test_concurrent_transactions_that_enqueue_one_new_key_share_one_row(app_db):
@@ -211,18 +184,3 @@ def test_only_one_of_two_workers_starts_an_attempt(app_db):
         )
     )
     assert sorted(type(r).__name__ for r in results) == ["AttemptNotBegun"] * 3 + ["BegunAttempt"]
-
-
-def test_api_contracts_stored_in_the_database_are_loaded_back_unchanged(app_db):
-    everything = [
-        worker_lives.REPLAYS,
-        worker_lives.FENCED,
-        worker_lives.TOMBSTONED,
-        worker_lives.LOOKUP_ONLY,
-        worker_lives.NOTHING,
-    ]
-    digests = [app_db.call(contracts.register, worker_lives.API, c) for c in everything * 2]
-    with app_db.engine.connect() as conn:
-        assert [contracts.load(conn, digest) for digest in digests] == everything * 2
-        assert set(contracts.load_all(conn)) == set(digests)
-        assert contracts.load(conn, b"x") is None

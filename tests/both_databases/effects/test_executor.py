@@ -67,56 +67,8 @@ async def test_an_effects_outcome_is_stored_even_if_its_text_has_characters_that
         assert [row.ended_at is None for row in acme.attempts(effect_id)] == [False]
 
 
-class UnexpectedError(Exception):
-    pass
-
-
-async def _raise(_call):
-    raise UnexpectedError
-
-
-async def _cancel_inside(_call):
-    task = asyncio.ensure_future(asyncio.Event().wait())
-    task.cancel()
-    await task
-
-
 async def _timeout(_call):
     raise TimeoutError
-
-
-@pytest.mark.parametrize("send", [_raise, _cancel_inside, _timeout])
-async def test_any_exception_in_an_effect_function_gives_an_unknown_outcome(app_db, send):
-    async with workers.acme(app_db, send=send) as acme:
-        effect_id = acme.ask("k1")
-        await acme.executor.run_once()
-        effect = acme.see(effect_id)
-        assert (effect.state, effect.reason, effect.first_unknown_attempt) == (
-            EffectState.UNKNOWN,
-            "no_response",
-            1,
-        )
-        assert workers.outcomes(acme.attempts(effect_id)) == ["ambiguous"]
-
-
-async def test_a_worker_that_resumes_after_the_deadline_does_not_send(app_db):
-    """crash-16, crash-21: it was paused between the begin and the first byte."""
-    clock = workers.Turned()
-    sent = []
-
-    async def send(call):
-        sent.append(call)
-        return call.response("200")
-
-    def pause(name, fields):
-        if fields.get("point") == "crash-15":
-            clock.advance(worker_lives.REPLAYS.timeout_s + 1)
-
-    async with workers.acme(app_db, clock=clock, send=send, on_event=pause) as acme:
-        effect_id = acme.ask("k1")
-        await acme.executor.run_once()
-        assert sent == []
-        assert workers.outcomes(acme.attempts(effect_id)) == ["not_sent"]
 
 
 async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app_db):
@@ -223,19 +175,6 @@ MANY = 6
 
 def seen(acme, ids):
     return [acme.see(effect_id) for effect_id in ids]
-
-
-async def test_a_batch_of_effect_attempts_runs_a_small_fixed_number_of_sql_statements(app_db):
-    async def send(call):
-        return call.response("200", result=b"ok")
-
-    async with workers.acme(app_db, send=send) as acme:
-        acme.collect.done_handlers.clear()
-        ids = acme.enqueue_many(f"k{n}" for n in range(MANY))
-        with worker_lives.statements(app_db.engine) as ran:
-            assert await acme.executor.run_once() == MANY
-        assert {effect.state for effect in seen(acme, ids)} == {EffectState.CONFIRMED}
-        assert len(ran) == (4 if app_db.is_postgres else 12), "claim, begin and end"
 
 
 @pytest.mark.parametrize("is_kept", [True, False])

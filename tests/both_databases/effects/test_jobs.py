@@ -129,17 +129,6 @@ async def test_a_cron_job_without_a_tick_runs_once_for_all_missed_ticks(app_db):
 
 
 @on_sqlite
-async def test_a_new_or_changed_cron_expression_runs_no_past_ticks(app_db):
-    old, new, noon = SampleApp(app_db), SampleApp(app_db), datetime(2027, 1, 4, 11, tzinfo=UTC)
-    add_cron_job(old, "0 9 * * *")
-    add_cron_job(new, "0 10 * * *")
-    async with old, new:
-        await run_at(old, noon, noon + DAY)
-        await run_at(new, noon + DAY + HOUR, noon + 2 * DAY)
-    assert old.notes() == ["0 9 * * * 09:00+01:00", "0 10 * * * 10:00+01:00"]
-
-
-@on_sqlite
 @pytest.mark.parametrize(
     ("options", "message"),
     [

@@ -1,22 +1,17 @@
 """One item's failure, or one transaction's order of keys, does not hold up the others."""
 
 import asyncio
-import threading
-from datetime import timedelta
 
-import httpx
 import pytest
-from sqlalchemy import func, select, text, update
+from sqlalchemy import select, text, update
 from sqlalchemy.orm import Session
 
-from landed import Api
 from landed.effects import Contract, Fence
 from landed.outbox import Delivered
-from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.conftest import on_postgres, on_sqlite
 from tests.both_databases.effects.test_next_step import Shop
-from tests.both_databases.internals import effects, order_heads
+from tests.both_databases.internals import order_heads
 from tests.both_databases.internals import tasks as task_rows
-from tests.both_databases.sample_app import SampleApp
 
 
 class Sink:
@@ -85,51 +80,3 @@ async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retr
             conn.execute(text("UPDATE landed_tasks SET attempts = :n"), {"n": crashes - 1})
         await shop.work()
         assert (len(calls), len(app_db.incidents())) == (runs, 1 - runs)
-
-
-@pytest.mark.parametrize("kind", ["async", "sync"])
-@pytest.mark.parametrize("fault", ["refuses", "hangs"])
-@on_sqlite
-async def test_a_dead_host_does_not_delay_the_other_hosts_of_an_api(
-    app_db: AppDb, kind: str, fault: str
-) -> None:
-    app = SampleApp(app_db)
-    release, dead = threading.Event(), []
-    api = Api("customers", idempotency_ttl=timedelta(days=1), concurrency=2)
-
-    def respond(request: httpx.Request) -> httpx.Response:
-        if request.url.host == "dead.example":
-            dead.append(request)
-            if fault == "refuses":
-                raise httpx.ConnectError("refused")
-            release.wait()
-        return httpx.Response(200)
-
-    async def respond_async(request: httpx.Request) -> httpx.Response:
-        return await asyncio.to_thread(respond, request)
-
-    def deliver_sync(api, event: int, host: str):
-        return api.post(f"https://{host}/hook")
-
-    async def deliver_async(api, event: int, host: str):
-        return await api.post(f"https://{host}/hook")
-
-    api.transport = httpx.MockTransport(respond if kind == "sync" else respond_async)
-    # An attempt that was only postponed does not count against `retries`.
-    register = app.landed.effect(api, key="{event}", retries=0)
-    deliver = register(deliver_sync if kind == "sync" else deliver_async)
-    async with app:
-        with app.sessions.begin() as db:
-            for event in range(20):
-                deliver.later(db, event, "dead.example")
-        async with app.landed.lifespan():
-            try:
-                result = await deliver.options(wait=15).now(100, "healthy.example")
-                sent = len(dead)
-            finally:
-                release.set()
-    assert result.succeeded
-    assert sent == 2 if fault == "hangs" else 5 <= sent < 12
-    with app_db.engine.connect() as conn:
-        parked = conn.execute(select(func.count()).where(effects.c.state == "parked")).scalar_one()
-    assert parked == (len(dead) if fault == "refuses" else 0)

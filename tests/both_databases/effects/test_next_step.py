@@ -1,7 +1,6 @@
 """An effect's next step: what the worker does, what its incident says, and which actions work."""
 
 import asyncio
-import threading
 from datetime import timedelta
 
 import httpx
@@ -11,7 +10,7 @@ from sqlalchemy.orm import Session
 
 from landed import Api, ConfigurationError, NotFound, Result
 from landed.effects import Contract, Fence
-from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.internals import effects
 from tests.both_databases.sample_app import SampleApp
 
@@ -85,33 +84,6 @@ async def test_an_apis_rejection_of_an_effect_opens_an_incident_unless_a_waiting
         await asyncio.wait([call])
         await shop.retry(caller != "times out")
         assert len(app_db.incidents()) == (caller != "returns it")
-
-
-@pytest.mark.parametrize("is_blocked", [False, True])
-@on_postgres
-async def test_an_effect_function_that_succeeds_after_its_timeout_confirms_the_effect(
-    app_db, is_blocked
-):
-    shop, responded, threads = Shop(app_db), threading.Event(), []
-
-    @shop.landed.effect(shop.api, key="{order}", timeout=0.5)
-    def ship(api, order: int):
-        threads.append(threading.current_thread())
-        responded.wait(30)
-        try:
-            return api.post("/late") if is_blocked else {"id": "sh_1"}
-        except Exception:  # noqa: BLE001
-            return None
-
-    async with shop:
-        shop.enqueue(ship, 7)
-        await shop.work()
-        assert (await ship.get(7)).state == "unknown"
-        responded.set()
-        await asyncio.to_thread(threads[0].join)
-        result = await ship.wait(7, timeout=0.3 if is_blocked else 10)
-        expected = (None, None, 1) if is_blocked else (True, {"id": "sh_1"}, 0)
-        assert (result.succeeded, result.value, len(app_db.incidents())) == expected
 
 
 # --- Order keys

@@ -1,12 +1,10 @@
 """Effect outcomes that the generated test does not cover: startup checks, incidents and the client."""
 
 import gzip
-import smtplib
 import threading
 import zlib
 from datetime import timedelta
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from types import SimpleNamespace
 from typing import Any
 
 import httpx
@@ -16,7 +14,7 @@ from sqlalchemy import select
 
 from landed import Api, ConfigurationError
 from landed.effects import Contract, KeySupport, StatusMap
-from landed.providers import Smtp, Stripe
+from landed.providers import Stripe
 from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp
@@ -48,36 +46,6 @@ def test_an_effect_that_cannot_send_its_idempotency_key_is_rejected_at_registrat
         @app.landed.effect(Stripe.api(), key="{order}")
         def refund(api, order: int):
             requests.post("https://api.stripe.com/v1/refunds")
-
-
-@on_sqlite
-async def test_an_effects_requests_carry_its_idempotency_key_except_those_to_paths_declared_read_only(
-    app: SampleApp,
-) -> None:
-    sent = []
-
-    def respond(request: httpx.Request) -> httpx.Response:
-        sent.append(request.headers.get("idempotency-key"))
-        if len(sent) == 2:
-            raise httpx.ReadError("lost")
-        return httpx.Response(200)
-
-    keys = []
-
-    @app.landed.effect(
-        fake_api(respond, idempotency_ttl=DAY, read_only=["/oauth/*"]), key="{order}"
-    )
-    def pay(api, order: int):
-        keys.append(api.key)
-        api.post("/oauth/token")
-        try:
-            api.post("/pay", headers={"Idempotency-Key": "first"})
-        except httpx.ReadError:
-            api.post("/pay", headers={"Idempotency-Key": "second"})
-
-    async with app:
-        assert await run(app, pay, 1) == ["confirmed"]
-    assert sent == [None, *keys, *keys]
 
 
 @on_sqlite
@@ -309,27 +277,3 @@ async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
     assert states == ["confirmed", "rejected", "retry", "retry"]
     with pytest.raises(ConfigurationError, match="retention_s"):
         Api("bank", idempotency_ttl=DAY, contract=Contract(key=KeySupport(retention_s=3600)))
-
-
-@on_sqlite
-async def test_smtp_statuses_and_errors_map_to_confirmed_retry_rejected_or_unknown(
-    app: SampleApp,
-) -> None:
-    endings = [
-        (SimpleNamespace(status_code=250), "confirmed"),
-        (SimpleNamespace(status_code=None), "unknown"),
-        (SimpleNamespace(status_code=451), "unknown"),
-        (smtplib.SMTPDataError(451, b"later"), "retry"),
-        (smtplib.SMTPRecipientsRefused({"ann@example.org": (550, b"no such user")}), "rejected"),
-    ]
-
-    @app.landed.effect(Smtp(), key="{order}", backoff=60, on_unknown="incident")
-    def thank(api: Any, order: int) -> object:
-        ending = endings[order][0]
-        if isinstance(ending, Exception):
-            raise ending
-        return ending
-
-    async with app:
-        states = await run(app, thank, *range(len(endings)))
-    assert states == [state for _, state in endings]

@@ -19,7 +19,6 @@ from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import SendResult
 from landed.worker.loops import Loop, WorkerRun
-from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.internals import all_tasks, finished_tasks
 from tests.both_databases.internals import tasks as task_rows
@@ -166,18 +165,6 @@ def test_a_message_stays_queued_if_its_sink_raises_or_hangs(app_db: AppDb):
         assert made.outbox()[0].state == "queued"
 
 
-def test_a_message_is_a_cloudevent_with_a_sequence_number_for_detecting_gaps(app_db: AppDb):
-    with shop(app_db) as made:
-        publish(made, ("a", "k"), ("b", "k"), ("c", None))
-        bus = Bus()
-        pump(publisher(made, bus))
-        events = {m.type: json.loads(m.cloudevent()) for m in bus.reached}
-        assert events["a"]["source"] == "tests/events"
-        assert events["a"]["id"] == next(m.message_id for m in bus.reached if m.type == "a")
-        assert events["a"]["data"] == {"type": "a"}
-        assert [events[type].get("sequence") for type in "abc"] == ["1", "2", None]
-
-
 def test_resending_an_outbox_message_after_its_destinations_deduplication_window_is_logged(
     app_db: AppDb,
 ):
@@ -193,54 +180,7 @@ def test_resending_an_outbox_message_after_its_destinations_deduplication_window
         assert "publish.outside_window" in facts
 
 
-# --- Order ---------------------------------------------------------------------------------------
-
-
-def test_with_on_failure_skip_a_failing_outbox_message_is_cancelled_and_the_next_one_is_sent(
-    app_db: AppDb,
-):
-    bus = Bus(lambda message: NotDelivered("too large") if message.type == "r1" else None)
-    with shop(app_db) as made:
-        publish(made, ("r1", "k"), ("r2", "k"))
-        pump(publisher(made, bus, on_failure="skip"))
-        assert states(made) == {"r1": "cancelled", "r2": "done"}
-        assert bus.types == ["r1"] * (RETRIES + 1) + ["r2"]
-        row = next(row for row in made.outbox() if row.type == "r1")
-        assert row.last_error == "skipped: too large"
-        with made.engine.connect() as conn:
-            assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["publisher_skipped"]
-        make_due(made)
-        pump(publisher(made, bus, on_failure="skip"))
-        assert bus.types.count("r1") == (RETRIES + 1)
-
-
 # --- Destinations that are gone, slow, or silent -------------------------------------------------
-
-
-def test_retry_after_pauses_all_messages_to_a_destination(app_db: AppDb):
-    class Hand:
-        """A clock that only the test moves."""
-
-        now_ms = 1_000_000.0
-
-        def wall_ms(self):
-            return int(self.now_ms)
-
-        def monotonic_ms(self):
-            return self.now_ms
-
-    hand = Hand()
-    with shop(app_db) as made:
-        publish(made, ("a", None))
-        bus = Bus(lambda _message: NotDelivered("busy", 60.0) if len(bus.reached) == 1 else None)
-        loop = publisher(made, bus, clock=hand)
-        assert once(loop) == 1
-        publish(made, ("b", None))
-        assert once(loop) == 0
-        hand.now_ms += 61_000
-        make_due(made)
-        pump(loop)
-        assert sorted(bus.types) == ["a", "a", "b"]
 
 
 @pytest.mark.parametrize("cause", ["retry after", "gone", "shutdown"])

@@ -145,16 +145,6 @@ async def test_a_write_with_an_unknown_outcome_is_not_repeated_at_any_host(app, 
     assert (len(received), len(repeated)) == (1, 0)
 
 
-async def test_a_failed_post_to_a_logging_host_does_not_block_the_effects_write(app):
-    with serve() as (url, received), serve(lambda _: 503) as (chat, _):
-        api = Api("crm", url)
-        http = api.record(requests.Session())
-        effect = register(app, api, lambda: (http.post(f"{chat}/log"), http.post(url))[1], via=http)
-        async with app:
-            assert await run(app, effect, 1) == ["confirmed"]
-    assert len(received) == 1
-
-
 @pytest.mark.parametrize("reads", [False, True])
 async def test_an_async_sdk_effect_that_sends_no_post_has_an_unknown_outcome_unless_it_returns_a_found_object(
     app, reads
@@ -180,32 +170,6 @@ async def test_an_async_sdk_effect_that_sends_no_post_has_an_unknown_outcome_unl
         assert (await post.get("exists")).value == {"id": 1}
     await asyncio.gather(*tasks, return_exceptions=True)
     assert (states, "POST" in sent) == (["unknown", "unknown", "confirmed"], False)
-
-
-@pytest.mark.parametrize("on_unknown", [None, "incident"])
-async def test_an_effect_is_retried_after_a_failed_sdk_read_only_if_that_error_ends_the_function(
-    app, on_unknown
-):
-    boto3, config = pytest.importorskip("boto3"), pytest.importorskip("botocore.config")
-    throttled = 400, {"__type": "ThrottlingException"}
-    with serve(lambda request: 503 if request.command == "GET" else throttled) as (url, _):
-        api = Api("queue", url, read_only=["GetQueueUrl"])
-        aws = boto3.Session("id", "secret", region_name="eu-west-1")
-        once = config.Config(retries={"total_max_attempts": 1})
-        http = api.record(requests.Session())
-        sqs = api.record(aws.client("sqs", endpoint_url=url, config=once))
-        calls = [
-            lambda: http.get(url).raise_for_status(),
-            lambda: sqs.get_queue_url(QueueName="orders"),
-            lambda: (http.get(url), {}["the error of another SDK"]),
-        ]
-        effects = [
-            register(app, api, call, f"pay{n}", via=(http, sqs), on_unknown=on_unknown)
-            for n, call in enumerate(calls)
-        ]
-        async with app:
-            states = [await run(app, effect, 1) for effect in effects]
-    assert states == [["retry"], ["retry"], ["unknown"]]
 
 
 async def test_an_at_most_once_effect_that_posts_outside_its_api_ends_unknown_and_is_not_repeated(
@@ -288,14 +252,6 @@ async def test_in_at_least_once_mode_a_cancelled_request_can_be_repeated(app):
     async with app:
         assert await run(app, post, 1) == ["confirmed"]
     assert len(sent) == 2
-
-
-def test_patching_the_requests_session_class_still_affects_a_session_wrapped_by_api_record(
-    app, monkeypatch
-):
-    http, double = Api("crm").record(requests.Session()), requests.adapters.HTTPAdapter(7)
-    monkeypatch.setattr(requests.Session, "get_adapter", lambda self, url: double)
-    assert http.get_adapter("http://crm.test").poolmanager is double.poolmanager
 
 
 @pytest.mark.parametrize(

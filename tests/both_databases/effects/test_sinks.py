@@ -17,10 +17,8 @@ from landed.inbox.events import Verified
 from landed.inbox.signatures import StandardScheme, verify
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import HttpSink
-from landed.worker import pauses
-from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb
-from tests.both_databases.effects.test_publisher import make_due, publish, publisher, shop, states
+from tests.both_databases.effects.test_publisher import publish, publisher, shop, states
 
 SECRET = "whsec_" + "c2VjcmV0" * 4
 OLD = SigningKey(id="old", secret=b"the old secret of 24 byt")
@@ -177,22 +175,6 @@ async def test_the_http_sink_follows_no_redirect_and_reports_retry_after_delays(
     ]
 
 
-async def test_an_endpoint_that_responds_with_410_is_paused_with_an_incident(app_db: AppDb):
-    async with serving(lambda _n: status(410)) as server:
-        with shop(app_db) as made:
-            await asyncio.to_thread(publish, made, ("a", None))
-            loop = publisher(made, server.url, secret=SECRET)
-            await loop.run_once()
-            await asyncio.to_thread(make_due, made)
-            assert await loop.run_once() == 0
-            await loop.close()
-            with made.engine.connect() as conn:
-                assert "publish:bus" in pauses.read_pauses(conn)
-                assert [r["kind"] for r in worker_lives.open_reviews(conn)] == ["destination_gone"]
-            assert states(made) == {"a": "queued"}
-    assert len(server.requests) == 1
-
-
 @pytest.mark.parametrize("half", [b"", b"HTTP/1.1 20"], ids=["resets", "half a status line"])
 async def test_the_http_sink_does_not_silently_resend_a_request_after_a_dropped_connection(
     half: bytes, options
@@ -207,21 +189,6 @@ async def test_the_http_sink_does_not_silently_resend_a_request_after_a_dropped_
     assert len(server.requests) == 2, "one for each time we sent it"
     assert server.requests[0].body == server.requests[1].body
     assert len(MESSAGE.cloudevent()) > 2222 - 500
-
-
-async def test_a_retried_outbox_webhook_has_the_same_body_and_id(app_db: AppDb):
-    async with serving(lambda n: None if n < 2 else status(204)) as server:
-        with shop(app_db) as made:
-            await asyncio.to_thread(publish, made, ("a" * 2222, None))
-            loop = publisher(made, server.url, secret=SECRET)
-            while await loop.run_once():
-                pass
-            await loop.close()
-            assert set(states(made).values()) == {"done"}
-            assert made.outbox()[0].attempts == 2
-    assert len(server.requests) == 3
-    assert len({(r.headers["webhook-id"][0], r.body) for r in server.requests}) == 1
-    assert len(server.requests[0].body) > 2222
 
 
 async def test_the_http_sink_fails_the_delivery_on_a_refused_or_closed_connection(

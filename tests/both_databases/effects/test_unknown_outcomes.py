@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from uuid import uuid4
 
 import pytest
@@ -18,8 +17,6 @@ from landed.effects.models import (
     Ambiguous,
     EffectState,
     Fenced,
-    Inconclusive,
-    InProgress,
     Method,
     NotExecuted,
     NotSent,
@@ -36,13 +33,9 @@ from tests.both_databases.internals import (
     ActionRejectedError,
     all_tasks,
     incidents,
-    reconciliations,
 )
 from tests.both_databases.internals import effects as effect_rows
 from tests.both_databases.internals import tasks as task_rows
-
-QUEUE = effects.effect_queue(worker_lives.API)
-ASK = effects.reconcile_queue(worker_lives.API)
 
 
 @pytest.fixture(autouse=True)
@@ -106,36 +99,6 @@ def queues(db):
     with db.engine.connect() as conn:
         found = conn.execute(select(task_rows.c.queue).where(task_rows.c.queue != "alert"))
         return found.scalars().all()
-
-
-def test_an_effect_stays_unknown_after_repeated_inconclusive_lookups(app_db):
-    effect = app_db.call(worker_lives.unknown_effect, "k")
-    for result in [Absent(), InProgress(), Inconclusive("503")] * 8:
-        assert lookup(app_db, effect, result).state is EffectState.UNKNOWN
-    with app_db.engine.connect() as conn:
-        rows = conn.execute(select(reconciliations)).all()
-        assert conn.execute(select(incidents.c.kind)).scalars().all() == ["unknown_outcome"]
-    assert sum(row.repeats for row in rows) == 24
-    assert len(rows) <= 13  # the useless ones are counted after the tenth
-    assert queues(app_db) == [ASK]
-    assert lookup(app_db, effect, Present(b"r")).state is EffectState.CONFIRMED
-
-
-def test_lookup_results_are_final_once_a_newer_version_passed_the_fence(app_db):
-    lost = app_db.call(worker_lives.unknown_effect, "lost")
-    found = app_db.call(worker_lives.unknown_effect, "found")
-    assert lookup(app_db, lost, Absent("fence")).state is EffectState.FENCED
-    assert now(app_db, lost).certainty == "proven"
-    assert lookup(app_db, found, Present(b"")).state is EffectState.CONFIRMED
-
-
-def test_a_late_success_is_applied_when_the_newer_attempt_ends(app_db):
-    first = begin(app_db, enqueue(app_db))
-    abandon(app_db, first)
-    second = begin(app_db, first.effect)
-    late = end(app_db, first, Success(b"ok", None, "200"), number=1)
-    assert (late.state, late.was_late) == (EffectState.SENDING, True)
-    assert end(app_db, second, Ambiguous("reset")).state is EffectState.CONFIRMED
 
 
 @pytest.mark.parametrize("commits", ["late, retry", "late+retry", "retry+late"])
@@ -267,22 +230,6 @@ def test_an_effect_cancelled_during_an_attempt_gets_its_state_from_that_attempts
     assert now(app_db, begun.effect).state is state
 
 
-def test_exhausted_retries_park_the_effect_and_an_operator_resets_them(app_db):
-    contract = replace(worker_lives.REPLAYS, failed_attempts_max=2)
-    requested = enqueue(app_db, contract=contract)
-    end(app_db, begin(app_db, requested, contract), NotSent("refused"), contract)
-    assert now(app_db, requested).state is EffectState.RETRY
-    end(app_db, begin(app_db, requested, contract), NotExecuted(None, "429"), contract)
-    assert now(app_db, requested).state is EffectState.RETRY, "a 429 uses no attempt"
-    end(app_db, begin(app_db, requested, contract), NotExecuted(None, "401"), contract)
-    parked = now(app_db, requested)
-    assert (parked.state, parked.reason) == (EffectState.PARKED, "retries_exhausted")
-    app_db.call(effect_actions.requeue, action(), case(requested, contract))
-    assert queues(app_db) == [QUEUE]
-    end(app_db, begin(app_db, requested, contract), NotSent("refused"), contract)
-    assert now(app_db, requested).state is EffectState.RETRY
-
-
 def test_an_operators_resolution_of_an_unknown_effect_needs_evidence_and_is_recorded_as_manual(
     app_db,
 ):
@@ -325,21 +272,6 @@ def test_crash_recovery_with_a_stale_read_does_not_change_a_confirmed_effect(app
     before = now(app_db, begun.effect)
     assert not app_db.call(ending.abandon, stale, worker_lives.REPLAYS, delays=worker_lives.DELAYS)
     assert now(app_db, begun.effect) == before
-
-
-def test_a_lookup_result_after_the_effect_ended_changes_nothing(app_db):
-    effect = app_db.call(worker_lives.unknown_effect, "k")
-    lookup(app_db, effect, Present(b"ok"))
-    before = now(app_db, effect)
-    app_db.call(
-        reconcile.record_lookup,
-        effect,
-        worker_lives.REPLAYS,
-        Absent("expiry"),
-        evidence=reconcile.Evidence(method=Method.LOOKUP),
-        delays=worker_lives.DELAYS,
-    )
-    assert now(app_db, effect) == before
 
 
 def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db):

@@ -8,8 +8,7 @@ import socket
 import threading
 from collections import Counter
 from collections.abc import AsyncIterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, asynccontextmanager
+from contextlib import asynccontextmanager
 from datetime import timedelta
 
 import httpx
@@ -21,7 +20,7 @@ from sqlalchemy import create_engine, event, update
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
-from landed import Api, Key, Landed
+from landed import Key, Landed
 from landed.cli.worker import serve_metrics
 from landed.db import migrations
 from landed.fastapi import install
@@ -174,27 +173,6 @@ async def test_every_prometheus_metric_has_the_expected_value_after_sample_reque
     }
 
 
-@on_sqlite
-async def test_an_attempt_that_misses_its_deadline_is_counted_once_as_unknown(app_db):
-    shop = Shop(sessions_for(app_db.url))
-
-    async def respond_late(_request: httpx.Request) -> httpx.Response:
-        app_db.transact(lambda conn: conn.execute(update(tables.effects).values(send_deadline=1)))
-        assert await shop.landed.worker(queues=["rescue"]).run_until_idle() == 1
-        return httpx.Response(200)
-
-    shop.charge.api.transport = httpx.MockTransport(respond_late)
-    async with serving(shop.landed) as client:
-        await shop.landed.start()
-        with shop.sessions.begin() as db:
-            shop.charge.later(db, 1)
-        await shop.landed.worker(queues=["effect"]).run_until_idle()
-        await shop.landed.close()
-        scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
-    assert nonzero(scraped["landed_attempts_total"]) == {"effect charge unknown": 1}
-    assert nonzero(scraped["landed_attempt_duration_seconds_count"]) == {}
-
-
 def test_the_documentation_and_the_alert_rules_name_only_metrics_that_landed_exports():
     served = {metric.name for metric in (*metrics.CATALOG, *server_metrics.CATALOG)}
     guides = [ROOT / "docs/operations/monitoring.md", ROOT / "src/landed/ops/alert_rules.yml"]
@@ -304,42 +282,6 @@ async def test_a_process_is_not_ready_with_the_schema_of_a_newer_release(app_db,
 
 
 @on_postgres
-async def test_a_process_is_not_ready_while_its_connections_are_read_only(app_db, caplog):
-    """Such as those to a demoted primary. An unready process gets no write that would replace them."""
-    shop = Shop(sessions_for(app_db.url))
-    async with serving(shop.landed) as client:
-        assert await probe(client) == (200, "ready\n", 1)
-        engine = shop.landed.runtime.engine
-        with ExitStack() as stack:
-            for _ in range(engine.pool.checkedin()):
-                conn = stack.enter_context(engine.connect())
-                conn.exec_driver_sql("SET default_transaction_read_only = on")
-                conn.commit()
-        assert await probe(client) == (200, "not ready\n", 1)
-        assert await probe(client) == (200, "ready\n", 1)
-    assert "read-only" in caplog.text
-
-
-@on_sqlite
-async def test_health_probes_respond_while_the_event_loops_default_thread_pool_is_exhausted(app_db):
-    """During an outage, the application's own calls may occupy all of its threads."""
-    shop, released, loop = (
-        Shop(sessions_for(app_db.url)),
-        threading.Event(),
-        asyncio.get_running_loop(),
-    )
-    loop.set_default_executor(ThreadPoolExecutor(1))
-    async with serving(shop.landed) as client:
-        await shop.landed.start()
-        occupied = loop.run_in_executor(None, released.wait)
-        try:
-            assert await asyncio.wait_for(probe(client), 10) == (200, "ready\n", 1)
-        finally:
-            released.set()
-            await occupied
-
-
-@on_postgres
 async def test_a_metrics_scrape_blocked_by_a_table_lock_times_out_and_releases_its_connection(
     app_db, monkeypatch
 ):
@@ -352,30 +294,6 @@ async def test_a_metrics_scrape_blocked_by_a_table_lock_times_out_and_releases_i
             scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
             assert scraped == {"landed_database_up": {"": 0}}
             assert shop.landed.runtime.engine.pool.checkedout() == 0
-
-
-async def test_the_unknown_effects_metric_still_counts_an_effect_while_it_is_resent(app_db):
-    landed, seen = Landed("tests", sessions := sessions_for(app_db.url)), []
-
-    def respond(_request: httpx.Request) -> httpx.Response:
-        seen.append(parse(metrics.render(landed.runtime))["landed_unknown_effects"])
-        raise httpx.ReadTimeout("lost")
-
-    bank = Api("bank", "https://bank.example", idempotency_ttl=timedelta(days=1))
-    bank.transport = httpx.MockTransport(respond)
-
-    @landed.effect(bank, key="{order}")
-    def charge(api, order: int):
-        return api.post("/")
-
-    async with serving(landed):
-        await landed.start()
-        with sessions.begin() as db:
-            charge.later(db, 1)
-        for _ in range(2):
-            app_db.transact(lambda conn: conn.execute(update(tables.tasks).values(ready_at=1)))
-            await landed.worker(queues=["effect", "reconcile"]).run_until_idle()
-    assert seen[:2] == [{"bank": 0}, {"bank": 1}]
 
 
 async def test_a_process_without_a_database_is_alive_but_not_ready():

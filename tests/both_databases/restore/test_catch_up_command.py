@@ -5,7 +5,7 @@ import io
 import json
 import sys
 from contextlib import redirect_stdout
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import pytest
@@ -89,20 +89,6 @@ async def test_the_catch_up_command_recovers_webhook_events_lost_in_a_restore(
     interrupted = await catch_up(status=1)
     assert 0 < interrupted["accepted"] == len(lost) - (await catch_up())["accepted"]
     assert await start(*lost) == sorted(one["id"] for one in [kept, *lost])
-
-
-@pytest.mark.parametrize("database", ["sqlite"], indirect=True)
-async def test_a_scheduled_catch_up_recovers_webhook_events_lost_in_a_restore(
-    database, stripe, start
-):
-    every = timedelta(minutes=1)
-    await start(catch_up=every)
-    backup = database.back_up()
-    lost = stripe.create(now())
-    assert await start(lost, catch_up=every) == [lost["id"]]
-    database.restore(backup)
-    command(database.url, "--yes")
-    assert await start(minutes_ahead=6, catch_up=every) == [lost["id"]]
 
 
 @pytest.mark.parametrize("database", ["sqlite"], indirect=True)

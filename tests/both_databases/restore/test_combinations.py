@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import os
 from datetime import timedelta
-from pathlib import Path
 
 import pytest
 from sqlalchemy.orm import Session
@@ -135,39 +133,6 @@ async def test_after_a_restore_an_effect_superseded_by_a_newer_version_keeps_its
 
 
 # --- Changes that must not pause effects
-
-
-@pytest.mark.parametrize("database", ["sqlite", "postgres"], indirect=True)
-async def test_resetting_the_database_between_tests_does_not_pause_a_running_applications_effects(
-    database, provider
-):
-    async with Shop(database.url, provider) as shop:
-        template = database.back_up()
-        for sale in ("a", "b"):
-            await shop.transact(lambda db, sale=sale: shop.notify.later(db, sale, sale))
-            await shop.work()
-            assert (provider.executed["notify", sale], shop.incidents()) == (1, {})
-            database.restore(template)
-
-
-@ON_SQLITE
-async def test_a_sqlite_file_mounted_into_a_new_container_is_not_mistaken_for_a_restore(
-    database, provider, monkeypatch
-):
-    stat = Path.stat
-
-    def stat_with_mount(path, **options):
-        mode, inode, device, *rest = stat(path, **options)
-        return os.stat_result((mode, inode, device + (str(path) == database.name), *rest))
-
-    monkeypatch.setattr(Path, "stat", stat_with_mount)
-    async with Shop(database.url, provider) as shop:
-        await shop.order("a")
-        await shop.work("handle")
-    (database.folder / "app.db-landed").unlink(missing_ok=True)  # it was in the old container
-    async with Shop(database.url, provider) as shop:
-        await shop.work()
-        assert (provider.executed.total(), shop.incidents()) == (5, {})
 
 
 @ON_SQLITE

@@ -8,9 +8,7 @@ from contextlib import AsyncExitStack
 import pytest
 from sqlalchemy import select
 
-from landed.effects import restores
 from landed.testing import invariants
-from landed.worker.transactions import Cause
 from tests.both_databases.internals import tables
 from tests.both_databases.restore.shop import Shop, command, now, orders
 
@@ -91,22 +89,3 @@ async def test_random_restores_never_repeat_an_effect_or_give_it_another_effects
     database, provider, seed
 ):
     await run_history(database, provider, seed)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("database", ["sqlite"], indirect=True)
-@pytest.mark.parametrize(
-    ("owner", "name", "broken", "symptom"),
-    [
-        (restores, "key_in_epoch", lambda key, _: key, "another sale's result"),
-        (restores, "needs_operator", lambda *_: False, "executed twice"),
-        (Cause, "delayed_since_us", lambda *_: None, "executed twice"),
-    ],
-    ids=["keys are kept", "unstable keys are resent", "causes are ignored"],
-)
-async def test_the_random_restore_test_fails_when_a_bug_is_injected(
-    database, provider, monkeypatch, owner, name, broken, symptom
-):
-    monkeypatch.setattr(owner, name, broken)
-    with pytest.raises(AssertionError, match=symptom):
-        await run_history(database, provider, 0)

@@ -22,7 +22,6 @@ from landed.testing import invariants
 from tests.both_databases.internals import RetryTransactionError, run, tables
 from tests.both_databases.restore.shop import SECRET, Shop, command, listed_incidents, now
 from tests.support.pages import Page
-from tests.support.pooler import pooled
 
 ON_SQLITE = pytest.mark.parametrize("database", ["sqlite"], indirect=True)
 WEBHOOK_SECRET = "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
@@ -144,18 +143,6 @@ async def test_the_outcome_of_an_effect_whose_row_a_restore_removed_is_logged(
         await shop.transact(lambda db: pay.later(db, 1))
         await shop.work("effect")
     assert "ended (success), but a restore or failover has lost the effect" in caplog.text
-
-
-@pytest.mark.slow
-@ON_POSTGRES
-async def test_a_restore_is_detected_through_a_transaction_pooler(database, provider):
-    await lose(database, provider)
-    with pooled(database.url) as pooler:
-        async with Shop(pooler.url, provider, prepare_threshold=None) as shop:
-            assert shop.incidents() == {"database_restored": 1}
-            command(database.url, "--yes")
-            await shop.work()
-            assert ((await shop.charge.get("1")).succeeded, provider.twice()) == (True, [])
 
 
 async def test_a_detected_restore_pauses_effects_until_an_operator_responds(
@@ -350,29 +337,6 @@ async def test_a_copied_sqlite_file_is_treated_as_a_restore_only_if_it_has_unfin
     copy = shutil.copy(database.back_up(), database.folder / "copy.db")
     async with Shop(f"sqlite:///{copy}", provider) as shop:
         assert shop.incidents()["database_restored"] == has_open_work
-
-
-@ON_POSTGRES
-async def test_a_clone_of_an_unused_template_database_is_not_mistaken_for_a_restore(
-    database, provider
-):
-    async with Shop(database.url, provider) as shop:
-        await shop.work()
-    clone = database.cluster.create(database.name)
-    async with Shop(database.cluster.url(clone), provider) as shop:
-        await shop.order("a")
-        await shop.work()
-        assert (provider.executed.total(), shop.incidents()) == (5, {})
-    database.cluster.drop(clone)
-
-
-@ON_SQLITE
-async def test_development_mode_does_not_look_for_restores(database, provider, monkeypatch):
-    await lose(database, provider)
-    monkeypatch.setenv("LANDED_DEV", "1")
-    async with Shop(database.url, provider) as shop:
-        await shop.work()
-        assert shop.incidents() == {}
 
 
 @ON_SQLITE

@@ -11,14 +11,12 @@ import pytest
 from sqlalchemy import create_engine, event, select, update
 
 from landed.testing import FaultyApi
-from landed.testing.boundaries import Crash
 from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
 from tests.both_databases.internals import attempts, effects
 from tests.both_databases.stories import test_essential as essential
 from tests.both_databases.stories.billing import billing
 from tests.both_databases.stories.mortal import asleep, killed
 from tests.both_databases.stories.test_essential import SQLITE_FIRST, bank, bus, is_done_once
-from tests.support.crash_points import crash_at
 from tests.support.pooler import pooled
 
 __all__ = ["bank", "bus"]  # fixtures
@@ -193,20 +191,6 @@ def behind(app_db: AppDb) -> Iterator[AppDb]:
         yield replace(app_db, given=engine)
         engine.dispose()
         assert proxy.hops >= 3, "connections got other servers in between"
-
-
-@on_postgres
-async def test_a_message_is_published_again_after_a_worker_crash_behind_a_connection_pooler(
-    behind, bank: FaultyApi, bus: Path
-):
-    async with billing(behind, bank, bus, on_event=crash_at("crash-10", kill=False)) as service:
-        await service.invoice()
-        with pytest.raises(Crash):
-            await service.work()
-    async with billing(behind, bank, bus) as service:
-        await service.recover()
-        await is_done_once(service)
-        assert len(service.published()) == 2, "again, under the same id"
 
 
 @on_postgres

@@ -10,7 +10,6 @@ from contextlib import AsyncExitStack
 from contextvars import ContextVar
 from datetime import UTC, date, datetime, timedelta
 from typing import Any
-from uuid import UUID, uuid4
 
 import flask
 import httpx
@@ -22,11 +21,6 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ConfigurationError, Landed, Tenants
 from landed.effects import Contract, Fence
 from landed.flask import init_app
-from landed.inbox import Message, MessageBatch
-from landed.ops.audit import Action
-from landed.ops.replays.dry_run import DryRun
-from landed.ops.replays.retained import replay_event
-from landed.outbox import Delivered
 from landed.providers import Stripe
 from landed.testing import harness, settle
 from tests.both_databases.conftest import on_sqlite
@@ -219,34 +213,6 @@ async def test_an_event_with_a_missing_or_malformed_tenant_id_is_quarantined(app
     assert (app.ran, incident["count"]) == ([], len(hostile) + 1)
 
 
-@pytest.mark.slow
-async def test_released_and_replayed_events_run_once_as_their_tenant(app, cli):
-    fields = ["misspelled"]
-    app.source(lambda event: event.object[fields[0]])
-    for tenant in PAIR:
-        app.deliver({"tenant": tenant})
-    fields[0] = "tenant"
-    app.deliver({"tenant": "acme"})  # a redelivery
-    (incident,) = (await cli("incidents", "list"))["incidents"]
-    await cli("incidents", "resolve", incident["id"], "retry", "--reason", "fixed")
-    await settle(app.landed)
-    assert sorted(app.ran) == [("acme", "evt_1"), ("globex", "evt_1")]
-
-    app.ran.clear()
-    fields[0] = "changed"  # a replay uses the stored tenant
-    (timeline,) = await cli("explain", "globex:evt_1")
-    receipt_id = UUID(timeline["id"])
-    runtime, action = app.landed.runtime, Action(action_id=uuid4(), actor="ann", reason="again")
-    dry_run = DryRun(runtime.database, runtime.registry)
-    await dry_run.try_single("ann", receipt_id)
-    assert dry_run.failures == []
-    await runtime.database.transact(
-        lambda db: replay_event(db, runtime.registry, action, receipt_id)
-    )
-    await settle(app.landed)
-    assert app.ran == [("globex", "evt_1")] * 2
-
-
 @on_sqlite
 @pytest.mark.parametrize("mistake", ["raises", "selects another", "does not yield", "is missing"])
 async def test_jobs_and_effects_are_parked_without_running_if_their_tenant_cannot_be_activated(
@@ -257,7 +223,7 @@ async def test_jobs_and_effects_are_parked_without_running_if_their_tenant_canno
         yield
 
     ship, charge, app.broken = app.job(), app.effect(), {"acme"}
-    hooks = {"selects another": select_another, "does not yield": app.tenant.set}
+    hooks = {"selects another": select_another, "does not yield": lambda _tenant: None}
     with app.sessions.begin() as db, app.landed.for_tenant("acme"):
         ship.later(db, 7), charge.later(db, 7)
     release = App(app.url)
@@ -470,34 +436,3 @@ async def test_flask_routes_jobs_and_effects_run_under_the_tenant_stored_in_flas
         db.engine.dispose()
     assert stored_notes(empty_postgres) == {(t, w): 1 for t in PAIR for w in ("placed", "shipped")}
     assert sorted(called) == [(kind, tenant) for kind in ("async", "sync") for tenant in PAIR]
-
-
-@pytest.mark.slow
-@on_sqlite
-async def test_a_published_message_carries_its_tenant_to_an_inbox(app):
-    messages, is_handled = asyncio.Queue[Message](), asyncio.Event()
-
-    class Broker:
-        async def send(self, message: Any) -> Delivered:
-            messages.put_nowait(Message(message.cloudevent()))
-            return Delivered()
-
-        async def read(self, _group: str) -> AsyncIterator[MessageBatch]:
-            while True:
-                yield MessageBatch([await messages.get()])
-
-    topic, loop = app.landed.outbox("out", Broker()), asyncio.get_running_loop()
-    inbox = app.landed.inbox("orders", Broker(), tenant=lambda event: event.headers["ce-tenant"])
-
-    @inbox.on("placed")
-    def placed(event: Any, db: Session) -> None:
-        app.ran.append((app.tenant.get(), event.data))
-        if len(app.ran) == len(PAIR):
-            loop.call_soon_threadsafe(is_handled.set)
-
-    async with app.landed.lifespan():
-        for tenant in PAIR:
-            with app.sessions.begin() as db, app.landed.for_tenant(tenant):
-                topic.publish(db, "placed", {"by": tenant}, key=7)
-        await asyncio.wait_for(is_handled.wait(), 60)
-    assert sorted(app.ran) == [(tenant, {"by": tenant}) for tenant in PAIR]

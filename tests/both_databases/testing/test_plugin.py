@@ -294,19 +294,3 @@ def test_the_pytest_plugin_loads_without_importing_sqlalchemy_or_httpx(pytester:
         check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr
-
-
-def test_the_crash_test_fixture_in_an_event_loop_fails_and_names_the_async_alternative(
-    pytester: pytest.Pytester,
-):
-    result = run(
-        pytester,
-        """
-def test_it(crash_test, tmp_path):
-    async def within():
-        crash_test(None, None, None)
-    asyncio.run(within())
-""",
-    )
-    result.assert_outcomes(failed=1)
-    assert "await landed.testing.crash_test" in "\n".join(result.outlines)

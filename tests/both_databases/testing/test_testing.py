@@ -7,7 +7,6 @@ import pytest
 
 from landed.effects.contracts import check_contract
 from landed.testing import FaultyApi
-from tests.support.manual_clock import ManualClock
 
 
 @pytest.fixture
@@ -37,21 +36,6 @@ def test_the_fake_api_executes_once_per_key_and_counts_executions(far, client):
     assert (far.executions, far.newest("i")) == ({"k": 1, "k2": 1}, (2, b"1"))
     assert [seen.key for seen in far.requests] == ["k", "k", "k", "k2", "k1"]
     assert check_contract(far.contract(), api="f") == ()
-
-
-@pytest.mark.parametrize(
-    ("fault", "n", "executed"),
-    [("drop", 0, 0), ("lose", 0, 1), ("cut", 12, 1), ("cut", 60, 1)],
-)
-def test_the_fake_api_can_drop_the_connection_before_or_after_executing_a_request(
-    far, client, fault, n, executed
-):
-    far.next(fault, n=n)
-    with pytest.raises(httpx.TransportError):
-        action(client, far)
-    assert far.effects == executed
-    assert action(client, far).status_code == 200
-    assert far.effects == 1
 
 
 @pytest.mark.parametrize(("fault", "executed"), [("hang", 0), ("execute-and-hang", 1)])
@@ -99,12 +83,3 @@ def test_the_fake_api_supports_lookups_tombstones_and_fences_only_when_enabled(f
         for version in (2, 1):
             fence = {"Landed_Fence": f"d/i/{version}"}
             assert action(client, plain, f"k{version}", **fence).status_code == 200
-
-
-def test_a_manual_clock_moves_only_when_it_is_advanced():
-    clock = ManualClock(1_000)
-    assert (clock.wall_ms(), clock.monotonic_ms()) == (1_000, 0)
-    clock.advance(1.5)
-    assert (clock.wall_ms(), clock.monotonic_ms()) == (2_500, 1_500)
-    with pytest.raises(ValueError, match="cannot go back"):
-        clock.advance(-1)

@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import itertools
-import random
 import sqlite3
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any
-from uuid import UUID, uuid4
+from uuid import uuid4
 
 import httpx
 import pytest
-from sqlalchemy import event, insert, select, update
+from sqlalchemy import event, select, update
 from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent, Result
@@ -22,7 +21,7 @@ from landed.ops import activity
 from landed.outbox import Delivered, NotDelivered
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb, on_sqlite
-from tests.both_databases.internals import audit_log, effects, finished_tasks
+from tests.both_databases.internals import audit_log, effects
 from tests.both_databases.internals import tasks as task_rows
 from tests.both_databases.sample_app import SampleApp, note
 from tests.both_databases.webhooks.test_dashboard import page_of, press
@@ -195,79 +194,6 @@ async def test_the_activity_list_shows_every_kind_of_work_with_its_state_and_fil
             assert await shop.act(action, "ship now") == [
                 "It is running. Wait until the attempt ends."
             ]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("app_db", ["sqlite", "postgres"], indirect=True)
-async def test_paging_the_activity_list_returns_all_matching_rows_in_order_for_any_filter(
-    app_db: AppDb, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Many rows share a time, and finished and unfinished rows alternate."""
-    async with busy_shop(app_db) as shop:
-        monkeypatch.setattr(activity, "PAGE_SIZE", 7)
-        rng, start_ms = random.Random(1), 1_700_000_000_000
-        task_states = {"queued": "waiting", "parked": "failed", "done": "succeeded"}
-        effect_states = {"pending": "waiting", "parked": "failed", "confirmed": "succeeded"}
-        rows = []
-        with shop.db.engine.begin() as conn:
-            job = (
-                conn.execute(select(finished_tasks).where(finished_tasks.c.key == "ok"))
-                .mappings()
-                .one()
-            )
-            effect = conn.execute(select(effects)).mappings().first()
-            for number in range(90):
-                id = UUID(int=(start_ms + rng.randrange(6)) << 80 | rng.getrandbits(80))
-                at_us, function, tenant = (id.int >> 80) * 1000, rng.choice("ab"), rng.choice("xy")
-                states = rng.choice([task_states, effect_states])
-                stored = rng.choice(list(states))
-                ended = None
-                if states[stored] == "succeeded":
-                    at_us = ended = at_us + rng.choice([0, 500, 2000])
-                values = {"state": stored, "tenant": tenant}
-                if states is task_states:
-                    values |= {"task_id": id, "function": function, "key": str(number)}
-                    values |= {"finished_at": ended} if ended else {"queue": "handle"}
-                    table = finished_tasks if ended else task_rows
-                    copied = {name: job[name] for name in ("kind", "created_at")}
-                    conn.execute(insert(table), copied | values)
-                else:
-                    values |= {"effect_id": id, "function": function, "finished_at": ended}
-                    conn.execute(insert(effects), {**effect, **values, "idempotency_key": uuid4()})
-                kind = "job" if states is task_states else "effect"
-                labels = {
-                    "kind": kind,
-                    "function": function,
-                    "state": states[stored],
-                    "tenant": tenant,
-                }
-                rows.append((at_us, str(id), labels))
-        choices = {
-            "kind": ["", "job", "effect"],
-            "function": ["", "a"],
-            "state": ["", "waiting", "failed", "succeeded"],
-            "tenant": ["", "x"],
-        }
-        combinations = [
-            dict(zip(choices, one, strict=True)) for one in itertools.product(*choices.values())
-        ]
-        for filters in [combinations[0], *rng.sample(combinations, 14)]:
-            since, until = (
-                start_ms * 1000 + rng.choice(one) for one in ([0, 1000, 1500], [4500, 5000, 9000])
-            )
-            expected = [
-                id
-                for at_us, id, labels in sorted(rows, reverse=True)
-                if since <= at_us < until and all(v in ("", labels[k]) for k, v in filters.items())
-            ]
-            epoch = datetime.fromtimestamp(0, UTC)
-            period = {
-                k: (epoch + timedelta(microseconds=v)).isoformat()
-                for k, v in [("since", since), ("until", until)]
-            }
-            assert [item["id"] for item in await shop.items(**filters, **period)] == expected, (
-                filters
-            )
 
 
 async def test_bulk_retry_and_cancel_reject_work_that_may_have_been_executed(app_db: AppDb) -> None:

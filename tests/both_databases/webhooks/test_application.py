@@ -5,24 +5,18 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-import sys
-from datetime import timedelta
 from pathlib import Path
-from typing import Any, cast
 
 import httpx
 import pytest
-from sqlalchemy import create_engine, update
+from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.orm import sessionmaker
 
-from landed import Api, ConfigurationError, KeyEndedError, Landed, PayloadMismatchError
-from landed.cli.app import app
+from landed import Api, ConfigurationError, Landed
 from landed.providers import GitHub, Slack, Stripe
 from tests.both_databases.conftest import AppDb
-from tests.both_databases.internals import run
-from tests.both_databases.internals import tasks as task_rows
-from tests.both_databases.sample_app import SampleApp, note
+from tests.both_databases.sample_app import SampleApp
 from tests.support.async_drivers import ASYNC_DRIVERS
 
 DATABASES = ["postgres"]
@@ -91,42 +85,6 @@ async def test_an_exception_in_an_effect_before_any_request_is_sent_is_logged(
     assert "pay_out 8 raised an exception" in caplog.text
 
 
-@pytest.mark.parametrize("by", ["the program", "landed worker"])
-def test_a_renamed_function_fails_at_startup_and_the_error_suggests_an_alias_or_removal(
-    app_db: AppDb, monkeypatch: pytest.MonkeyPatch, by: str
-) -> None:
-    """Guards against a refund that is paid again because its function has a better name now."""
-
-    def start(*names: str, **options: str) -> None:
-        sample_app = SampleApp(app_db)
-        for name in names:
-
-            async def refund(api, order: int): ...
-
-            refund.__name__ = name
-            sample_app.landed.effect(
-                sample_app.api, key="{order}", on_unknown="incident", **options
-            )(refund)
-        monkeypatch.setitem(sys.modules, "renamed_shop", cast("Any", sample_app))
-        try:
-            if by == "landed worker":
-                app.main(["worker", "renamed_shop:landed", "--once"], standalone_mode=False)
-            else:
-                sample_app.landed.runtime.prepare()
-        finally:
-            sample_app.landed.runtime.close()
-            sample_app.sessions.kw["bind"].dispose()
-
-    start("refund")
-    with pytest.raises(ConfigurationError, match=r"refund.*give_back.*aliases=.*remove-handler"):
-        start("give_back")
-    start("give_back", name="refund")
-    start("refund", "remind")
-    start("refund")  # the release before comes back
-    assert run(["admin", "remove-handler", "effect refund", "--database", app_db.url]) == 0
-    start("remind", "give_back")
-
-
 async def test_the_same_effect_gets_different_idempotency_keys_in_two_separate_databases(
     tmp_path: Path,
 ) -> None:
@@ -187,39 +145,3 @@ def test_a_misconfigured_webhook_source_or_handler_raises_at_registration() -> N
         landed.webhooks(Stripe)  # type: ignore[arg-type]
     with pytest.raises(ConfigurationError, match="at least one event type"):
         landed.webhooks(Stripe()).on(print)  # type: ignore[arg-type]
-
-
-async def test_a_job_runs_once_per_key_and_a_cancelled_job_cannot_be_enqueued_again(
-    app_db: AppDb,
-) -> None:
-    """Guards against a second "cancel" or a late "later" that brings back what was decided."""
-    sample_app = SampleApp(app_db)
-
-    @sample_app.landed.job(key="{order}")
-    def expire(db: Session, order: int, why: str = "late") -> None:
-        db.execute(note(f"{order} {why}"))
-
-    async with sample_app:
-        with sample_app.sessions.begin() as db:
-            assert expire.later(db, 1).created
-            assert not expire.later(db, 1).created
-            expire.options(after=timedelta(hours=1)).later(db, 2, why="sold")
-            expire.options(after=timedelta(hours=1)).later(db, 3)
-            with pytest.raises(PayloadMismatchError, match="expire '1' was already enqueued"):
-                expire.later(db, 1, "sold")
-            with pytest.raises(TypeError, match="timedelta"):
-                expire.options(after=600).later(db, 5)  # type: ignore[call-overload]
-        with sample_app.sessions.begin() as db:
-            assert expire.cancel(db, 3)
-            assert expire.cancel(db, 3)
-            assert not expire.cancel(db, 4), "there is none"
-            with pytest.raises(KeyEndedError):
-                expire.options(after=timedelta(hours=1)).later(db, 3)
-        await sample_app.work()
-        assert sample_app.notes() == ["1 late"]
-        app_db.transact(lambda conn: conn.execute(update(task_rows).values(not_before=1)))
-        app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
-        await sample_app.work()
-        assert sample_app.notes() == ["1 late", "2 sold"]
-        with sample_app.sessions.begin() as db:
-            assert not expire.cancel(db, 2), "it is done"

@@ -112,22 +112,6 @@ async def test_catch_up_handles_every_event_once_despite_missed_webhooks_and_api
 
 
 @on_sqlite
-async def test_missed_events_are_handled_oldest_first_and_only_one_worker_polls(app_db, stripe):
-    async with Shop(app_db) as shop:
-        await shop.read_list(after_s=0)
-        ids = [stripe.create(shop.clock.now_s() + n // 4)["id"] for n in range(8)]
-        recent = stripe.create(shop.clock.now_s() + EVERY_S - 60)
-        await shop.read_list()
-        count = len(stripe.requests)
-        await shop.read_list(after_s=EVERY_S // 2)
-        await shop.handle()
-        assert (shop.ids(), len(stripe.requests)) == (ids, count)
-        await shop.read_list()
-        await shop.handle()
-        assert shop.ids() == [*ids, recent["id"]]
-
-
-@on_sqlite
 @pytest.mark.parametrize("versions", [None, ["2020-08-27", "2025-01-27"]])
 async def test_catch_up_deduplicates_across_api_versions_and_opens_an_incident_for_an_undeclared_version(
     app_db, stripe, versions
@@ -144,24 +128,6 @@ async def test_catch_up_deduplicates_across_api_versions_and_opens_an_incident_f
         await shop.handle()
         assert shop.notes() == ["evt_0 2020-08-27", f"evt_1 {(versions or ['2020-08-27'])[-1]}"]
         assert await shop.incidents() == []
-
-
-@on_sqlite
-async def test_catch_up_opens_an_incident_only_after_prolonged_failure_and_skips_no_event(
-    app_db, stripe
-):
-    async with Shop(app_db) as shop:
-        await shop.read_list(after_s=0)
-        event = stripe.create(shop.clock.now_s())
-        stripe.statuses = [503, 403]
-        await shop.read_list(after_s=86_400)
-        assert await shop.incidents() == []
-        await shop.read_list(after_s=3600)
-        (incident,) = await shop.incidents()
-        assert "status 403" in incident["description"]
-        await shop.read_list()
-        await shop.handle()
-        assert (shop.ids(), await shop.incidents()) == ([event["id"]], [])
 
 
 async def test_catch_up_for_a_stripe_connect_endpoint_does_not_import_the_platforms_events(

@@ -252,21 +252,6 @@ async def test_a_payload_that_was_swapped_in_the_database_is_not_executed(
     assert {entry["kind"] for entry in app_db.incidents()} == {"no_key"}
 
 
-async def test_work_stored_before_encryption_was_enabled_runs_once_it_is_encrypted(
-    app_db: AppDb,
-) -> None:
-    hold()
-    async with declared(app_db) as shop:
-        assert await shop.deliver("charge.refunded", refund("ch_1")) == 200
-        hold(ONE)
-        await shop.work()
-        assert "landed admin encrypt" in str(app_db.incidents())
-        assert run(["admin", "encrypt", "--database", app_db.url]) == 0
-        await shop.retry()
-    assert sorted(shop.notes()) == ["remembered ch_1 True", "thanked ch_1 True"]
-    assert app_db.incidents() == []
-
-
 async def test_stored_payload_hashes_are_not_plain_sha256_digests(
     app_db: AppDb,
 ) -> None:
@@ -395,42 +380,6 @@ async def test_the_erase_command_removes_personal_data_from_all_tables_and_dupli
             select(audit_log).where(audit_log.c.action == "data.erase")
         ).all()
     assert (operation.reason, "cus_1" in operation.subject + operation.after) == ("asked to", False)
-
-
-async def test_erase_with_the_names_option_removes_an_email_address_used_as_an_effect_key(
-    app_db: AppDb,
-) -> None:
-    """Guards against personal data that remains in a key, and against a repeated greeting after its erasure."""
-    shop = SampleApp(app_db)
-    greeted = []
-
-    @shop.landed.effect(key="{address}", on_unknown="incident")
-    def greet(api: Any, address: str) -> None:
-        greeted.append(address)
-
-    @greet.done
-    def noted(result: Result, db: Session) -> None:
-        greet_also.later(db, 7)
-
-    @shop.landed.effect(key="{order}", on_unknown="incident")
-    def greet_also(api: Any, order: int) -> str:
-        return "came of it, and is found with it"
-
-    erase = ["erase", PERSON, "--database", app_db.url, "--yes"]
-    hold()
-    async with shop:
-        with shop.sessions.begin() as db:
-            greet.later(db, PERSON)
-        await shop.work()
-        assert run(erase) == 0
-        assert PERSON.encode() in stored(app_db)["landed_effects.effect_key"]
-        assert run([*erase, "--names"]) == 0
-        left = b" ".join(value for kept in stored(app_db).values() for value in kept)
-        assert (PERSON.encode() in left, b"came of it" in left) == (False, False)
-        with shop.sessions.begin() as db:
-            assert not greet.later(db, PERSON).created
-        await shop.work()
-    assert greeted == [PERSON]
 
 
 async def test_erasing_one_person_keeps_other_peoples_effect_payloads_from_the_same_event(

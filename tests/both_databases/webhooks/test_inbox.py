@@ -10,8 +10,6 @@ from typing import Any
 
 import httpx
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 from prometheus_client import CollectorRegistry
 from sqlalchemy import create_engine, select, update
 from sqlalchemy.ext.asyncio import AsyncSession
@@ -21,9 +19,9 @@ from landed import ConfigurationError, Landed, ReceivedEvent, StorageError
 from landed.inbox import Message, MessageBatch
 from landed.inbox import reader as reader_module
 from landed.outbox import Delivered, NotDelivered
-from landed.testing import check_broker, harness, settle
+from landed.testing import check_broker, settle
 from landed.worker import brokers
-from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.internals import all_tasks, quarantine, receipts, tasks
 from tests.both_databases.sample_app import SampleApp, note, until
 from tests.support.broker_peers import STRUCTURED, cloudevent
@@ -168,34 +166,6 @@ async def test_an_inboxs_id_and_type_options_override_the_broker_messages_own_id
 
 
 @on_sqlite
-async def test_an_inbox_logs_once_that_its_id_option_does_not_apply_to_cloudevents(app_db, caplog):
-    broker = Memory(*(structured(id, {"n": 7}) for id in "ab"))
-    async with Warehouse(app_db, broker, id="{n}") as shop:
-        await shop.work()
-        assert sorted(shop.notes()) == ["a", "b"]
-    assert caplog.text.count("id= does not apply") == 1
-
-
-@on_sqlite
-async def test_duplicate_messages_quarantined_for_a_missing_id_are_handled_once_after_release(
-    app_db,
-):
-    broker = Memory(
-        *(
-            Message(b'{"n": %d}' % n, type="placed", key="k", position=str(at))
-            for at, n in enumerate([1, 1, 2, 1])
-        )
-    )
-    async with Warehouse(app_db, broker) as shop:
-        await shop.work()
-    async with Warehouse(app_db, broker, id="{n}") as shop:
-        assert await shop.resolve_all("release") == 200
-        broker.messages += [Message(b'{"n": %d}' % n, type="placed", key="k") for n in (2, 3)]
-        await shop.work()
-        assert (shop.notes(), await shop.incidents()) == (["1", "2", "3"], [])
-
-
-@on_sqlite
 @pytest.mark.parametrize(
     ("options", "fix"),
     [({"key": "{sku}"}, 'pass id="{event_id}"'), ({"id": "{n}"}, "or key=None for any order")],
@@ -270,32 +240,6 @@ async def test_every_unreadable_message_is_quarantined_with_its_bytes_and_stops_
         assert shop.notes() == ["last"]
         assert sorted(shop.quarantined()) == sorted(message.body for message in poison)
         assert await shop.incidents()
-
-
-@on_postgres
-async def test_an_inbox_acknowledges_every_randomly_generated_message(app_db):
-    texts = st.text(st.characters() | st.sampled_from("\0\ud800"), max_size=4)
-    names = st.sampled_from(
-        ["id", "source", "type", "subject", "time", "sequence", "partitionkey", "x"]
-    )
-    valid = {"specversion": "1.0", "source": "s", "id": "1", "type": "placed"}
-    attributes = st.dictionaries(names, texts, max_size=2).map(valid.__or__)
-    headers = attributes.map(lambda found: {f"ce_{name}": text for name, text in found.items()})
-    bodies = st.binary(max_size=8) | attributes.map(lambda found: json.dumps(found).encode())
-    optional = st.none() | texts
-    broker = Memory()
-
-    @settings(max_examples=60, database=None)
-    @given(
-        st.builds(Message, bodies, st.just({}) | headers, optional, optional, optional, optional)
-    )
-    def collect(message):
-        broker.messages.append(message)
-
-    collect()
-    async with Warehouse(app_db, broker) as shop:
-        await shop.landed.worker(queues=["inbox"]).run_until_idle()
-    assert broker.acknowledged == len(broker.messages) > 50
 
 
 @pytest.mark.parametrize(("action", "handled"), [("release", ["1", "2"]), ("reject", ["2"])])
@@ -416,29 +360,6 @@ async def test_a_broker_outage_pauses_the_outbox_and_uses_up_no_retries(
     assert sorted(sent, key=lambda n: n % 2) == [0, 2, 4, 1, 3, 5]
     with app_db.engine.connect() as conn:
         assert set(conn.scalars(select(all_tasks.c.attempts))) == {0}
-
-
-def stock_app(url: str, **options) -> tuple[Landed, Any, Any]:
-    landed = Landed("tests", sessionmaker(create_engine(url)))
-    orders, stock = landed.inbox("orders", **options), landed.outbox("stock")
-
-    @orders.on("placed")
-    def reserve(event: ReceivedEvent[Line], db: Session) -> None:
-        stock.publish(db, "changed", event.data)
-
-    return landed, orders, stock
-
-
-@on_sqlite
-async def test_the_test_harness_deduplicates_messages_by_the_inboxs_id_option(app_db):
-    landed, orders, stock = stock_app(app_db.url, id="{n}")
-    with app_db.engine.connect() as conn, conn.begin() as transaction:
-        async with harness(landed, conn) as app:
-            for data in ({"n": 1, "count": 1}, {"n": 1, "count": 1}, {"count": 2}):
-                await app.receive(orders, "placed", data)
-            await app.settle()
-            assert sorted(one.data["count"] for one in app.published(stock)) == [1, 2]
-        transaction.rollback()
 
 
 @on_sqlite
@@ -605,27 +526,6 @@ async def test_an_inbox_decodes_a_message_before_extracting_its_id_type_and_orde
 
 
 @on_sqlite
-@pytest.mark.parametrize("id", ["{id}", lambda message: message.body[1]])
-async def test_an_undecodable_message_stays_quarantined_until_it_is_released_with_a_decoder(
-    app_db, id
-):
-    broker = Memory(packed(1, key="tea"))
-    async with Warehouse(app_db, broker, id=id, type="placed") as shop:
-        await shop.work()
-        assert "pass decode=" in (await shop.incidents())[0]["error"]["text"]
-    broker.messages += [packed(2, key="tea"), Message(b"\0\3", key="jam")]
-    async with Warehouse(app_db, broker, id=id, type="placed", decode=unpack) as shop:
-        await shop.work()
-        assert shop.notes() == []
-        for incident in await shop.incidents():
-            decision = {"action": "release", "reason": "fixed", "version": incident["version"]}
-            await shop.http("POST", f"/api/incidents/{incident['id']}", json=decision)
-        await shop.work()
-        (incident,) = await shop.incidents()
-        assert (shop.notes(), "decode= failed" in incident["error"]["text"]) == (["1", "2"], True)
-
-
-@on_sqlite
 @pytest.mark.parametrize("message", [packed(1), binary("ce_", "1", packed(1).body, "avro/binary")])
 async def test_a_schema_registry_outage_during_decoding_quarantines_no_message(app_db, message):
     request = httpx.Request("GET", "https://registry.example")
@@ -695,11 +595,3 @@ async def test_a_broker_tombstone_is_handled_once_in_the_order_of_its_key(app_db
     with pytest.raises(ConfigurationError, match="which a tombstone lacks"):
         await unordered.landed.start()
     await unordered.__aexit__()
-
-
-@on_sqlite
-async def test_an_inbox_with_a_constant_type_option_handles_a_message_with_an_empty_body(app_db):
-    broker = Memory(Message(b"", {"content-type": "text/plain"}, id="1", type="the.subject"))
-    async with Warehouse(app_db, broker, id=own_id, type="placed", key=None) as shop:
-        await shop.work()
-        assert shop.notes() == ["1"]

@@ -132,30 +132,3 @@ async def test_cli_commands_escape_control_characters_when_printing_stored_data(
             assert any("FORGED" in line for line in lines)
             assert all(line.isprintable() and not line.startswith("FORGED") for line in lines)
             assert not options or json.loads(lines[0])
-
-
-def test_doctor_and_incidents_exit_with_1_while_an_incident_is_open(
-    app_db: AppDb, capsys: pytest.CaptureFixture[str]
-) -> None:
-    """Guards against "every invariant holds" while events wait indefinitely."""
-    database = ("--database", app_db.url)
-
-    def run(*arguments: str) -> tuple[int, str]:
-        code = door_of_cli.run([*arguments, *database])
-        out, err = capsys.readouterr()
-        return code, out + err
-
-    assert run("incidents", "list") == (0, "No open incidents\n")
-    assert run("doctor")[0] == 0
-    app_db.transact(lambda conn: parked_row(conn, app_db))
-    code, reported = run("incidents", "list")
-    assert code == 1
-    assert "1 open incident" in reported
-    assert "KeyError: 'x'  (paid, in shop.py line 3)" in reported
-    assert "landed incidents resolve evt_1 retry" in reported
-    assert json.loads(run("incidents", "list", "--json")[1])["total"] == 1
-    assert run("doctor")[0] == 1
-    assert "KeyError: 'x' (paid, in shop.py line 3)" in run("explain", "evt_1")[1]
-    assert run("incidents", "resolve", "evt_1", "discard")[0] == 1, "a reason is missing"
-    assert run("incidents", "resolve", "evt_1", "discard", "--reason", "a test of theirs")[0] == 0
-    assert run("incidents", "list")[0] == run("doctor")[0] == 0

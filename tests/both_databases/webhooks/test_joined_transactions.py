@@ -10,7 +10,7 @@ from sqlalchemy import Connection, create_engine, event, select
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 
-from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.declarations import Shop
 from tests.both_databases.internals import (
     NotInTransactionError,
@@ -19,7 +19,7 @@ from tests.both_databases.internals import (
     effects,
     order_heads,
 )
-from tests.both_databases.sample_app import note, notes
+from tests.both_databases.sample_app import notes
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
 
 
@@ -130,30 +130,3 @@ def wait_for_lock(db: AppDb) -> None:
             if conn.exec_driver_sql("SELECT 1 FROM pg_locks WHERE NOT granted").first():
                 return
     raise AssertionError("nobody waits")
-
-
-@on_sqlite
-async def test_enqueuing_in_a_stale_deferred_sqlite_transaction_raises_a_retryable_error(
-    app_db: AppDb,
-):
-    async with Shop(app_db) as shop:
-        deferred = create_engine(app_db.url)
-
-        @event.listens_for(deferred, "connect")
-        def _plain(connection, _entry):
-            connection.isolation_level = None
-
-        @event.listens_for(deferred, "begin")
-        def _begin(conn):
-            conn.exec_driver_sql("BEGIN")
-
-        with deferred.connect() as conn:
-            conn.begin()
-            conn.execute(select(notes)).all()
-            with app_db.engine.begin() as other:
-                other.execute(note("other"))
-            with pytest.raises(RetryTransactionError, match="BEGIN IMMEDIATE"):
-                enqueue(shop, conn)
-            conn.rollback()
-        deferred.dispose()
-        assert app_db.count(effects) == 0

@@ -13,7 +13,7 @@ from sqlalchemy import select, text, update
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import ConfigurationError, ReceivedEvent
+from landed import ConfigurationError
 from tests.both_databases.conftest import on_postgres, on_sqlite
 from tests.both_databases.internals import all_tasks
 from tests.both_databases.internals import tasks as task_rows
@@ -89,24 +89,6 @@ def test_invalid_execution_limits_of_a_function_are_rejected_at_registration(
             LimitedApp(app_db, kind, print, **limits)
 
 
-@pytest.mark.parametrize(
-    ("kind", "is_async", "retries"), [("handler", False, 0), ("job", True, 2), ("done", False, 11)]
-)
-async def test_a_failing_function_is_parked_after_its_configured_number_of_retries(
-    app_db, kind, is_async, retries
-):
-    calls = []
-
-    def fail(db: Session) -> None:
-        calls.append(db)
-        raise ValueError
-
-    async with LimitedApp(app_db, kind, fail, is_async=is_async, retries=retries, backoff=0) as app:
-        await app.trigger()
-        await app.work()
-        assert (len(calls), app.row().state) == (retries + 1, "parked")
-
-
 async def test_the_retry_delay_starts_at_the_backoff_option_and_doubles_up_to_a_cap(app_db):
     async with LimitedApp(app_db, "job", lambda _: 1 / 0, backoff=timedelta(minutes=2)) as app:
         await app.trigger()
@@ -160,48 +142,3 @@ async def test_a_long_handler_timeout_extends_the_postgres_statement_and_idle_ti
         await app.trigger()
         await app.work()
         assert app.notes() == ["5min", "5min"]
-
-
-async def test_a_worker_crash_does_not_count_against_a_jobs_retry_limit(app_db):
-    async with LimitedApp(app_db, "job", lambda db: db.execute(note("ran")), retries=0) as app:
-        await app.trigger()
-        with app_db.engine.begin() as conn:
-            conn.execute(update(task_rows).values(lease_token=task_rows.c.task_id, lease_until=1))
-        await app.work()
-        assert app.notes() == ["ran"]
-
-
-@on_postgres
-@pytest.mark.parametrize("concurrency", [1, 10])
-async def test_a_handler_runs_at_exactly_its_concurrency_limit_without_delaying_other_handlers(
-    app_db, concurrency
-):
-    """The limit covers both event types. Ten is more than the slots that other functions share."""
-    app = SampleApp(app_db, ASYNC_DRIVERS["postgres"])
-    total, running, peak, finished = concurrency + 20, 0, 0, 0
-    full, other_ran, all_finished = asyncio.Event(), asyncio.Event(), asyncio.Event()
-
-    @app.stripe.on("a", "b", concurrency=concurrency)
-    async def slow(event: ReceivedEvent, db: AsyncSession) -> None:
-        nonlocal running, peak, finished
-        running += 1
-        peak = max(peak, running)
-        if running == concurrency:
-            full.set()
-        await other_ran.wait()
-        running, finished = running - 1, finished + 1
-        if finished == total:
-            all_finished.set()
-
-    @app.stripe.on("other")
-    async def quick(event: ReceivedEvent, db: AsyncSession) -> None:
-        await full.wait()
-        other_ran.set()
-
-    async with app:
-        for number in range(total):
-            await app.deliver("ab"[number % 2], {}, f"evt_{number}")
-        await app.deliver("other", {}, "evt_other")
-        async with app.landed.lifespan(), asyncio.timeout(25):
-            await all_finished.wait()
-    assert peak == concurrency

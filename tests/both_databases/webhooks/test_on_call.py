@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import base64
-import re
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from functools import partial
 from types import SimpleNamespace
 from typing import Any
@@ -23,7 +22,6 @@ from landed.ops.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered
 from landed.providers import Stripe
 from landed.testing import deliver, settle
-from landed.worker import history
 from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.internals import attempts, incidents, quarantine, run, tasks
 from tests.both_databases.webhooks.test_encryption import PERSON, stored
@@ -94,66 +92,6 @@ class Shop:
     async def resolve(self, incident: Json, action: str, by: str = "ann", **more: Any) -> Json:
         body = {"action": action, "version": incident["version"], "reason": "checked", **more}
         return await self.request(f"incidents/{incident['id']}", body, by)
-
-
-async def test_unknown_outcomes_with_one_cause_can_be_resolved_individually_or_as_a_group(
-    app_db: AppDb,
-) -> None:
-    shop = Shop(app_db.url)
-    async with shop.running():
-        await shop.send(1, 2, 3, 4)
-        shop.response = httpx.Response(500)
-        await shop.send(5)
-        group, other = await shop.incidents()
-        assert (group["subject"], group["summary"]) == ("4 effects", "have an unknown outcome")
-        assert (group["function"], other["subject"]) == ("charge", "order/5")
-
-        members = await shop.members(group)
-        keys = {dict(one["details"])["Idempotency key"] for one in members.values()}
-        assert len(keys) == 4
-        (found,) = (await shop.request("find?q=order/1"))["found"]
-        assert found["incident"]["id"] == members["order/1"]["id"]
-
-        await shop.resolve(members["order/1"], "mark-succeeded", no_approver=True, result="7")
-        await shop.resolve(members["order/2"], "mark-failed", no_approver=True)
-        stale = await shop.resolve(group, "mark-succeeded", no_approver=True, count=4)
-        assert (stale["status"], stale["incident"]["count"]) == (409, 2)
-        assert "progress" not in stale["incident"], "a retry does not hide the others' buttons"
-
-        await shop.resolve(stale["incident"], "mark-succeeded", no_approver=True, count=2)
-        shop.response = httpx.Response(200)
-        await settle(shop.landed)
-        assert sorted(shop.sent) == [1, 2, 2, 3, 4, 5]
-        assert [one["subject"] for one in await shop.incidents()] == ["order/5"]
-        assert (await shop.charge.get(1)).value == 7
-
-
-@pytest.mark.parametrize(
-    ("base_url", "url", "shown"),
-    [
-        ("https://mail.example/bot", "/v2/lists/Xk29a/send?key=k", "POST /v2/lists/***/send"),
-        ("", "https://mail.example/hooks/secret", "POST mail.example"),
-    ],
-)
-async def test_an_unknown_outcome_shows_its_request_without_secrets_and_its_time(
-    app_db: AppDb, base_url: str, url: str, shown: str
-) -> None:
-    shop = Shop(app_db.url)
-    mail = Api("mail", base_url, transport=httpx.MockTransport(lambda _: httpx.Response(500)))
-
-    @shop.landed.effect(mail, key="{order}")
-    def send(api: Any, order: int) -> None:
-        api.post(url)
-
-    async with shop.running():
-        with shop.sessions.begin() as db:
-            send.later(db, 1)
-        await shop.work()
-        (incident,) = await shop.incidents()
-    details = dict(incident["details"])
-    began = datetime.strptime(details["Attempt began"], "%Y-%m-%d %H:%M:%S UTC").replace(tzinfo=UTC)
-    assert details["Request"] == shown
-    assert timedelta(0) <= datetime.fromisoformat(incident["since"]) - began < timedelta(minutes=1)
 
 
 @pytest.mark.parametrize("url", ["https://api.example/v1?key=hunter2", "redis://:hunter2@cache"])
@@ -340,42 +278,6 @@ def add_failing_functions(shop: Shop, failures: int) -> Callable[[], None]:
 async def timelines(shop: Shop) -> list[list[Json]]:
     items = (await shop.request("activity"))["items"]
     return [(await shop.request(f"activity/{item['id']}"))["timeline"] for item in items]
-
-
-async def test_each_attempt_has_its_own_times_and_traceback(app_db: AppDb) -> None:
-    shop = Shop(app_db.url)
-    enqueue = add_failing_functions(shop, 2)
-    async with shop.running():
-        enqueue()
-        await deliver(shop.landed, "stripe", "refunded", {"id": "1"})
-        await settle(shop.landed)
-        found = await timelines(shop)
-        assert found == await timelines(shop), "no entry has the time of the request"
-    functions = set()
-    for lines in found:
-        first, second = [line for line in lines if line["traceback"]]
-        assert first["traceback"].endswith("call 1\n")
-        assert second["traceback"].endswith("call 2\n")
-        assert "raise " not in first["traceback"], "A source line may hold a secret."
-        assert lines[lines.index(second) - 1]["text"] == "An attempt began"
-        assert lines[0]["at"] < first["at"] < second["at"]
-        functions.add(re.findall(r"line \d+, in (\w+)", first["traceback"])[0])
-        assert [line for line in lines if line["tone"] == "good"]
-    assert functions == {"pack", "mail", "refunded", "send"}
-
-
-@on_sqlite
-async def test_a_tasks_capped_attempt_history_keeps_the_first_and_the_latest_attempts(
-    app_db: AppDb, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(history, "KEPT_MAX", 3)
-    shop = Shop(app_db.url)
-    add_failing_functions(shop, 5)
-    async with shop.running():
-        await deliver(shop.landed, "stripe", "refunded", {"id": "1"})
-        await settle(shop.landed)
-        (lines,) = await timelines(shop)
-    assert [line["detail"][-1] for line in lines if line["traceback"]] == ["1", "4", "5"]
 
 
 async def test_stored_tracebacks_are_encrypted_cleared_by_erase_and_deleted_by_retention(

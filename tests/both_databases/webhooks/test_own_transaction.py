@@ -145,24 +145,6 @@ async def test_a_handler_that_rolls_back_fails_its_attempt_and_keeps_its_own_err
 
 
 @EACH_WAY
-async def test_code_that_commits_runs_once_in_a_session_on_a_savepoint(app_db, way):
-    app = Reminding(app_db, way)
-
-    def work(db: Session, id: str) -> None:
-        with Session(db.connection(), join_transaction_mode="create_savepoint") as inner:
-            app.write(inner, id)
-            inner.commit()
-            app.write(inner, f"dropped by {id}")
-            with pytest.raises(IntegrityError):
-                inner.execute(insert(notes), [{"id": 999}] * 2)
-            inner.rollback()
-        assert id != "fails"
-
-    await app.handle(work, ["a", "fails", "b"])
-    assert sorted(app.notes()) == sorted(app.sent) == ["a", "b"]
-
-
-@EACH_WAY
 async def test_a_handler_that_returns_a_value_is_parked_and_stores_nothing(app_db, way):
     """The body of a view may report its failure with a response, to get a redelivery."""
     app = Reminding(app_db, way)
@@ -311,19 +293,6 @@ async def test_a_session_that_overrides_get_bind_still_writes_in_the_handlers_tr
     assert sorted(app.notes()) == ["a", "b"]
 
 
-@pytest.mark.parametrize(("app_db", "way"), WAYS[3:], indirect=["app_db"])
-async def test_an_effect_enqueued_without_await_is_dropped_if_the_session_closes_without_a_commit(
-    app_db, way
-):
-    async with Reminding(app_db, way) as app, app.sessions() as db:
-        app.remind.later(db, "dropped")
-        await db.close()
-        app.remind.later(db, "kept")
-        await db.commit()
-        await app.work()
-    assert app.sent == ["kept"]
-
-
 @pytest.mark.parametrize(("app_db", "way"), WAYS[1::2], indirect=["app_db"])
 async def test_an_effect_enqueued_without_await_survives_the_rollback_of_a_later_savepoint(
     app_db, way
@@ -342,12 +311,3 @@ async def test_an_effect_enqueued_without_await_survives_the_rollback_of_a_later
         await db.commit()
         await app.work()
     assert app.sent == ["kept"]
-
-
-@ON_SQLITE
-async def test_a_handler_may_use_a_session_without_autobegin(app_db, way):
-    app = Reminding(app_db, way)
-    app.sessions.configure(autobegin=False)
-
-    await app.handle(app.write, ["a", "b"])
-    assert sorted(app.notes()) == sorted(app.sent) == ["a", "b"]

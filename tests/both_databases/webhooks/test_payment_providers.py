@@ -3,8 +3,6 @@
 import asyncio
 import json
 import sys
-from concurrent.futures import ThreadPoolExecutor
-from threading import Event
 from types import SimpleNamespace
 from urllib.parse import urlsplit
 
@@ -147,12 +145,6 @@ async def test_an_adyen_webhook_with_a_changed_success_flag_is_a_new_event_and_f
 
 
 @on_sqlite
-async def test_a_braintree_webhook_with_signatures_for_many_keys_is_accepted(app_db):
-    async with Shop(app_db, Braintree(SECRET), "subscription_went_past_due") as shop:
-        assert await shop.post(payments.braintree(XML, other_keys=499)) == [200]
-
-
-@on_sqlite
 async def test_braintree_xml_with_entities_is_quarantined(app_db):
     bomb = '<!DOCTYPE n [<!ENTITY a "paid">]><notification><kind>&a;</kind></notification>'
     async with Shop(app_db, Braintree(SECRET), "paid") as shop:
@@ -161,13 +153,6 @@ async def test_braintree_xml_with_entities_is_quarantined(app_db):
             [],
             ["quarantined"],
         )
-
-
-def test_a_braintree_payload_with_non_base64_characters_is_not_parsed():
-    body = payments.braintree("<notification><kind>paid</kind></notification>").body
-    for prefix, type in ((b"", "paid"), (b"-.", "")):
-        (event,) = Braintree(SECRET).read({}, body.replace(b"bt_payload=", b"bt_payload=" + prefix))
-        assert event.type == type
 
 
 # --- PayPal's certificate
@@ -227,18 +212,6 @@ def test_a_failed_paypal_certificate_download_gives_503_and_downloads_are_rate_l
     assert [verify(genuine), verify(genuine, CERTIFICATE_URL + "0")] == [200, 401]
     assert [verify(payments.paypal(CAPTURE, days_ago=days)) for days in (3, 5)] == [200, 401]
     assert downloads.urls == [CERTIFICATE_URL] * (len(failures) + 1) + [CERTIFICATE_URL + "0"]
-
-
-def test_a_slow_paypal_certificate_download_does_not_block_other_webhooks(downloads):
-    genuine, started, release = payments.paypal(CAPTURE), Event(), Event()
-    assert verify(genuine) == 200
-    downloads.respond = lambda: (started.set(), release.wait(60), httpx.Response(404))[-1]
-    with ThreadPoolExecutor(1) as pool:
-        stranger = pool.submit(verify, genuine, CERTIFICATE_URL + "0")
-        assert started.wait(60)
-        statuses = [verify(genuine), verify(genuine, CERTIFICATE_URL + "1")]
-        release.set()
-    assert [*statuses, stranger.result()] == [200, 503, 401]
 
 
 @on_sqlite

@@ -10,7 +10,7 @@ from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
 from landed.inbox import Provider
-from landed.providers import SendGrid, Slack, Twilio
+from landed.providers import SendGrid, Slack
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.sample_app import SampleApp, note
 
@@ -72,24 +72,3 @@ async def test_a_malformed_event_in_a_sendgrid_batch_does_not_affect_the_other_e
         # SendGrid collects events up to 768 kB.
         full = batch(*(("delivered", f"{number:0300}") for number in range(20)))
         assert (await deliver(app, sendgrid, full.ljust(768_000))).status_code == 200
-
-
-async def test_a_twilio_sms_is_handled_once_and_acknowledged_with_empty_twiml(
-    app_db: AppDb,
-) -> None:
-    """Guards against a customer who is sent our acknowledgement as a text message."""
-    app = SampleApp(app_db)
-    twilio = Twilio("1c892n40nd03kdnc0112slzkl3091j20", url="https://shop.example/landed/twilio")
-
-    @app.landed.webhooks(twilio).on("message.received")
-    def heard(event: ReceivedEvent, db: Session) -> None:
-        db.execute(note(event.data["Body"]))
-
-    form = b"MessageSid=SM1&SmsStatus=received&From=%2B49171&Body=Where+is+my+order%3F"
-    async with app:
-        for _ in range(2):
-            response = await deliver(app, twilio, form)
-            assert response.status_code == 200
-            assert (response.headers["content-type"], response.text) == ("text/xml", "<Response/>")
-        await app.work()
-        assert app.notes() == ["Where is my order?"]

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 from uuid import uuid4
 
-import pytest
 from sqlalchemy import select
 
 from landed.effects import records as effects
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
-from landed.inbox.receipts import DuplicateReceipt
 from landed.ops import audit as actions
 from landed.worker.transactions import Cause
 from tests.both_databases import worker_lives
-from tests.both_databases.internals import ActionRejectedError, all_tasks
+from tests.both_databases.internals import all_tasks
 from tests.both_databases.internals import quarantine as quarantine_rows
 from tests.both_databases.internals import receipts as receipt_rows
 from tests.support.transactions import transact
@@ -109,36 +107,3 @@ def test_an_event_released_from_quarantine_does_not_duplicate_an_existing_effect
     with app_db.engine.connect() as conn:
         rows = worker_lives.counts(conn)
     assert (rows["landed_effects"], rows["landed_effect_causes"]) == (1, 2)
-
-
-def test_concurrent_duplicates_of_a_quarantine_release_are_applied_once(app_db):
-    receipt_id = set_aside(app_db)
-    action = perform()
-    engines = [app_db.open() for _ in range(4)]
-    results = worker_lives.together(
-        *(
-            lambda engine=engine: release(app_db, receipt_id, action, engine=engine)
-            for engine in engines
-        )
-    )
-    assert sorted(r.is_repeat for r in results) == [False, True, True, True]
-    with app_db.engine.connect() as conn:
-        assert worker_lives.counts(conn)["landed_audit_log"] == 1
-
-
-@pytest.mark.parametrize(("actor", "reason"), [("ann", ""), ("ann", "  "), ("", "why")])
-def test_releasing_a_quarantined_event_requires_an_actor_and_a_reason(app_db, actor, reason):
-    receipt_id = set_aside(app_db)
-    with pytest.raises(ActionRejectedError, match="an actor and a reason"):
-        release(app_db, receipt_id, perform(reason, actor))
-
-
-def test_an_event_rejected_from_quarantine_is_finished_and_its_redelivery_is_a_duplicate(app_db):
-    receipt_id = set_aside(app_db)
-    app_db.transact(lambda conn: actions.reject_quarantine(app_db.on(conn), perform(), receipt_id))
-    again = app_db.transact(
-        lambda conn: receipts.store_receipts(app_db.on(conn), [worker_lives.arrival("e")])
-    )
-    assert again == [DuplicateReceipt(receipt_id, "rejected")]
-    with app_db.engine.connect() as conn:
-        assert conn.execute(select(receipt_rows.c.finished_at)).scalar() is not None

@@ -21,7 +21,6 @@ from sqlalchemy import delete, select, text, update
 from landed.cli import app as door_of_cli
 from landed.effects import records as contracts
 from landed.effects import records as effects
-from landed.worker import pauses
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, AppDb, on_postgres, on_sqlite
 from tests.both_databases.delivering import SECRET, TYPE, sign
@@ -327,34 +326,3 @@ def test_the_receive_command_prints_its_address_accepts_webhooks_and_exits_with_
     assert unsigned.status_code == 400
     assert process.returncode == 0, err
     assert "Traceback" not in err
-
-
-def test_a_paused_queue_is_listed_as_an_incident_and_resuming_it_is_audited(
-    cli: Cli, app_db: AppDb
-):
-    cli("migrate", "--app", cli.target)
-    app_db.transact(
-        lambda conn: pauses.pause(app_db.on(conn), "effect:acme", by="publish", why="410 Gone")
-    )
-    database = ("--database", cli.url)
-    code, listed, _ = cli("incidents", "list", *database, "--json")
-    (found,) = json.loads(listed)["incidents"]
-    assert (code, found["subject"], "410 Gone" in found["description"]) == (1, "api/acme", True)
-    resume = (
-        "incidents",
-        "resolve",
-        "api/acme",
-        "resume",
-        *database,
-        "--actor",
-        "ann",
-        "--reason",
-        "it is back",
-    )
-    assert cli(*resume)[0] == 0
-    assert cli(*resume)[0] == 2, "it is not stopped any more"
-    assert cli("incidents", "list", *database)[0] == 0
-    with app_db.engine.connect() as conn:
-        (kept,) = conn.execute(select(audit_log).where(audit_log.c.action == "queue.resume")).all()
-    assert (kept.actor, kept.reason) == ("ann", "it is back")
-    assert json.loads(kept.before) == {"is_paused": True, "paused_because": "410 Gone"}

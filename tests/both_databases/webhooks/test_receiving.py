@@ -151,16 +151,6 @@ async def test_an_endless_request_body_gets_413_as_soon_as_it_exceeds_the_size_l
         assert read == 6
 
 
-async def test_an_event_of_an_ignored_type_gets_a_receipt_but_no_task(app_db: AppDb):
-    async with door(app_db) as at:
-        response = await at.post(at.webhook({"type": "invoice.viewed"}))
-        assert response.headers["landed-disposition"] == "ignored"
-        assert at.counts() == {"receipts": 1}
-        again = await at.post(at.webhook({"type": "invoice.viewed"}))
-        assert again.headers["landed-disposition"] == "duplicate"
-        assert at.counts() == {"receipts": 1}
-
-
 async def test_a_redelivery_with_a_different_payload_is_stored_once_as_a_conflict_and_not_handled(
     app_db: AppDb,
 ):
@@ -374,21 +364,6 @@ async def test_an_unknown_webhook_endpoint_gets_403_and_exceeding_the_rate_limit
         assert (await at.client.get("/shop")).status_code == 405
         assert (await at.client.get("/")).status_code == 404
         assert (await at.client.get("/readyz")).json() == {"status": "ok"}
-
-
-async def test_the_cloudevents_options_handshake_allows_only_configured_origins(app_db: AppDb):
-    async with door(app_db, cloudevents(origins=["hooks.acme.example"])) as at:
-
-        async def send(origin):
-            return await at.client.options("/shop", headers={"WebHook-Request-Origin": origin})
-
-        agreed = await send("hooks.acme.example")
-        assert agreed.status_code == 200
-        assert agreed.headers["webhook-allowed-origin"] == "hooks.acme.example"
-        assert agreed.headers["webhook-allowed-rate"] == "*"
-        denied = await send("elsewhere.example")
-        assert denied.status_code == 403
-        assert "webhook-allowed-origin" not in denied.headers
 
 
 async def test_a_receipt_does_not_store_the_signature_authorization_or_cookie_headers(

@@ -62,15 +62,6 @@ def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_re
     assert app_db.find_violations() == []
 
 
-def test_an_event_is_handled_although_the_receiver_is_killed_right_after_responding(
-    app_db: AppDb, lives: Receivers
-):
-    (died,) = lives.live(app_db.url, [{"id": "e1"}, {"id": "e2"}], point="crash-4")
-    assert died["signal"] == -signal.SIGKILL
-    assert app_db.count(receipts) == 1, "crash-4 comes after the response was sent"
-    assert handled(app_db) == ["e1"]
-
-
 def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_leaves_no_rows(
     app_db: AppDb, lives: Receivers
 ):

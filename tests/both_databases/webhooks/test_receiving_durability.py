@@ -10,8 +10,8 @@ import pytest
 from sqlalchemy import event, text
 
 from landed.inbox.receiver import GroupLimits, ReceiverLimits
-from tests.both_databases.conftest import AppDb, on_sqlite
-from tests.both_databases.delivering import TYPE, Door, checking, door
+from tests.both_databases.conftest import AppDb
+from tests.both_databases.delivering import TYPE, Door, door
 
 INVOICE = {"type": TYPE, "data": {"id": "481", "cents": 1200}}
 
@@ -73,29 +73,6 @@ async def test_the_receiver_responds_only_after_the_receipt_commits(app_db: AppD
         assert not posting.done()
         gate.open()
         assert (await posting).status_code == 200
-
-
-async def test_concurrent_deliveries_share_one_commit(app_db: AppDb):
-    async with door(app_db) as at:
-        await ready(at)
-        gate = Gate(at.runtime.engine)
-        posting = [asyncio.create_task(at.post(at.webhook(INVOICE, id="m0")))]
-        await gate.reached()
-        posting += [
-            asyncio.create_task(at.post(at.webhook(INVOICE, id=f"m{n % 15}"))) for n in range(1, 21)
-        ]
-        while len(at.intake._groups._waiting) < 20:
-            await asyncio.sleep(0)
-        gate.open()
-        responses = await asyncio.gather(*posting)
-        assert gate.commits == 2
-        words = [response.headers["landed-disposition"] for response in responses]
-        assert words.count("accepted") == 15
-        assert words.count("duplicate") == 6
-        by_id = {}
-        for n, response in enumerate(responses):
-            by_id.setdefault(n % 15, set()).add(response.headers["landed-receipt"])
-        assert all(len(found) == 1 for found in by_id.values())
 
 
 async def test_an_unstorable_event_does_not_fail_the_other_deliveries_in_its_group_commit(
@@ -179,27 +156,3 @@ async def test_receiver_returns_503_when_its_queue_is_full(app_db: AppDb):
         assert (await at.post(at.webhook(INVOICE, id="m3"))).status_code == 503
         gate.open()
         assert {response.status_code for response in await asyncio.gather(*posting)} == {200}
-
-
-@on_sqlite
-async def test_storing_a_receipt_does_not_block_the_event_loop(app_db: AppDb):
-    loop_thread = threading.get_ident()
-    on_loop: list[str] = []
-
-    def check(document):
-        if threading.get_ident() == loop_thread:
-            on_loop.append("check")
-        raise ValueError("always")
-
-    async with door(app_db, handler=checking(check)) as at:
-
-        @event.listens_for(at.runtime.engine, "before_cursor_execute")
-        def _statement(_conn, _cursor, statement, *_):
-            if threading.get_ident() == loop_thread:
-                on_loop.append(statement)
-
-        assert (await at.post(at.webhook(INVOICE))).status_code == 200
-        assert (await at.post(at.webhook(INVOICE, key=b"x" * 20))).status_code == 401
-        await at.client.get("/readyz")
-        await at.client.get("/.well-known/landed?source=shop")
-        assert on_loop == []

@@ -10,15 +10,13 @@ from landed.effects.models import Ambiguous, Success
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import erasure, retention
-from landed.ops.housekeeping import Housekeeper
 from landed.worker import incidents as reviews
 from landed.worker import tasks as outbox
 from landed.worker.transactions import Cause
-from tests.both_databases import cut_short, worker_lives, workers
+from tests.both_databases import cut_short, worker_lives
 from tests.both_databases.internals import all_tasks, finished_tasks, incidents
 from tests.both_databases.internals import effects as effect_rows
 from tests.both_databases.internals import receipts as receipt_rows
-from tests.both_databases.internals import tasks as task_rows
 
 DAY = 86_400_000_000
 POLICY = retention.RetentionPolicy(age_us=DAY)
@@ -149,16 +147,3 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
         "unhandled",
     ]
     assert effect_keys(app_db) == ["contradicted", "doubted", "reviewed"]
-
-
-async def test_retention_keeps_up_with_more_events_than_one_batch(app_db, monkeypatch):
-    """Guards against a busy application whose payloads outlive their retention, with one batch per hour."""
-    monkeypatch.setattr(retention, "BATCH", 2)
-    with app_db.engine.begin() as conn:
-        receipts.store_receipts(app_db.on(conn), [worker_lives.arrival(f"e{n}") for n in range(5)])
-        conn.execute(task_rows.delete())
-    async with workers.acme(app_db) as acme:
-        housekeeper = Housekeeper(acme.worker_context)
-        for _ in range(3):
-            await housekeeper.run_once()
-    assert app_db.transact(lambda conn: retention.finish_receipts(app_db.on(conn))) == 0

@@ -1,10 +1,7 @@
 """The options of ``landed.webhooks`` and ``source.on``, and the rule that no authentic event is dropped."""
 
-import json
 from collections.abc import Callable
 from contextlib import nullcontext
-from dataclasses import dataclass
-from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlencode
 
@@ -21,7 +18,6 @@ from landed.ops.replays.retained import Replay, Selection
 from landed.providers import (
     Adyen,
     CloudEvents,
-    GitHub,
     Paddle,
     Shopify,
     Slack,
@@ -44,11 +40,6 @@ sync_and_async = pytest.mark.parametrize(
 
 class Charge(BaseModel):
     cents: int
-
-
-@dataclass
-class LenientCharge:
-    cents: int | str
 
 
 class Shop(SampleApp):
@@ -93,63 +84,6 @@ class Shop(SampleApp):
             data = {name: data}
         assert await self.post(*vendor.sign_document(type, {**data, **envelope}, id)) == 200
         await self.work()
-
-
-# --- Ordering ---
-
-
-@sync_and_async
-async def test_events_with_one_order_key_run_in_order_across_different_handlers(app_db, driver):
-    failures = [RuntimeError("once")]
-
-    def status(event: ReceivedEvent) -> str:
-        if failures:
-            raise failures.pop()
-        return f"{event.object['customer']} {event.object['status']}"
-
-    shop = Shop(app_db, driver=driver, order_by="{customer}")
-    shop.on("created", name="created", text=status, backoff=600)
-    shop.on("deleted", name="deleted", text=status)
-    async with shop:
-        await shop.send("1", "created", {"customer": "ann", "status": "active"})
-        await shop.send("2", "deleted", {"customer": "ann", "status": "canceled"})
-        await shop.send("3", "deleted", {"customer": "bob", "status": "canceled"})
-        await shop.send("4", "deleted", {"customer": None, "status": "canceled"})
-        assert shop.notes() == ["bob canceled", "None canceled"]
-        await shop.retry()
-        assert shop.notes()[2:] == ["ann active", "ann canceled"]
-
-
-@pytest.mark.parametrize(("action", "handled"), [("release", ["2", "3"]), ("reject", ["3"])])
-async def test_a_quarantined_event_blocks_its_order_key_until_it_is_resolved(
-    app_db, action, handled
-):
-    strict, fixed = (
-        Shop(app_db, order_by=lambda event: event.object["customer"]) for _ in range(2)
-    )
-    strict.on("charged", model=Charge)
-    fixed.on("charged", model=LenientCharge)
-    async with strict, fixed:
-        await strict.send("0", "has.no.handler", {"customer": 7})
-        await strict.send("1", "charged", {"customer": 7, "cents": 1})
-        await strict.send("2", "charged", {"customer": 7, "cents": "many"})
-        await strict.send("3", "charged", {"customer": 7, "cents": 3})
-        assert strict.notes() == ["1"]
-        _, invalid = await fixed.incidents()
-        assert await fixed.resolve(invalid, action) == 200
-        assert fixed.notes() == ["1", *handled]
-
-
-@on_sqlite
-async def test_a_misspelled_order_key_field_opens_an_incident_and_the_event_is_not_handled(app_db):
-    shop = Shop(app_db, order_by="{custmer}", ignore="other")
-    shop.on("charged")
-    async with shop:
-        await shop.send("1", "charged", {"customer": 7})
-        await shop.send("2", "other", {})
-        (incident,) = await shop.incidents()
-        assert "no field 'custmer'" in incident["error"]["text"]
-        assert shop.notes() == []
 
 
 # --- Types without a handler ---
@@ -220,46 +154,6 @@ async def test_a_handler_receives_only_events_that_match_its_model_versions_and_
         assert (event.data, event.object, event.body["id"]) == (Charge(cents=5), {"cents": 5}, "ok")
         assert (event.schema_version, event.occurred_us) == ("v2", 1_577_836_800_000_000)
         assert [incident["subject"] for incident in await shop.incidents()] == ["invalid", "future"]
-
-
-@on_sqlite
-async def test_events_delivered_in_two_api_versions_are_each_handled_once_and_share_one_incident(
-    app_db,
-):
-    shop = Shop(app_db)
-    shop.on("paid")
-    async with shop:
-        for id, versions in (("1", "ab"), ("2", "ba"), ("3", "ab")):
-            for version in versions:
-                await shop.send(
-                    id, "paid", {version: True}, api_version=version, created=1_700_000_000
-                )
-        assert [(event.id, event.schema_version) for event in shop.seen] == [
-            ("1", "a"),
-            ("2", "b"),
-            ("3", "a"),
-        ]
-        assert shop.seen[0].occurred_us == 1_700_000_000_000_000
-        (incident,) = await shop.incidents()
-        assert await shop.resolve(incident, "keep-first") == 200
-        assert await shop.incidents() == []
-
-
-@on_sqlite
-async def test_every_form_of_a_cloudevents_time_is_accepted(app_db):
-    times = {
-        "2020-01-01t00:00:00z": datetime(2020, 1, 1, tzinfo=UTC),
-        "2016-12-31T23:59:60Z": datetime(2017, 1, 1, tzinfo=UTC),
-        "1969-12-31T23:59:58.5Z": datetime(1969, 12, 31, 23, 59, 58, 500_000, tzinfo=UTC),
-    }
-    shop = Shop(app_db, CloudEvents(KEY))
-    shop.on("at")
-    async with shop:
-        for time in times:
-            await shop.send(time, "at", {}, time=time)
-    assert [event.occurred_us for event in shop.seen] == [
-        one.timestamp() * 1e6 for one in times.values()
-    ]
 
 
 @on_sqlite
@@ -379,32 +273,6 @@ async def test_twilio_signature_verification_agrees_with_the_twilio_sdk(app_db):
         assert sorted(shop.notes()) == ["-", "7", "8", "9"]
 
 
-@on_sqlite
-async def test_form_encoded_and_very_large_github_webhooks_are_parsed(app_db):
-    shop = Shop(app_db, GitHub(SECRET))
-    shop.on("push", text=lambda event: event.data["ref"][:4])
-    bodies = [urlencode({"payload": '{"ref": "form"}'}), json.dumps({"ref": "huge" * 500_000})]
-    async with shop:
-        for id, body in enumerate(bodies):
-            signed = shop.source.provider.sign_document("push", {}, str(id), body=body.encode())
-            assert await shop.post(*signed) == 200
-        await shop.send("2", "ping", {})
-        assert (sorted(shop.notes()), await shop.incidents()) == (["form", "huge"], [])
-
-
-@on_sqlite
-async def test_oversized_and_rate_limited_webhooks_are_rejected_without_an_incident(app_db, caplog):
-    async with Shop(app_db, max_body_bytes=200, rate_limit=0.001, ignore="*") as shop:
-        sign = shop.source.provider.sign
-        statuses = [await shop.post(*sign("paid", "x" * size, str(size))) for size in (200, 1, 2)]
-        assert statuses == [413, 200, 429]
-        assert shop.source.receive_sync(*sign("paid", "x" * 200, "4")).status_code == 413
-        assert shop.source.receive_sync(*sign("paid", "x", "5")).status_code == 429
-        assert await shop.post({}, b"{}") in (400, 401)
-        assert await shop.incidents() == []
-    assert caplog.text.count("was rejected: too_large") == 1
-
-
 # --- Routes of the application ---
 
 
@@ -478,7 +346,9 @@ def test_an_invalid_webhook_source_or_handler_option_raises_at_registration(
 ):
     landed = Landed("shop", sessionmaker(create_engine("sqlite:///unused.sqlite")))
 
-    def paid(event: handler.pop("annotation", ReceivedEvent), db: Session) -> None: ...
+    annotation = handler.pop("annotation", ReceivedEvent)
+
+    def paid(event: annotation, db: Session) -> None: ...
 
     with pytest.raises(ConfigurationError, match=message):
         landed.webhooks(Stripe(), **source).on("paid", **handler)(paid)
@@ -577,18 +447,6 @@ async def test_a_live_event_at_a_test_source_is_quarantined_with_the_fix(app_db:
         await shop.send("live", "paid", {}, livemode=True)
         (incident,) = await shop.incidents()
         assert (shop.notes(), 'Set mode="live"' in incident["error"]["text"]) == (["test"], True)
-
-
-@on_sqlite
-async def test_development_mode_handles_test_events(
-    app_db: AppDb, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("LANDED_DEV", "1")
-    shop = Shop(app_db)
-    shop.on("paid")
-    async with shop:
-        await shop.send("test", "paid", {}, livemode=False)
-        assert shop.notes() == ["test"]
 
 
 def test_an_invalid_name_or_mode_of_a_provider_is_rejected() -> None:

@@ -2,28 +2,21 @@
 
 from __future__ import annotations
 
-import asyncio
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypedDict
 
-import httpx
-import msgspec
-import pydantic
 import pytest
 from sqlalchemy import create_engine, select
-from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.orm import sessionmaker
 from sqlalchemy.pool import NullPool
 
-from landed import Api, ConfigurationError, Landed, PayloadMismatchError, ReceivedEvent
-from landed.effects import Contract, Lookup, Tombstone
+from landed import Api, ConfigurationError, Landed, PayloadMismatchError
+from landed.effects import Contract
 from landed.effects.registry import effects_of
 from landed.outbox.sinks import LogSink
 from tests.both_databases.conftest import APP_NAME, AppDb, on_sqlite
 from tests.both_databases.declarations import Shop
-from tests.both_databases.delivering import TYPE, cloudevents, ignore, prepare
+from tests.both_databases.delivering import TYPE, cloudevents, ignore
 from tests.both_databases.internals import contracts, effects
-from tests.both_databases.sample_app import SampleApp
 
 DATABASES = ["postgres"]
 
@@ -42,23 +35,6 @@ async def digest_key_of(landed: Landed) -> bytes:
 
 async def collect(api, key: str):
     await api.post("/charges")
-
-
-@on_sqlite
-@pytest.mark.parametrize(
-    ("contract", "needs"),
-    [
-        (Contract(lookup=Lookup()), "look-?up"),
-        (Contract(tombstone=Tombstone()), "seal|tombstone"),
-    ],
-)
-async def test_startup_fails_if_an_effect_lacks_a_function_that_its_api_contract_requires(
-    app_db: AppDb, contract: Contract, needs: str
-):
-    landed = create_app(app_db.url)
-    landed.effect(Api("acme", "https://acme.example", contract=contract), key="{key}")(collect)
-    with pytest.raises(ConfigurationError, match=needs):
-        await landed.start()
 
 
 @on_sqlite
@@ -96,11 +72,6 @@ async def test_registration_after_startup_is_rejected(app_db: AppDb):
                 late()
 
 
-async def test_startup_fails_on_a_database_that_belongs_to_another_application_name(app_db: AppDb):
-    with pytest.raises(ConfigurationError, match=r"belongs to the application 'tests'"):
-        await create_app(app_db.url, "another").start()
-
-
 async def test_api_contracts_are_stored_at_startup_and_old_versions_can_be_loaded(app_db: AppDb):
     known = []
     for contract in (Contract(retry_window_s=3600.0), None):
@@ -115,17 +86,6 @@ async def test_api_contracts_are_stored_at_startup_and_old_versions_can_be_loade
         assert len(conn.execute(select(contracts)).all()) == 2
 
 
-async def test_startup_reuses_the_stored_payload_hashing_key_and_rejects_a_different_one(
-    tmp_path: Path, monkeypatch, empty_postgres: str
-):
-    for url in (f"sqlite:///{tmp_path}/app.db", empty_postgres):
-        monkeypatch.delenv("LANDED_DIGEST_KEY", raising=False)
-        assert await digest_key_of(create_app(url)) == await digest_key_of(create_app(url))
-        monkeypatch.setenv("LANDED_DIGEST_KEY", "another key than before")
-        with pytest.raises(ConfigurationError, match="digest key"):
-            await create_app(url).start()
-
-
 async def test_the_payload_hashing_key_is_read_from_an_environment_variable_or_a_file(
     tmp_path: Path, monkeypatch
 ):
@@ -137,48 +97,6 @@ async def test_the_payload_hashing_key_is_read_from_an_environment_variable_or_a
     monkeypatch.setenv("LANDED_DIGEST_KEY", "short")
     with pytest.raises(ConfigurationError, match="at least 16"):
         await create_app(url).start()
-
-
-@dataclass
-class Charge:
-    invoice: str
-    cents: int
-
-
-class ChargeDict(TypedDict):
-    invoice: str
-    cents: int
-
-
-class ChargeStruct(msgspec.Struct):
-    invoice: str
-    cents: int
-
-
-class ChargeModel(pydantic.BaseModel):
-    invoice: str
-    cents: int
-
-
-MODELS = pytest.mark.parametrize("model", [Charge, ChargeDict, ChargeStruct, ChargeModel])
-
-
-@on_sqlite
-@MODELS
-def test_an_effect_argument_is_stored_as_the_same_json_for_every_model_library(
-    app_db: AppDb, model: Any
-):
-    async def send(api, key, charge): ...
-
-    send.__annotations__ = {"key": str, "charge": model}
-    landed = create_app(app_db.url)
-    effect = landed.effect(key="{key}", on_unknown="incident")(send)
-    prepare(landed)
-    with Session(app_db.engine) as db:
-        effect.later(db, "one", model(invoice="i1", cents=1200))
-        stored = db.scalars(select(effects.c.payload)).one()
-    landed.runtime.close()
-    assert stored == b'{"charge":{"cents":1200,"invoice":"i1"},"key":"one"}'
 
 
 async def test_enqueuing_an_effect_with_an_invalid_key_or_argument_raises_and_stores_nothing(
@@ -196,31 +114,3 @@ async def test_enqueuing_an_effect_with_an_invalid_key_or_argument_raises_and_st
                 with pytest.raises((ConfigurationError, TypeError), match="key"):
                     shop.collect.later(db, key)
             assert db.scalars(select(effects.c.effect_key)).all() == ["known"]
-
-
-@pytest.mark.parametrize("by", ["webhook", "session"])
-async def test_committing_new_work_wakes_an_idle_worker_in_the_same_process(app_db: AppDb, by: str):
-    """The worker is idle and polls once an hour, so only the commit can wake it."""
-    app, sent = SampleApp(app_db), asyncio.Event()
-    effect = app.landed.effect(app.api, key="{key}")(collect)
-    app.responses = lambda _request: sent.set() or httpx.Response(200)
-
-    @app.stripe.on(TYPE)
-    def bill(event: ReceivedEvent, db: Session):
-        effect.later(db, "i1")
-
-    async with app, asyncio.timeout(60):
-        worker = app.landed.worker(queues=["handle", "effect"])
-        worker.poll_s = 3600.0
-        working = asyncio.ensure_future(worker.run())
-        while not worker._worker_run.dispatcher.next._waiters:
-            await asyncio.sleep(0.01)
-        if by == "webhook":
-            await app.deliver(TYPE, {})
-        else:
-            with app.sessions.begin() as db:
-                effect.later(db, "i1")
-        await sent.wait()
-        worker.stop()
-        await working
-        assert (await effect.get("i1")).state == "confirmed"

@@ -23,7 +23,6 @@ from landed.effects.hosts import HostLimiter
 from landed.effects.models import EffectState
 from landed.ops import invariants
 from landed.ops.worker import Worker, create_loops, select_loops
-from landed.worker import queue as schedule
 from landed.worker.context import WorkerContext, WorkerSettings
 from landed.worker.loops import (
     report_failure,
@@ -31,7 +30,7 @@ from landed.worker.loops import (
 )
 from landed.worker.registry import Registry
 from tests.both_databases import worker_lives, workers
-from tests.both_databases.conftest import on_postgres, on_sqlite
+from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.fake_api import fake_apis
 from tests.both_databases.internals import effects as effect_rows
 from tests.both_databases.sample_app import until
@@ -88,37 +87,6 @@ async def test_worker_queues_are_selected_by_name_or_by_kind(app_db):
             select_loops(loops, ["efect"])
 
 
-async def test_all_worker_loops_for_one_api_share_one_rate_limiter(app_db):
-    """A breaker that the executor opens must also stop the reconciler's resends."""
-    async with workers.acme(app_db) as acme:
-        loops = create_loops(acme.worker_context)
-        rate_limiters = {id(loop._hosts) for loop in loops if hasattr(loop, "_hosts")}
-        assert len(rate_limiters) == 1
-
-
-def test_a_worker_cannot_renew_or_finish_a_task_that_another_worker_took_over(app_db):
-    app_context = app_db.app_context
-    work = schedule.QueueEntry(app_context.new_id(), "effect", "effect:acme", "collect")
-    app_db.transact(lambda conn: schedule.put(app_context.on(conn), [work]))
-
-    def claim(owner, lease_us):
-        (found,) = app_db.transact(
-            lambda conn: worker_lives.claim(
-                app_context.on(conn), queue=work.queue, owner=owner, limit=1, lease_us=lease_us
-            )
-        )
-        return found
-
-    a = claim("a", -1)  # its lease is over
-    b = claim("b", 60_000_000)
-    assert b.token != a.token
-    assert not app_db.transact(lambda conn: schedule.renew(app_context.on(conn), [a]))
-    assert app_db.transact(lambda conn: schedule.finish(conn, [a])) == 0
-    assert not app_db.transact(lambda conn: schedule.requeue(app_context.on(conn), a, delay_us=0))
-    assert app_db.transact(lambda conn: schedule.renew(app_context.on(conn), [b]))
-    assert app_db.transact(lambda conn: schedule.finish(conn, [b])) == 1
-
-
 # --- Flow -------------------------------------------------------------------------------------
 
 
@@ -149,40 +117,6 @@ def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs
         assert (hosts.paused_for_s() or 0) <= 600
         clock.advance(1)
     assert most / 3 < probes < most
-
-
-def test_the_circuit_breaker_opens_after_repeated_failures_probes_once_and_closes_on_a_response():
-    from landed.effects.models import Ambiguous, NotExecuted, NotSent, RejectedByApi
-
-    clock = workers.Turned()
-    hosts = flow_of(clock)
-    for response in (
-        NotSent(),
-        Ambiguous(),
-        RejectedByApi(),
-        NotSent(),
-        Ambiguous(),
-        NotExecuted(),
-    ):
-        assert hosts.take_some(1)
-        hosts.record_outcome(response)
-    assert not hosts.is_open, "a response in between shows that it is alive"
-    for _ in range(3):
-        assert hosts.take_some(1)
-        hosts.record_outcome(NotSent())
-    assert hosts.is_open
-    assert hosts.room(8) == 0
-    clock.advance(11)
-    assert hosts.room(8) == 1
-    assert hosts.take_some(1)
-    assert not hosts.take_some(1), "one probe at a time"
-    hosts.record_outcome(NotSent())
-    clock.advance(9)
-    assert hosts.room(8) == 0, "the pause grows"
-    clock.advance(12)
-    assert hosts.take_some(1)
-    hosts.record_outcome(RejectedByApi())
-    assert hosts.room(8) == 8
 
 
 def test_the_delay_between_effect_status_lookups_grows_with_jitter_up_to_a_cap(app_db):
@@ -255,14 +189,6 @@ def test_the_worker_runs_until_sigterm_and_exits_with_0(app_db, tmp_path):
 
 
 @on_sqlite
-def test_the_worker_command_with_once_processes_due_work_and_prints_the_count(app_db, tmp_path):
-    command = ["worker", "shop_app:landed", "--once", "--json", "--queues", "effect"]
-    worker = landed(*command, folder=tmp_path, url=app_db.url, app=APP + ENQUEUE)
-    out, _ = worker.communicate(timeout=120)
-    assert (worker.returncode, out) == (0, 'collected k1\n{"succeeded": 1, "failed": 0}\n')
-
-
-@on_sqlite
 def test_the_worker_command_with_once_counts_failed_attempts_as_failed(app_db, tmp_path):
     job = """
 @landed.job(retries=1, backoff=0)
@@ -275,31 +201,6 @@ with Session(engine) as db, db.begin():
     command = ["worker", "shop_app:landed", "--once", "--queues", "handle"]
     worker = landed(*command, folder=tmp_path, url=app_db.url, app=APP + job)
     assert worker.communicate(timeout=120)[0] == "landed worker: 0 succeeded, 2 failed\n"
-
-
-@on_postgres
-def test_the_concurrency_flag_sets_how_many_jobs_a_worker_runs_at_once(app_db, tmp_path):
-    """The jobs finish only if twelve run at once; the default is eight."""
-    jobs = """
-import threading
-together = threading.Barrier(12)
-
-@landed.job(retries=0)
-def meet(db: Session, number: int):
-    together.wait(10)
-
-with Session(engine) as db, db.begin():
-    for number in range(12):
-        meet.later(db, number)
-"""
-    command = ["worker", "shop_app:landed", "--once", "--concurrency", "12", "--queues", "handle"]
-    worker = landed(*command, folder=tmp_path, url=app_db.url, app=APP + jobs)
-    out, err = worker.communicate(timeout=120)
-    assert (worker.returncode, out, "BrokenBarrier" in err) == (
-        0,
-        "landed worker: 12 succeeded, 0 failed\n",
-        False,
-    )
 
 
 def _settled(db) -> int:

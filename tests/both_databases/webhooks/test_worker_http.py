@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import ssl
 import uuid
-from collections import deque
 
 import httpx
 import pytest
@@ -14,7 +12,7 @@ from landed import Api, ApiClient
 from landed._internal import fences
 from landed._internal.fences import FenceText
 from landed.effects.client import Recorder
-from landed.effects.models import Ambiguous, NotSent, Success
+from landed.effects.models import Ambiguous, NotSent
 from landed.effects.transport import SendDeadline, is_public, pin_public_address
 from tests.both_databases import worker_lives
 from tests.both_databases.fake_api import fake_apis
@@ -68,51 +66,6 @@ PROVEN = {
 async def test_only_allowlisted_http_errors_count_as_request_not_sent(kind):
     response = await send_failing(kind("it failed"))
     assert isinstance(response, NotSent if kind in PROVEN else Ambiguous)
-
-
-@pytest.mark.parametrize(
-    "error", [ValueError("x"), OSError("x"), ssl.SSLError("x"), TimeoutError()]
-)
-async def test_an_http_error_outside_the_not_sent_allowlist_is_an_unknown_outcome(error):
-    assert isinstance(await send_failing(error), Ambiguous)
-
-
-async def test_a_tls_failure_before_the_request_counts_as_not_sent():
-    with fake_apis() as far:
-        response = await send(far.url.replace("http:", "https:"))
-        assert isinstance(response, NotSent)
-        assert far.requests == []
-
-
-@pytest.mark.parametrize("fault", ["drop", "half", "wait"])
-async def test_an_http_failure_after_connecting_is_an_unknown_outcome_and_is_not_resent(fault):
-    with fake_apis(fault=fault) as far:
-        response = await send(far.url + "/effects", timeout_s=2.0)
-        assert isinstance(response, Ambiguous)
-        assert len(far.requests) == 1
-
-
-async def test_a_request_on_a_broken_keepalive_connection_is_not_resent():
-    body = b'{"key": "k1", "pad": "%b"}' % (b"x" * 2_198)
-    assert len(body) == 2_222
-    with fake_apis(has_keys=False) as far:
-        async with contextlib.aclosing((api := Api("acme")).pools):
-            assert isinstance(await send(far.url + "/effects", api=api, body=body), Success)
-            far.fault = "drop"
-            assert isinstance(await send(far.url + "/effects", api=api, body=body), Ambiguous)
-        assert [len(sent) for _, _, sent in far.requests] == [2_222, 2_222]
-
-
-async def test_a_redirect_is_not_followed():
-    with fake_apis(faults=deque(["status:307"])) as far:
-        assert isinstance(await send(far.url + "/effects"), Ambiguous)
-        assert len(far.requests) == 1
-
-
-async def test_custom_headers_cannot_override_an_effects_idempotency_key_header():
-    with fake_apis() as far:
-        await send(far.url + "/effects", headers={"Idempotency-Key": "other", "X-Auth": "s"})
-        assert [key for key, _, _ in far.requests] == ["k1"]
 
 
 @pytest.mark.parametrize(

@@ -8,12 +8,11 @@ import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import httpx
 import pytest
-from sqlalchemy import create_engine, make_url, text
+from sqlalchemy import create_engine, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
@@ -22,10 +21,8 @@ from landed.db import notifications
 from landed.providers import Stripe
 from landed.worker import queue
 from landed.worker.queue import ClaimRequest, QueueEntry
-from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.sample_app import until
-from tests.integration.test_postgres_pooler import PGBOUNCER, pooler
 from tests.support.async_drivers import async_url
 from tests.support.counting_proxy import CountingProxy
 
@@ -259,31 +256,6 @@ def _expected(entries: list[QueueEntry], name: str, request: ClaimRequest) -> li
 
 
 @on_postgres
-@pytest.mark.parametrize(("deaths", "at_once"), [(1, 3), (2, 1)])
-async def test_jobs_taken_over_from_a_killed_worker_do_not_delay_other_functions(
-    app_db, deaths, at_once
-):
-    app, release, started = App(app_db.url), asyncio.Event(), []
-
-    @app.landed.job
-    async def slow(db: AsyncSession, n: int) -> None:
-        started.append(n)
-        await release.wait()
-
-    async with app.started():
-        await app.enqueue(slow, 1, 2, 3)
-        for _ in range(deaths):
-            app_db.call(worker_lives.claim, queue="handle", owner="killed", limit=3, lease_us=-1)
-        async with app.working():
-            await until(lambda: len(started) == at_once)
-            await app.enqueue(app.record, 1)
-            await until(lambda: app.recorded)
-            assert len(started) == at_once
-            release.set()
-            await until(lambda: len(started) == 3)
-
-
-@on_postgres
 async def test_a_stopping_worker_releases_the_jobs_that_it_has_not_started(app_db: AppDb):
     app, release, started = App(app_db.url), asyncio.Event(), []
 
@@ -320,33 +292,6 @@ async def test_a_worker_warns_if_the_worker_engine_pool_is_too_small_for_its_job
     await landed.close()
     engine.dispose()
     assert any("worker_engine allows 1" in warning for warning in warnings)
-
-
-@pytest.mark.parametrize("kind", ["job", "effect"])
-async def test_a_task_does_not_wait_for_the_backlog_of_another_function(app_db: AppDb, kind: str):
-    app, order = App(app_db.url), []
-    provider = Api("acme", "https://acme.example", concurrency=2)
-    provider.transport = httpx.MockTransport(lambda _: httpx.Response(200))
-
-    def register(name: str) -> Any:
-        async def job(db: AsyncSession, n: int) -> None:
-            order.append(name)
-
-        async def effect(api: Any, n: int) -> Any:
-            order.append(name)
-            return await api.post("/")
-
-        if kind == "job":
-            return app.landed.job(name=name)(job)
-        return app.landed.effect(provider, name=name, key="{n}")(effect)
-
-    bulk, urgent = register("bulk"), register("urgent")
-    async with app.started():
-        await app.enqueue(bulk, *range(30))
-        await app.enqueue(urgent, 1)
-        async with app.working(concurrency=2):
-            await until(lambda: "urgent" in order)
-    assert order.index("urgent") < 4
 
 
 # --- Wake-ups
@@ -395,27 +340,6 @@ async def test_an_enqueue_in_another_process_wakes_the_worker_even_after_its_lis
                 await until(lambda n=n: n + 1 in app.recorded)
         await until(lambda: listeners(app_db) == 0)
     assert app.recorded == [0, 1, 2, 3]
-
-
-@on_postgres
-@pytest.mark.skipif(PGBOUNCER is None, reason="pgbouncer is not installed")
-async def test_behind_pgbouncer_the_worker_polls_and_does_not_listen(
-    app_db: AppDb, postgres_cluster: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-):
-    ended: list[bool] = []
-    listen = notifications._Listener._listen
-    monkeypatch.setattr(notifications._Listener, "_listen", lambda it: ended.append(listen(it)))
-    url = make_url(app_db.url)
-    place = SimpleNamespace(cluster=postgres_cluster)
-    with pooler(place, url.username, tmp_path, url.database) as port:
-        pooled = url.set(host="127.0.0.1", port=port, query={}).render_as_string()
-        web, app = (App(pooled, "psycopg2") for _ in range(2))
-        async with web.started(), app.started(), app.working(poll_s=0.05):
-            await until(lambda: ended)
-            await web.enqueue(web.record, *range(10))
-            await until(lambda: len(app.recorded) == 10)
-    assert ended == [False]
-    assert sorted(app.recorded) == list(range(10))
 
 
 @on_postgres

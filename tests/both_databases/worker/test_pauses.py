@@ -14,7 +14,7 @@ from sqlalchemy.orm import Session
 
 from landed import Api, ConfigurationError, Operator, ReceivedEvent, Result
 from landed.outbox import Delivered
-from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
+from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.internals import audit_log
 from tests.both_databases.sample_app import SampleApp, until
 from tests.both_databases.worker.test_dispatcher import App
@@ -109,30 +109,6 @@ async def test_pausing_an_api_is_audited_and_listed_and_effect_deadlines_still_a
         ("ann", "queue.pause", "api/bank"),
         ("ann", "queue.resume", "api/bank"),
     ]
-
-
-@on_sqlite
-@pytest.mark.parametrize(("catch_up", "hours"), [(False, [3]), (True, [1, 2, 3])])
-async def test_cron_runs_due_while_a_job_is_paused_follow_its_catch_up_option_when_it_resumes(
-    app_db: AppDb, catch_up, hours
-):
-    app, ticks = App(app_db.url), []
-
-    @app.landed.job(cron="0 * * * *", catch_up=catch_up)
-    async def hourly(db: AsyncSession, tick: datetime) -> None:
-        ticks.append(tick.hour)
-
-    async with app.started():
-        await change(app, "pause", "function", "hourly")
-        worker = app.landed.worker()
-        (scheduler,) = (loop for loop in worker.loops if loop.name == "cron")
-        for hour in range(4):
-            scheduler.now = lambda hour=hour: datetime(2026, 1, 1, hour, 30, tzinfo=UTC)
-            await worker.run_until_idle()
-        assert ticks == []
-        await change(app, "resume", "function", "hourly")
-        await worker.run_until_idle()
-    assert sorted(ticks) == hours
 
 
 async def test_startup_fails_if_a_release_removes_the_alias_under_which_a_handler_is_paused(

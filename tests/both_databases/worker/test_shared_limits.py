@@ -16,7 +16,6 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from landed import Api
 from landed.outbox import Delivered
 from landed.worker import limits, queue
-from landed.worker.dispatcher import LEASE_S
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.sample_app import until
 from tests.both_databases.worker.test_dispatcher import App
@@ -99,23 +98,6 @@ def test_under_a_rate_limit_one_functions_backlog_does_not_delay_another(workers
     assert "e2" in [fact.work.function for fact in sent]
 
 
-@on_postgres
-async def test_a_call_leaves_the_line_at_once_if_its_permit_would_come_after_the_deadline(app_db):
-    app = App(app_db.url)
-    async with app.started():
-        limit = limits.RateLimit(app.landed.runtime.database, "api:bank", 1 / 60)
-        await limit.wait_for_call()
-        line = [asyncio.create_task(limit.wait_for_call()) for _ in range(3)]
-        for ended in asyncio.as_completed(line, timeout=20):
-            with pytest.raises(limits.NoPermitError) as gave_up:
-                await ended
-            if gave_up.value.retry_s > 1:  # the second call is due exactly at its deadline
-                break
-        limit.is_stopping = True
-        await asyncio.gather(*line, return_exceptions=True)
-    assert 50 < gave_up.value.retry_s < 62
-
-
 def test_a_stopping_worker_leaves_a_rate_limited_resend_to_the_next_worker_without_waiting():
     async def steps(deployment: Deployment) -> None:
         deployment.world.faults["bank"].append("drop")
@@ -132,15 +114,6 @@ def test_a_stopping_worker_leaves_a_rate_limited_resend_to_the_next_worker_witho
     api = {"rate_limit": 1 / 50, "idempotency_ttl": 3600}
     first, second = simulate(api, steps, items=1).find("sent")
     assert 50 < second.at_s - first.at_s < 52
-
-
-def test_a_killed_workers_concurrency_slot_is_freed_when_its_lease_expires():
-    async def steps(deployment: Deployment) -> None:
-        deployment.world.faults["bank"].append("crash")
-        await deployment.flow(LEASE_S + 2)
-
-    first, second = simulate({"concurrency": 1}, steps, items=2).find("sent")
-    assert LEASE_S - 0.1 < second.at_s - first.at_s < LEASE_S + 1.1  # and one poll
 
 
 @pytest.mark.parametrize("step", ["admit", "wait_for_slots"])

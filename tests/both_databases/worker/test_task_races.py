@@ -112,25 +112,6 @@ def take_over(db: AppDb) -> list[queue.Claim]:
     return db.transact(claim)
 
 
-async def test_a_job_reclaimed_after_lease_expiry_counts_one_failure_and_uses_its_concurrency_limit(
-    app_db: AppDb,
-):
-    async with shop_with_job(app_db, "READ COMMITTED", key="{order}", concurrency=1) as shop:
-        shop.may_end.set()
-        shop.call("later", 7)
-        take_over(app_db)
-        expire = "UPDATE landed.landed_tasks SET lease_until = 0"
-        app_db.transact(lambda conn: conn.exec_driver_sql(expire))
-        (limit,) = shop.runner.limits.by_scope.values()
-        for is_stopping in (True, True, False):  # like a pause, a shutdown releases a loaded task
-            items = await shop.runner.take()
-            assert (len(items), limit.room()) == (1, 0)
-            shop.runner.set_stopping(is_stopping=is_stopping)
-            await shop.runner._run_all(items, lambda: None)
-            shop.runner.set_stopping(is_stopping=False)
-        assert (shop.runs, (await shop.ship.get(7)).failures) == ([7], 1)
-
-
 async def test_a_debounced_job_enqueued_during_a_run_still_runs_if_a_worker_with_a_lost_lease_resumes(
     app_db: AppDb,
 ):

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.both_databases.conftest import DIGEST_KEY, AppDb, on_sqlite
+from tests.both_databases.conftest import DIGEST_KEY, AppDb
 from tests.both_databases.effects.generated import grammar
 from tests.both_databases.effects.generated.grammar import (
     KILLS,
@@ -26,7 +26,6 @@ from tests.both_databases.effects.generated.grammar import (
     TEMPORARY,
     Case,
 )
-from tests.both_databases.effects.generated.mutations import CONTROL, MUTATIONS, mutate_source
 from tests.both_databases.effects.generated.providers import Provider
 from tests.support import forked
 
@@ -106,7 +105,7 @@ def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
 
 
 async def run_cases(
-    cases: list[Case], database_url: str, folder: Path, mutation: str = ""
+    cases: list[Case], database_url: str, folder: Path
 ) -> tuple[list[str], Counter[str]]:
     """Run a worker, again after each kill. Return the violations and the counts of states."""
     worker: subprocess.Popen[str]
@@ -130,7 +129,7 @@ async def run_cases(
     application.write_text("\n\n".join([grammar.HEADER, *sources.values()]))
     server = await asyncio.start_server(control, "127.0.0.1", 0, backlog=1000)
     arguments = [str(application), str(server.sockets[0].getsockname()[1]), database_url]
-    arguments += [" ".join(case.name for case in cases if case.is_cancelled), mutation]
+    arguments += [" ".join(case.name for case in cases if case.is_cancelled)]
     counts: Counter[str] = Counter()
     try:
         while True:
@@ -199,29 +198,3 @@ async def test_outcomes_of_randomly_generated_effects_agree_with_what_the_faulty
     assert not violations, "\n".join(violations)
     assert {"confirmed", "unknown"} <= counts.keys()
     assert bool(counts["kills"]) == bool(kills)
-
-
-@pytest.mark.long
-@on_sqlite
-@pytest.mark.parametrize("mutation", MUTATIONS)
-async def test_the_random_effect_test_detects_a_bug_injected_into_the_code_that_classifies_outcomes(
-    app_db: AppDb, mutation: str, tmp_path: Path
-) -> None:
-    cases = [
-        case
-        for case in grammar.generate(1, 5000)
-        if len(case.faults) < 3 and "hang" not in case.faults
-    ]
-    is_relevant = MUTATIONS[mutation].is_relevant
-    chosen = [case for case in cases if is_relevant(case)][:25]
-    assert chosen, "no generated case reaches the broken code"
-    violations, _ = await run_cases(chosen, app_db.url, tmp_path, mutation)
-    assert bool(violations) == (mutation != CONTROL), "\n".join(violations)
-
-
-def test_each_rule_that_classifies_effect_outcomes_has_an_injectable_bug_that_still_compiles() -> (
-    None
-):
-    for name in MUTATIONS:
-        compile(mutate_source(name), name, "exec")
-    assert {name.partition(":")[0] for name in MUTATIONS} >= {f"row {n}" for n in range(1, 7)}

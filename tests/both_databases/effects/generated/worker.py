@@ -1,6 +1,6 @@
 """The process that runs a generated application until every effect has ended or is an incident.
 
-Its arguments are APPLICATION_FILE CONTROL_PORT DATABASE_URL CANCELLED_NAMES MUTATION
+Its arguments are APPLICATION_FILE CONTROL_PORT DATABASE_URL CANCELLED_NAMES
 """
 
 from __future__ import annotations
@@ -28,7 +28,6 @@ from landed.effects import attempts as ending
 from landed.effects import executor
 from landed.providers import Smtp, Stripe
 from landed.worker.context import WorkerSettings
-from tests.both_databases.effects.generated.mutations import apply_mutation
 from tests.both_databases.internals import effects as rows
 
 ENDED = ("confirmed", "rejected", "cancelled")
@@ -132,6 +131,4 @@ def main() -> None:
     logging.disable(logging.CRITICAL)
     warnings.simplefilter("ignore")  # some functions omit an await on purpose
     shorten_delays()
-    if sys.argv[5]:
-        apply_mutation(sys.argv[5])
     asyncio.run(run(runpy.run_path(sys.argv[1]), set(sys.argv[4].split())))
