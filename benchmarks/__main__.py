@@ -54,7 +54,7 @@ def main() -> None:
         sys.exit(f"Not measured: {', '.join(failed)}. Any errors are shown above.")
     if options.publish:
         results.publish()
-        print(f"Updated README.md, chart.svg and published.json in {HERE}", file=sys.stderr)
+        print(f"Updated the project's README, and the table and chart in {HERE}", file=sys.stderr)
 
 
 def run(options: argparse.Namespace) -> tuple[Results, list[str]]:

@@ -14,6 +14,16 @@ from typing import Any, NamedTuple
 HERE = Path(__file__).parent
 PUBLISHED = HERE / "published.json"
 HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio", "Target")
+SUMMARY = (
+    "Jobs with `batch=50`, as a loop",
+    "Jobs without `batch=`",
+    "HTTP effects with httpx, 8 at once",
+    "Broker messages without `batch=`",
+    "Requests with `landed.run`",
+    "Requests with `@landed.once`",
+    "Checkouts, from the webhook to the email",
+)
+"""The measures in the project's README, each with its first comparison."""
 GENERATED = re.compile(r"(?<=<!-- generated -->\n).*(?=<!-- end generated -->)", re.DOTALL)
 
 
@@ -74,6 +84,11 @@ class Row:
             self.target(),
         )
 
+    def summary_cells(self) -> tuple[str, ...]:
+        rate = number(median(one.value for one in self.own))
+        ratios = (number(median(self.ratios(name))) for name in Sample._fields)
+        return (self.title, rate, self.against, *ratios)
+
     def _format_side(self, samples: list[Sample]) -> str:
         text = f"{number(median(one.value for one in samples))} {self.unit}"
         if samples[0].cpu_ms is None:
@@ -115,9 +130,13 @@ class Results:
         return caption
 
     def markdown(self) -> str:
-        lines = [HEADINGS, ("---",) * len(HEADINGS), *(row.cells() for row in self.rows)]
-        table = "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
-        return f"{table}\n{self.caption()}\n"
+        return f"{format_table(HEADINGS, [row.cells() for row in self.rows])}\n{self.caption()}\n"
+
+    def summary(self) -> str:
+        """Return the short table for the project's README."""
+        rows = [next(row for row in self.rows if row.title == title) for title in SUMMARY]
+        headings = ("", "Landed, per second", "Compared with", "Rate ratio", "CPU ratio")
+        return format_table(headings, [row.summary_cells() for row in rows])
 
     def text(self) -> str:
         lines = [
@@ -130,12 +149,12 @@ class Results:
         return f"{table}\n\n{self.caption()}"
 
     def publish(self) -> None:
-        """Replace the stored results, the chart and the table in the README."""
+        """Replace the stored results, the chart and the tables in both READMEs."""
         self.save(PUBLISHED)
         (HERE / "chart.svg").write_text(self.chart(), encoding="utf-8")
-        readme = HERE / "README.md"
-        updated = GENERATED.sub(lambda _: self.markdown(), readme.read_text(encoding="utf-8"))
-        readme.write_text(updated, encoding="utf-8")
+        for folder, table in ((HERE, self.markdown()), (HERE.parent, self.summary())):
+            before, after = GENERATED.split((folder / "README.md").read_text(encoding="utf-8"))
+            (folder / "README.md").write_text(before + table + after, encoding="utf-8")
 
     def chart(self) -> str:
         """Draw each comparison of rates or delays with other code as a bar, in SVG."""
@@ -178,6 +197,11 @@ class Results:
             f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}"'
             f' width="{width}" font-family="system-ui, sans-serif" font-size="13">\n{body}\n</svg>\n'
         )
+
+
+def format_table(headings: tuple[str, ...], rows: list[tuple[str, ...]]) -> str:
+    lines = [headings, ("---",) * len(headings), *rows]
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
 
 
 def format_ratios(ratios: list[float]) -> str:

@@ -9,6 +9,7 @@ def test_the_benchmark_readmes_table_and_chart_match_the_published_results() -> 
     """To fix: python -m benchmarks --load benchmarks/published.json --publish."""
     results = Results.load(PUBLISHED)
     assert [results.markdown()] == GENERATED.findall((HERE / "README.md").read_text("utf-8"))
+    assert [results.summary()] == GENERATED.findall((HERE.parent / "README.md").read_text("utf-8"))
     assert results.chart() == (HERE / "chart.svg").read_text("utf-8")
 
 
