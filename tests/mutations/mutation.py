@@ -33,9 +33,9 @@ class Swap:
         assert old in source, f"{function.__qualname__} no longer has {old!r}"
         flags = __future__.annotations.compiler_flag
         module = compile(source.replace(old, new), function.__code__.co_filename, "exec", flags)
-        (code,) = (one for one in module.co_consts if inspect.iscode(one))
+        compiled = {one.co_name: one for one in module.co_consts if inspect.iscode(one)}
         self._stack.callback(setattr, function, "__code__", function.__code__)
-        function.__code__ = code
+        function.__code__ = compiled[function.__code__.co_name]
 
     def entry(self, table: MutableMapping[Any, Any], key: Any, new: Any) -> None:
         """Replace one row of a table."""
