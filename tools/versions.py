@@ -61,6 +61,8 @@ THIRD_PARTY_WARNINGS = [
     "ignore:Please use `import python_multipart`",
     "ignore:Unclosed <MemoryObject:ResourceWarning",
     "ignore:The anyio.abc.BlockingPortal alias is deprecated",
+    # Old Starlette's test client with a newer httpx.
+    "ignore:The 'app' shortcut is now deprecated",
     # Old FastAPI with a new pydantic.
     *(f"ignore:The '{kind}alias' attribute" for kind in ("", "validation_", "serialization_")),
     # Old releases of FastAPI and Starlette call it. Ruff keeps it out of Landed.

@@ -11,6 +11,7 @@ import os
 import signal
 import sys
 import threading
+import warnings
 import weakref
 from functools import partial
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -76,9 +77,9 @@ def read_attributes():
 
 def read_state(attributes):
     """Return listeners, receivers and settings, which change without an assignment."""
-    state = {
-        f"settings.{key}": repr(getattr(settings, key)) for key in dir(settings) if key.isupper()
-    }
+    with warnings.catch_warnings(action="ignore"):  # Django warns when a deprecated setting is read
+        names = filter(str.isupper, dir(settings))
+        state = {f"settings.{name}": repr(getattr(settings, name)) for name in names}
     for name, value in attributes.items():
         if issubclass(type(value), Signal):
             held = (
