@@ -24,6 +24,7 @@ ENDS_TRANSACTION: Final = re.compile(
     re.DOTALL | re.IGNORECASE,
 )
 _GUARD: Final = "landed.commit_guard"
+_HAS_LISTENERS: Final = "_landed_has_guard_listeners"
 
 
 class EarlyCommitError(MisuseError):
@@ -90,9 +91,8 @@ class CommitGuard:
         listen(listening(conn, "commit", self._roll_back))
         if (session := self._session) is not None:
             assert not is_guarded(session), "the caller rejects a nested use"
-            event.listen(session, "before_commit", self._check_commit, insert=True)
-            event.listen(session, "after_begin", self._check_begin, insert=True)
-            session.info[_GUARD] = True
+            add_guard_listeners(session)
+            session.info[_GUARD] = self
             # A rejected commit must not reach the application's before_commit listeners, and those of
             # a class or a sessionmaker precede all of an instance's. A test's own replacement stays.
             vars(session).setdefault("commit", self._commit)
@@ -101,8 +101,6 @@ class CommitGuard:
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
         self._listeners.close()
         if (session := self._session) is not None:
-            event.remove(session, "before_commit", self._check_commit)
-            event.remove(session, "after_begin", self._check_begin)
             session.info.pop(_GUARD, None)
             if vars(session).get("commit") == self._commit:
                 del session.commit
@@ -156,11 +154,7 @@ class CommitGuard:
     def _commit(self) -> None:
         self._reject_commit()
 
-    def _check_commit(self, session: Session) -> None:
-        if not session.in_nested_transaction():  # the event also precedes a savepoint's release
-            self._reject_commit()
-
-    def _check_begin(self, _session: Session, _begun: SessionTransaction, conn: Connection) -> None:
+    def _check_begin(self, conn: Connection) -> None:
         self._check_active()
         if self._is_single_engine and conn is not self._conn:
             self._reject(
@@ -185,3 +179,25 @@ class CommitGuard:
 def is_guarded(session: Session) -> bool:
     """Return whether a session is in the block of a ``CommitGuard``."""
     return _GUARD in session.info
+
+
+def add_guard_listeners(target: Session | type[Session]) -> None:
+    """Add a guard's listeners to a session, once. They do nothing outside the guard's block.
+
+    Adding them to each task's session costs a tenth of a short job, so the worker passes its own class.
+    """
+    if not hasattr(target, _HAS_LISTENERS):
+        event.listen(target, "before_commit", _check_commit, insert=True)
+        event.listen(target, "after_begin", _check_begin, insert=True)
+        setattr(target, _HAS_LISTENERS, True)
+
+
+def _check_commit(session: Session) -> None:
+    # The event also precedes the release of a savepoint.
+    if is_guarded(session) and not session.in_nested_transaction():
+        session.info[_GUARD]._reject_commit()
+
+
+def _check_begin(session: Session, _begun: SessionTransaction, conn: Connection) -> None:
+    if is_guarded(session):
+        session.info[_GUARD]._check_begin(conn)

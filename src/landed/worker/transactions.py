@@ -28,7 +28,7 @@ from sqlalchemy.util import await_only
 from landed._internal.config import log_exception
 from landed._internal.errors import ConfigurationError
 from landed._internal.task_errors import MisuseError
-from landed.db.commit_guard import CommitGuard
+from landed.db.commit_guard import CommitGuard, add_guard_listeners
 from landed.db.connection import AppConnection, as_retry
 from landed.db.lineage import read_restores
 from landed.db.roles import transaction_scoped_settings
@@ -391,6 +391,7 @@ def _detaching_class(base: Any) -> Any:
     derived: Any = type(base.__name__, (base,), {})
     if issubclass(base, Session):
         event.listen(derived, "after_commit", _detach, insert=True)
+        add_guard_listeners(derived)
         return derived
 
     def initialize(self: Any, *args: Any, sync_session_class: Any = None, **options: Any) -> None:
