@@ -141,7 +141,7 @@ class Disk:
 
 @lru_cache(maxsize=1)
 def _empty_log() -> DiskImage:
-    """The bytes of a log in which nothing is yet; making them takes longer than a small world."""
+    """Return the bytes of an empty log. Creating them takes longer than a short run."""
     from landed.log.storage.sqlite import SqliteStore
 
     with tempfile.TemporaryDirectory(prefix="landed-sim-") as folder:
