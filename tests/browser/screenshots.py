@@ -1,28 +1,29 @@
-"""Take screenshots of the dashboard: wide and narrow, light and dark.
-
-Usage: python -m tests.browser.screenshots FOLDER
-
-``docs/images/activity.png`` and ``incidents.png`` are copies of the wide and light ones.
-"""
+"""Retake the screenshots in docs/images. Usage: python -m tests.browser.screenshots"""
 
 from __future__ import annotations
 
 import logging
 import math
 import random
-import sys
 import tempfile
 import time
 from pathlib import Path
 from unittest.mock import patch
 
 import httpx
+from fastapi import FastAPI, Response
 from playwright.sync_api import Page, sync_playwright
+from sqlalchemy import create_engine
+from sqlalchemy.orm import sessionmaker
 
+from landed import Landed, Operator
+from landed.fastapi import install
 from tests.browser.bookshop import Bookshop, served
 from tests.browser.conftest import BROWSER, FLAGS
+from tests.integration.accounts_process import Process
+from tests.support import serving
 
-SIZES = {"wide": {"width": 1200, "height": 1060}, "narrow": {"width": 390, "height": 1250}}
+IMAGES = Path(__file__).parents[2] / "docs/images"
 
 
 def fill(shop: Bookshop) -> None:
@@ -54,48 +55,74 @@ def fill(shop: Bookshop) -> None:
     shop.landed.runtime.counters.close()
 
 
-def shoot(page: Page, shop: Bookshop, folder: Path, size: str) -> None:
-    def save(name: str) -> None:
-        page.mouse.move(0, 0)
-        for scheme in ("light", "dark"):
-            page.emulate_media(color_scheme=scheme)
-            page.screenshot(path=folder / f"{name}-{size}-{scheme}.png")
-
-    for name, path, ready in (
-        ("incidents", "", "article"),
-        ("workers", "workers", "#workers tr"),
-        ("activity", "activity", "#items tr"),
-    ):
-        page.goto(shop.url + path)
-        page.wait_for_selector(ready)
-        save(name)
-    page.locator("#items tr", has_text="Unknown").get_by_role("link").click()
-    page.wait_for_selector(".timeline")
-    save("timeline")
-    page.keyboard.press("Escape")
-    page.get_by_label("Select all on this page").check()
-    save("selection")
-    page.get_by_role("button", name="Cancel").click()
-    save("confirmation")
+def save(page: Page, name: str, *, is_full_page: bool = False) -> None:
+    page.mouse.move(0, 0)
+    page.screenshot(path=IMAGES / f"{name}.png", full_page=is_full_page)
 
 
-def main(folder: Path) -> None:
+def shoot_dashboard(page: Page, folder: Path) -> None:
+    with served(folder) as shop:
+        fill(shop)
+        for name, path, ready in (
+            ("incidents", "", "article"),
+            ("activity", "activity", "#items tr"),
+        ):
+            page.goto(shop.url + path)
+            page.wait_for_selector(ready)
+            save(page, name)
+
+
+def shoot_unknown_requests(page: Page, folder: Path) -> None:
+    sessions = sessionmaker(create_engine(f"sqlite:///{folder}/refunds.sqlite"))
+    landed = Landed("shop", sessions, caller=lambda: "Customer:481")
+    install(landed, app := FastAPI(), auth=lambda _: Operator("ann@example.org"))
+
+    @app.post("/orders/{order}/refunds")
+    @landed.once
+    def refund(order: int) -> Response:
+        return Response(status_code=502)
+
+    with serving.served(app) as url:
+        for order in "1043", "1046":
+            key = {"idempotency-key": f"refund-of-order-{order}"}
+            httpx.post(f"{url}/orders/{order}/refunds", headers=key, trust_env=False)
+        page.goto(f"{url}/landed/")
+        page.get_by_text("More").first.click()
+        page.get_by_role("button", name="Store a response").first.click()
+        page.get_by_label("How did you verify this?").fill("refund re_3Pq is at Stripe")
+        page.get_by_label("HTTP status").fill("201")
+        page.get_by_label("Body as JSON").fill('{"refund": "re_3Pq"}')
+        page.get_by_label("Second approver").fill("bob@example.org")
+        save(page, "unknown-requests", is_full_page=True)
+
+
+def shoot_demo(page: Page, folder: Path) -> None:
+    ready = "demo ready at http://127.0.0.1:"
+    with Process(module="demo", ready=ready, cwd=folder, LANDED_DEMO_PORT="0") as demo:
+        page.set_viewport_size({"width": 1100, "height": 760})
+        page.goto(demo.url)
+        page.get_by_role("button", name="Deposit 10.00, and lose the response").click()
+        for verdict in "The money moved twice.", "The money moved once.":
+            page.get_by_text(verdict).wait_for()
+        save(page, "lost-response")
+        demo.stop()
+
+
+def main() -> None:
     logging.disable()
     with (
         patch("socket.gethostname", lambda: "worker-1"),
-        tempfile.TemporaryDirectory() as data,
-        served(Path(data)) as shop,
+        tempfile.TemporaryDirectory() as folder,
         sync_playwright() as playwright,
     ):
         browser = playwright.chromium.launch(executable_path=BROWSER, args=FLAGS)
-        fill(shop)
-        for size, viewport in SIZES.items():
-            headers = {"x-staff": "ann@example.org"}
-            page = browser.new_page(viewport=viewport, extra_http_headers=headers)
-            page.on("pageerror", lambda error: sys.stderr.write(f"{error}\n"))
-            shoot(page, shop, folder, size)
-        browser.close()
+        for shoot in shoot_dashboard, shoot_unknown_requests, shoot_demo:
+            with browser.new_page(
+                viewport={"width": 1200, "height": 1060},
+                extra_http_headers={"x-staff": "ann@example.org"},
+            ) as page:
+                shoot(page, Path(folder))
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]))
+    main()
