@@ -74,7 +74,7 @@ def shoot_dashboard(page: Page, folder: Path) -> None:
 
 def shoot_unknown_requests(page: Page, folder: Path) -> None:
     sessions = sessionmaker(create_engine(f"sqlite:///{folder}/refunds.sqlite"))
-    landed = Landed("shop", sessions, caller=lambda: "Customer:481")
+    landed = Landed("shop", sessions, caller=lambda: "customer-481")
     install(landed, app := FastAPI(), auth=lambda _: Operator("ann@example.org"))
 
     @app.post("/orders/{order}/refunds")
