@@ -44,7 +44,7 @@ class Api:
     """An external system that effects write to.
 
     By default a 2xx response means succeeded; 401, 403, 407, 425 and 429 mean not executed; any other 4xx
-    except 408 means rejected; and everything else is an unknown outcome.
+    means rejected, except 408 and a 409 with ``Retry-After``; and everything else is an unknown outcome.
 
     Args:
         name: Identifies the API. It is part of every idempotency key, so it must not change

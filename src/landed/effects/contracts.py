@@ -390,7 +390,9 @@ class Contract:
         ):
             return Fenced(code)
         if code in statuses.rejections:
-            return RejectedByApi(result, code)
+            # A conflict that asks for a retry is not final. The write may still be in progress.
+            is_pending = code == "409" and retry_after_s is not None
+            return InFlight(retry_after_s, code) if is_pending else RejectedByApi(result, code)
         if code in statuses.in_flight:
             return InFlight(retry_after_s, code)
         if code in statuses.key_conflict:

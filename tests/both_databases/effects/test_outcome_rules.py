@@ -277,3 +277,27 @@ async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
     assert states == ["confirmed", "rejected", "retry", "retry"]
     with pytest.raises(ConfigurationError, match="retention_s"):
         Api("bank", idempotency_ttl=DAY, contract=Contract(key=KeySupport(retention_s=3600)))
+
+
+@on_sqlite
+@pytest.mark.parametrize("options", [{"idempotency_ttl": DAY}, {}], ids=["keyed", "not keyed"])
+async def test_a_409_that_asks_for_a_retry_is_unknown_and_is_resent_only_with_a_key(
+    app: SampleApp, options: dict[str, Any]
+) -> None:
+    """Landed's own routes respond like this while a payment or the first request is in progress."""
+    sent: list[str] = []
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        sent.append(path := request.url.path)
+        headers = {"retry-after": "1"} if path == "/1" else {}
+        return httpx.Response(409 if sent.count(path) == 1 else 201, headers=headers)
+
+    @app.landed.effect(fake_api(respond, **options), key="{order}")
+    async def pay(api, order: int):
+        await api.post(f"/{order}")
+
+    async with app:
+        assert await run(app, pay, 1, 2) == ["unknown", "rejected"]
+        await app.retry()
+        assert await run(app, pay, 1) == ["confirmed" if options else "unknown"]
+    assert sent.count("/1") == (2 if options else 1)
