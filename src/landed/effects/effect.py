@@ -76,6 +76,7 @@ from landed.worker.functions import (
     TaskOptions,
     check_delay,
     check_strings,
+    comparable,
     inspect_function,
     stored_name,
 )
@@ -218,7 +219,7 @@ class Effect(Task[Result], Generic[P]):
     ) -> Self:
         """Return the effect with options for ``later`` or ``now``. The effect itself is unchanged.
 
-        Write ``charge.options(after=timedelta(hours=1)).later(db, order)``.
+        Write ``charge.options(after=timedelta(hours=1)).later(db, order)``. Chained calls combine.
 
         Args:
             after: For ``later``, the time to wait before the first attempt.
@@ -289,7 +290,7 @@ class Effect(Task[Result], Generic[P]):
             function=self.name,
             effect_key=key,
             payload=payload,
-            fingerprint=fingerprint_canonical(payload),
+            fingerprint=fingerprint_canonical(comparable(payload)),
             contract_digest=self._digest,
             cause=tx.cause,
             order=order

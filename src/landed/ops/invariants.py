@@ -27,6 +27,7 @@ from landed.db.tables import (
 )
 from landed.effects.contracts import idempotency_key, key_after
 from landed.effects.models import TERMINAL, EffectState
+from landed.worker.functions import comparable
 
 SHOWN_MAX: Final = 20
 """The maximum number of violations that are reported per check."""
@@ -291,4 +292,4 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
 
 
 def _fingerprint(db: AppConnection, payload: bytes) -> bytes:
-    return db.context.content_digest(fingerprint_canonical(payload).digest)
+    return db.context.content_digest(fingerprint_canonical(comparable(payload)).digest)

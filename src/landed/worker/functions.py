@@ -674,6 +674,20 @@ class Arguments:
         return None
 
 
+def comparable(stored: bytes) -> bytes:
+    """Return stored arguments in the form in which a repeated call is compared with the first one.
+
+    An absent field equals ``None``, so a release that adds an optional one still recognizes a used key.
+    """
+    if b":null" not in stored and _UNSET.encode() not in stored:
+        return stored
+    document = json.loads(
+        stored, object_hook=lambda fields: {n: v for n, v in fields.items() if v is not None}
+    )
+    document.pop(_UNSET, None)
+    return canonical_json(document)
+
+
 def check_delay(after: object) -> timedelta | None:
     """Return the option ``after``, or raise ``TypeError`` if it is not a ``timedelta``."""
     if after is None or isinstance(after, timedelta):

@@ -43,6 +43,7 @@ from landed.worker.functions import (
     FunctionSpec,
     TaskOptions,
     check_delay,
+    comparable,
     normalize_key,
     stored_name,
 )
@@ -119,12 +120,13 @@ class Task(ABC, Generic[S]):
         self._call_options = CallOptions()
 
     def _with_options(self, options: CallOptions) -> Self:
-        """Return this job or effect with other options.
+        """Return this job or effect with further options. An option that is ``None`` keeps its value.
 
         All other attributes are shared and not copied, because some are only set at startup.
         """
         other = object.__new__(type(self))
-        other.__dict__, other._call_options = self.__dict__, options
+        given: Any = {name: one for name, one in options._asdict().items() if one is not None}
+        other.__dict__, other._call_options = self.__dict__, self._call_options._replace(**given)
         return other
 
     @overload
@@ -449,7 +451,7 @@ class Job(Task[JobStatus], Generic[P]):
         if self._is_debounced or tx.cause.ids is not None:  # each call depends on the earlier ones
             stored = [False] * len(calls)
         elif self._has_key:
-            new = [job.build(key, db.context.content_digest(job.arguments)) for key, job in calls]
+            new = [job.build(key, job.digest()) for key, job in calls]
             stored = tasks.add_each_once(db, new)
         else:
             calls = [(_ID_PREFIX + db.new_id().hex, job) for _, job in calls]
@@ -587,11 +589,15 @@ class _NewJob:
     after_us: int
     tenant: str | None
 
+    def digest(self) -> bytes:
+        """Return the hash by which a repeated call is recognized."""
+        return self.tx.db.context.content_digest(comparable(self.arguments))
+
     def add(self) -> Enqueued:
         """Create a job without a key, unless an earlier run of the same handler has created it."""
         db, ids = self.tx.db, self.tx.cause.ids
         if ids is not None:
-            digest = db.context.content_digest(self.arguments)
+            digest = self.digest()
             id, found = ids.enqueue(
                 db,
                 f"job {self.name}",
@@ -623,7 +629,7 @@ class _NewJob:
         """
         tx = self.tx
         _reject_running_job(tx, self.name, key, self.tenant)
-        digest = tx.db.context.content_digest(self.arguments)
+        digest = self.digest()
         if self._store(key, digest):
             if tx.cause.ids is not None:
                 tx.cause.ids.report.append(f"new job {self.name}/{key}")

@@ -11,6 +11,7 @@ from typing import Any
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
+import msgspec
 import pytest
 from pydantic import AliasChoices, BaseModel, ConfigDict, Field, HttpUrl, SecretStr, field_validator
 from pydantic.alias_generators import to_camel
@@ -166,6 +167,28 @@ async def test_reusing_a_key_with_another_large_integer_raises_even_if_both_roun
                 function.later(db, "key", value)
                 with pytest.raises(PayloadMismatchError):
                     function.later(db, "key", value + 1)
+
+
+@on_sqlite
+@pytest.mark.parametrize("base", [BaseModel, msgspec.Struct])
+async def test_a_used_key_is_recognized_after_its_model_has_gained_an_optional_field(
+    app_db: AppDb, base: Any
+) -> None:
+    class Before(base):
+        email: str
+
+    class After(Before):
+        locale: str | None = None
+
+    for model in Before, After:
+        app = SampleApp(app_db)
+        declared = declare(app, [(model, model(email="ann@example.org"))], {})
+        async with app:
+            with app.sessions.begin() as db:
+                for function, value in declared:
+                    assert function.later(db, "key", value).created is (model is Before)
+                    with pytest.raises(PayloadMismatchError):
+                        function.later(db, "key", model(email="bob@example.org"))
 
 
 def open_incidents(db: AppDb) -> list[str]:

@@ -203,7 +203,8 @@ async def test_at_most_one_of_an_effect_and_its_replacement_is_executed(app_db: 
     set_plan = declare(app, crm)
     async with app:
         app.enqueue(set_plan, 7, 1, "pro")
-        assert app.enqueue(set_plan.options(replaces="7/1"), 7, 2, "free").created
+        chained = set_plan.options(replaces="7/1").options(after=timedelta(0))
+        assert app.enqueue(chained, 7, 2, "free").created
         assert not app.enqueue(set_plan.options(replaces="7/1"), 7, 2, "free").created
         await app.work()
         crm.faults = ["lose"]
