@@ -37,7 +37,7 @@ from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
 from landed.log.ids import AggregateKey
 from landed.resources import StoreHooks, engine_of
 from landed.worker.functions import TaskOptions
-from landed.worker.transactions import check_outside_projection
+from landed.worker.transactions import check_may_commit
 
 if TYPE_CHECKING:
     from starlette.types import ASGIApp
@@ -241,7 +241,7 @@ class Store:
         self, on: Any, command: Callable[..., Any], args: tuple[Any, ...], key: Key
     ) -> Work[Any]:
         """Check a call on its caller's thread, and return the work that executes it."""
-        check_outside_projection("execute a command")
+        check_may_commit("execute a command")
         check_key(key)
         targets: Sequence[AnyTarget] = on if isinstance(on, tuple) and on else (on,)
         tenant = self._find_tenant(targets, key)
@@ -359,7 +359,7 @@ class Store:
         Raises:
             Problem: ``temporarily_unavailable`` (503). The aggregate may be closed, but is not deleted.
         """
-        check_outside_projection("erase an aggregate")
+        check_may_commit("erase an aggregate")
         address = self._address(ref)
         if ref._expected is not None:
             raise TypeError("An erasure has no condition. Write store.erase(cards[id]).")

@@ -83,6 +83,26 @@ def check_outside_projection(action: str) -> None:
         )
 
 
+_IS_DRY_RUN: Final = ContextVar("landed_dry_run", default=False)
+
+
+@contextmanager
+def running_dry() -> Iterator[None]:
+    """Make ``check_may_commit`` raise in the block."""
+    before = _IS_DRY_RUN.set(True)
+    try:
+        yield
+    finally:
+        _IS_DRY_RUN.reset(before)
+
+
+def check_may_commit(action: str) -> None:
+    """Raise ``ConfigurationError`` in a projection or a dry run, for an action that commits by itself."""
+    check_outside_projection(action)
+    if _IS_DRY_RUN.get():
+        raise ConfigurationError(f"A dry run cannot {action}, because no rollback would undo that.")
+
+
 class Cause(Struct, frozen=True, kw_only=True):
     """The trigger of a job or effect, such as a webhook event, another job or an operator's action."""
 
@@ -404,10 +424,8 @@ def _detaching_class(base: Any) -> Any:
 
 def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
     db = handler.function.session or "db.session"
-    savepoint = 'join_transaction_mode="create_savepoint") as inner:'
-    inner = f"with Session({db}.connection(), {savepoint}"
-    if handler.function.is_async:
-        inner = f"async with AsyncSession(await {db}.connection(), {savepoint}"
+    connection = f"{'await ' * handler.function.is_async}{db}.connection()"
+    inner = f'sessions(bind={connection}, join_transaction_mode="create_savepoint")'
     fixes = (
         f"Landed commits when the function returns, so use {db}.flush() instead of {db}.commit(). "
         f"Or give code that commits a session on a savepoint: `{inner}`."

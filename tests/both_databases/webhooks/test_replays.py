@@ -16,9 +16,11 @@ from sqlalchemy import select
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed import Batch, ReceivedEvent
+from landed import Batch, Key, ReceivedEvent
+from landed.aggregates import Store
 from landed.ops.replays.retained import Replay, Selection
 from landed.providers import Stripe, Webhook
+from tests.both_databases.aggregates.shop import Card, Issued, evolve_card
 from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.internals import attempts, effects, finished_tasks, receipts, replays, run
 from tests.both_databases.sample_app import SECRET, SampleApp, note
@@ -405,6 +407,30 @@ async def test_a_replay_of_a_batch_handler_and_its_dry_run_enqueue_nothing_again
     assert (foreseen["effects"], foreseen["failures"]) == ([], [])
     assert shop.notes().count("audited") == 6
     assert shop.charged() == ["1", "2", "3", "evt_1", "evt_2", "evt_3"]
+
+
+def issue(_card: Card) -> list[Issued]:
+    return [Issued(100)]
+
+
+@sync_and_async
+async def test_a_dry_run_executes_no_command_of_an_aggregate(shop: Shop, driver):
+    store = Store(shop.landed, f"sqlite:///{shop.folder}/log.sqlite")
+    card = store.aggregate("card", Card(), evolve_card)["7"]
+
+    def credit(event: ReceivedEvent, db: Session) -> None:
+        store.execute_sync(card, issue, key=Key.shared(shop.prefix + event.id))
+
+    async def credit_async(event: ReceivedEvent, db: AsyncSession) -> None:
+        await store.execute(card, issue, key=Key.shared(shop.prefix + event.id))
+
+    shop.stripe.on("paid", name="credit")(credit_async if driver else credit)
+    async with shop:
+        await shop.handle(1)
+        shop.prefix = "fixed-"
+        _, foreseen = await shop.json("replay", "stripe", *SINCE, "--dry-run")
+        assert len(await store.history(card)) == 1
+    assert ["A dry run cannot execute a command" in one for one in foreseen["failures"]] == [True]
 
 
 async def test_a_dry_run_does_not_call_a_handler_whose_commits_would_be_real(shop: Shop):

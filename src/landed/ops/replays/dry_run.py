@@ -30,7 +30,7 @@ from landed.worker.failures import Call, merge_calls
 from landed.worker.handlers import run_discarded
 from landed.worker.non_atomic import NonAtomicHandler
 from landed.worker.registry import Registry
-from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx, running_task
+from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx, running_dry, running_task
 
 _CallHandler = Callable[[Any, Tx, Any], None]
 
@@ -151,11 +151,12 @@ class DryRun:
                     kind="receipt", id=receipt_id, handler=name, tenant=event.tenant, ids=ids
                 )
                 if handler.limits.batch is None:
-                    call(handler.function, Tx(db, cause=cause, event=event), event)
+                    with running_dry():
+                        call(handler.function, Tx(db, cause=cause, event=event), event)
                 else:
                     single = Call(argument=event, event=event, cause=cause, subject="", span={})
                     batch = merge_calls(handler, [single], [None])
-                    with running_task(batch.cause):
+                    with running_dry(), running_task(batch.cause):
                         call(handler.function, Tx(db, cause=batch.cause), batch.argument)
                 savepoint.commit()
                 # New effects are listed separately.
