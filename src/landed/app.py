@@ -165,7 +165,8 @@ class Landed:
         Args:
             function: A route of FastAPI, Flask, Django, DRF or django-ninja, sync or async.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
-            key: With ``"optional"``, a request without a key runs as it does without the decorator.
+            key: With ``"optional"``, a request without a key runs the route every time. FastAPI still
+                resolves ``caller``, so a public route needs ``caller="anonymous"``.
 
         Raises:
             ConfigurationError: An option is invalid, or the application has no ``caller`` or database.
