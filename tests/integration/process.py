@@ -63,7 +63,8 @@ class Serving:
             with urllib.request.urlopen(url, timeout=READY_S) as response:
                 return response.status, response.read().decode()
         except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
+            with error:
+                return error.code, error.read().decode()
 
     def kill(self) -> None:
         """Send SIGKILL, so that there is no clean shutdown."""

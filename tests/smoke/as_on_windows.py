@@ -64,6 +64,8 @@ def create_socket_pair(_create=socket.socketpair, _family=socket.AF_UNIX):
 for name in PRELOADED.split():
     import_module(name)
 assert not [name for name in sys.modules if name.partition(".")[0] == "landed"]
+# The standard library would look for Windows' own modules when it first needs a loop policy.
+asyncio.set_event_loop(None)
 sys.modules.update(dict.fromkeys(MODULES.split()))
 for module, names in ATTRIBUTES.items():
     for name in names.split():
@@ -74,6 +76,7 @@ os.open, os.dup, socket.socketpair = (
     duplicate_unless_socket,
     create_socket_pair,
 )
+os.process_cpu_count = os.cpu_count  # as Python 3.13 defines it without sched_getaffinity
 asyncio.SelectorEventLoop.add_signal_handler = unsupported
 asyncio.ProactorEventLoop = asyncio.events.new_event_loop = ProactorEventLoop
 zoneinfo.reset_tzpath([])

@@ -105,15 +105,16 @@ async def test_a_webhook_with_an_old_timestamp_gets_401_and_is_accepted_once_sig
 async def test_a_webhook_with_excessive_size_nesting_or_signature_count_is_rejected_or_quarantined(
     app_db: AppDb,
 ):
-    async with door(app_db, max_body_bytes=50_000) as at:
-        padding = 50_000 - len(json.dumps(INVOICE | {"pad": ""}))
+    async with door(app_db, max_body_bytes=1_000_000) as at:
+        padding = 1_000_000 - len(json.dumps(INVOICE | {"pad": ""}))
         exact = json.dumps(INVOICE | {"pad": "x" * padding}).encode()
         assert (await at.post(at.webhook(exact))).status_code == 200
         above = await at.post(at.webhook(exact + b" ", id="msg_2"))
         assert (above.status_code, above.json()["code"]) == (413, "too_large")
         deep = {"type": TYPE, "data": [[[1]]]}
         assert (await at.post(at.webhook(deep, id="msg_3"))).status_code == 200
-        deeper = b'{"type":"invoice.finalized","data":%b}' % (b"[" * 20_000 + b"]" * 20_000)
+        # Since Python 3.14, only the size of the stack limits the depth that `json` parses.
+        deeper = b'{"type":"invoice.finalized","data":%b}' % (b"[" * 400_000 + b"]" * 400_000)
         assert await outcome(at, at.webhook(deeper, id="msg_4")) == "quarantined"
         many = at.webhook(INVOICE, id="msg_5")
         token = many["headers"]["webhook-signature"]
