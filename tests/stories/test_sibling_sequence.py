@@ -113,6 +113,16 @@ async def test_a_command_returns_unknown_if_the_event_that_used_its_client_seque
         assert await it.count(key("K1")) == 1
 
 
+async def test_a_command_returns_unknown_if_reading_who_used_its_client_sequence_keeps_failing() -> (
+    None
+):
+    async with fleet(2) as it:
+        a, b = it.replicas
+        a.log.on_read(Pass(), *[Respond(ReadTimeoutError())] * 5)
+        await _land_behind_its_back(it, a, b)
+        assert isinstance(it.last, Unresolved), it.last
+
+
 async def test_a_command_whose_duplicate_committed_is_reported_as_applied_even_if_later_reads_fail() -> (
     None
 ):

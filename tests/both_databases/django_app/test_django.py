@@ -16,7 +16,7 @@ PROJECT = Path(__file__).with_name("project")
 BASICS = "leads_to or current_transaction or foreign_key"
 SQLITE = f"{BASICS} or before_commit or flush or timeout or sqlmigrate"
 PSYCOPG = "not (timeout or kill_in)"
-PSYCOPG2 = f"{BASICS} or 503"
+PSYCOPG2 = f"{BASICS} or deadlock or 503"
 
 
 @pytest.mark.parametrize(

@@ -318,6 +318,26 @@ def test_a_job_can_be_enqueued_after_a_sql_write_in_a_flask_app_context_without_
     assert shop.rows() == ["a", "thanked a"]
 
 
+def test_a_query_in_the_app_factory_does_not_prevent_registering_jobs_or_forking(
+    new_shop, tmp_path
+):
+    shop = new_shop(f"sqlite:///{tmp_path / 'shop.db'}")
+    shop.add_route_with_job()
+    shop.create_app()
+    assert shop.rows() == []
+    assert "engine" not in vars(shop.landed.runtime), "a forked server process could not use it"
+
+    @shop.landed.job(key="{order}", atomic=True)
+    def late(order: int):
+        shop.add("late")
+
+    with shop.app.app_context():
+        late.later(shop.db.session, 1)
+        shop.db.session.commit()
+    shop.run("worker --once")
+    assert shop.rows() == ["late"]
+
+
 # --- Application factories and migrations -------------------------------------------------------
 
 

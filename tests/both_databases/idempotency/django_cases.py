@@ -75,6 +75,14 @@ def test_run_commits_with_the_outermost_atomic_block_and_works_under_once(site):
     assert site.notes() == ["plan 1"]
 
 
+def test_a_fence_rejects_an_older_version(site):
+    set_plan.site = site
+    assert site.landed.run_sync(set_plan, Key.shared(f"{site.name}/2"), 2) == 2
+    with pytest.raises(Rejected, match="fenced"):
+        site.landed.run_sync(set_plan, Key.shared(f"{site.name}/1"), 1)
+    assert site.notes() == ["plan 2"]
+
+
 def test_a_function_that_returns_after_marking_its_block_for_rollback_raises(site):
     request = RequestFactory().post("/", headers={"Idempotency-Key": "k", "User": site.name})
     key = site.landed.idempotency_key(request)
@@ -101,6 +109,12 @@ def test_a_missing_middleware_or_a_misplaced_decorator_is_reported(site):
 
     with pytest.raises(ConfigurationError, match="below the route's"):
         site.landed.once(Router().post("/")(lambda request: None))
+
+
+def test_a_request_without_an_optional_key_needs_no_middleware_and_keeps_its_body(site):
+    view = site.landed.once(key="optional")(lambda request: HttpResponse(request.body))
+    assert view(RequestFactory().get("/")).status_code == 200
+    assert b"blue" in view(RequestFactory().post("/", {"color": "blue"})).content
 
 
 def sync_only(get_response):

@@ -166,6 +166,18 @@ async def test_the_log_server_stops_with_an_error_after_a_commit_with_an_unknown
         await serving
 
 
+def test_keygen_prints_a_valid_callers_file_entry_for_a_name_that_contains_quotes(tmp_path, capsys):
+    """Guards against a callers' file that a Landed command has made unreadable."""
+    assert door.run(["log", "keygen", 'the "new" till']) == 0
+    path = tmp_path / "callers.toml"
+    path.write_text(capsys.readouterr().out)
+    Access(path)
+    assert door.run(["log", "keygen", "till", "--client-id", "seven"]) == 2
+    out, err = capsys.readouterr()
+    assert out == ""
+    assert "--client-id must be a UUID" in err
+
+
 async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_is_invalid(
     tmp_path, monkeypatch
 ):
@@ -190,6 +202,18 @@ async def test_the_server_reloads_its_tls_certificate_even_if_the_callers_file_i
         await loaded.wait()
     following.cancel()
     assert notes[0] == "server.files_rejected"
+
+
+def test_the_server_requires_tls_client_ca_at_startup_if_callers_use_client_certificates(
+    tmp_path, capsys
+):
+    """Guards against a server that starts and then turns away everybody in its file."""
+    callers = tmp_path / "callers.toml"
+    callers.write_text("[till]\ncertificate = 'till'\nclient_id = 'any'\n")
+    listen = f"unix:{tmp_path}/log"
+    flags = ["--engine", "memory:", "--listen", listen, "--callers", str(callers)]
+    assert door.run(["log", "serve", *flags]) == 2
+    assert "--tls-client-ca" in capsys.readouterr().err
 
 
 def test_the_log_server_logs_one_line_for_a_burst_of_too_many_open_files_errors(monkeypatch):

@@ -257,6 +257,11 @@ async def test_sync_forever_sends_events_that_are_saved_while_it_runs():
         assert await landed(log) == [(1, "a"), (2, "b"), (3, "c")]
 
 
+def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_value_error():
+    with pytest.raises(ValueError, match="backoff_max_s"):
+        QueueLimits(backoff_first_s=2, backoff_max_s=1)
+
+
 async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
     """Guards against a second loop, an event added while the first one is repeated, and errors."""
     async with world() as (device, log):

@@ -149,6 +149,14 @@ async def test_assert_restart_stable_fails_for_a_worker_that_loses_events_or_sen
         await assert_restart_stable(lambda: lambda: idle)
 
 
+def test_constructing_a_client_sequence_object_directly_from_an_int_raises_type_error():
+    with pytest.raises(TypeError, match="from_stream, from_upstream or from_row"):
+        Sequence(1, "my counter")
+    for wrong in (0, -1, True, "1", None):
+        with pytest.raises(ConfigurationError):
+            Sequence.from_upstream(wrong)
+
+
 async def test_the_sequenced_writer_rejects_a_plain_int_as_a_sequence():
     async with world() as (_, log):
         writer = SequencedWriter(log, client_id=CLIENT)

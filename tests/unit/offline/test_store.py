@@ -8,6 +8,7 @@ from uuid import UUID
 
 import pytest
 
+from landed._internal.clock import SystemClock
 from landed._internal.errors import (
     ConfigurationError,
     IncompatibleStorageError,
@@ -17,7 +18,7 @@ from landed._internal.errors import (
 from landed.log import DeviceQueue
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.log.offline.models import EventIdReusedError, QueueError, QueueFullError, QueueLimits
-from landed.log.offline.store import list_blocked_events
+from landed.log.offline.store import QueueStore, list_blocked_events
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
 
 
@@ -245,6 +246,15 @@ async def test_sync_marks_queued_events_as_attempted_before_it_sends_them():
         assert (await device.queue.status()).attempted == 1
         pause.go_on()
         await syncing
+
+
+def test_a_queue_store_can_be_closed_twice_and_raises_when_used_afterwards(tmp_path):
+    clock = SystemClock()
+    store = QueueStore.open(tmp_path / "q.db", clock=clock)
+    store.close()
+    store.close()
+    with pytest.raises(QueueError, match="closed"):
+        store.status()
 
 
 def test_a_save_fails_if_the_queues_files_were_removed(tmp_path):

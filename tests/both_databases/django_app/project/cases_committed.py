@@ -261,6 +261,13 @@ def test_a_timeout_stops_a_job_at_its_next_query():
     assert (count("slow"), len(incidents())) == (0, 1)
 
 
+@pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has one writer")
+def test_a_deadlock_in_a_job_does_not_count_against_its_retry_limit():
+    effects.deadlocked.later(order := new_order())
+    work()
+    assert (count("deadlocked"), effects.deadlocked.get_sync(order).state) == (1, "done")
+
+
 @pytest.mark.skipif(connection.vendor == "sqlite", reason="SQLite has no server")
 def test_a_webhook_gets_no_503_after_idle_database_connections_were_terminated(client, monkeypatch):
     monkeypatch.setattr(landed.runtime.wakeup, "notify", lambda: None)  # it might notice first

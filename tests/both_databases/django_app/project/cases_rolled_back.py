@@ -10,10 +10,13 @@ from django.core import checks
 from django.core.management import call_command
 from django.db import connections
 from django.test import TestCase
+from django.utils.safestring import mark_safe
+from sqlalchemy import create_engine
+from sqlalchemy.orm import Session, sessionmaker
 from trials.effects import events, expire, landed, refund
 from trials.models import Entry, Order
 
-from landed import ConfigurationError, Landed
+from landed import ConfigurationError, Key, Landed
 from landed._internal import keys
 from landed.django import tables
 from landed.frameworks.django import runtime
@@ -45,6 +48,19 @@ class HarnessInTestCase(TestCase):
         assert b"reason=sold+out" in self.harness.requests[0].content
 
     test_again_after_the_rollback = test_an_enqueued_effect_is_rolled_back_with_the_test
+
+
+def test_a_django_safe_string_is_accepted_as_an_effects_argument_and_as_a_stored_result(db):
+    text = mark_safe("<b>pi_1</b>")
+    with harness_sync(landed) as h:
+        refund.later(Order.objects.create(pk=1).pk, payment=text)
+        h.settle()
+        assert h.sent(refund) == [{"order": 1, "payment": "<b>pi_1</b>"}]
+    assert landed.run_sync(echo, Key.shared("k"), text) == "<b>pi_1</b>"
+
+
+def echo(text: str) -> str:
+    return text
 
 
 def test_the_test_harness_advances_time_so_that_delayed_and_scheduled_jobs_run(db):
@@ -91,6 +107,38 @@ def test_a_cron_job_runs_in_the_projects_time_zone(alone, settings, db):
     assert ticks == ["2030-01-02T09:00:00+09:00"]
 
 
+def test_a_job_that_would_write_outside_landeds_transaction_is_rejected(alone):
+    async def is_async(order: int): ...
+
+    def takes_session(db: Session, order: int): ...
+
+    for function in (is_async, takes_session):
+        with pytest.raises(ConfigurationError, match="outside Landed's transaction"):
+            Landed("bad").job(atomic=True)(function)
+
+
+def test_a_sqlalchemy_job_in_a_django_project_fails_the_system_checks(alone, tmp_path, db):
+    engine = create_engine(f"sqlite:///{tmp_path}/rows.sqlite")
+    app = Landed("mixed", sessionmaker(engine))
+
+    @app.job(key="{order}", retries=0)
+    def mixed(db: Session, order: int):
+        Order.objects.create()
+
+    assert list(problems()) == ["landed.E003"]
+    engine.dispose()
+
+
+def test_mysql_is_rejected_with_the_same_message_by_the_system_checks_and_at_registration(alone):
+    with patch.multiple(connections["other"], vendor="mysql", display_name="MySQL"):
+        app = Landed("shop", using="other")
+        ((code, message),) = problems().items()
+        assert (code, "DATABASES['other'] is MySQL" in message) == ("landed.E001", True)
+        with pytest.raises(ConfigurationError) as raised:
+            app.outbox("orders")
+        assert str(raised.value) == message
+
+
 def choose_urlconf(get_response):
     def middleware(request):
         request.urlconf = "django.contrib.auth.urls"
@@ -109,6 +157,13 @@ def test_a_webhook_url_that_a_middlewares_urlconf_hides_is_logged_with_the_fix(
     assert "urlconf" not in caplog.text
     assert client.post("/landed/stripe").status_code == 404
     assert "set request.urlconf to 'django.contrib.auth.urls'. Add path(" in caplog.text
+
+
+def test_the_system_checks_do_not_require_a_url_pattern_for_a_broker_inbox(alone, settings):
+    app = Landed("a", using="other")
+    app.inbox("orders")
+    settings.ROOT_URLCONF = "django.contrib.auth.urls"
+    assert "landed.W002" not in problems()
 
 
 def test_the_system_checks_report_misconfigured_databases_routers_and_urls(alone, settings):

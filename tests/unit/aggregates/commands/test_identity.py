@@ -68,3 +68,8 @@ def test_the_request_hash_of_a_sample_deposit_equals_a_fixed_known_value() -> No
     account = UUID("8E03978E-40D5-43E8-BC93-6894A57F9324")
     made = fingerprint("deposit", ("account", account), ("cents", 50))
     assert made.hex() == ("b8b5296e9d268d92b64e7bcebda0765fbee436f38ae393dc5486489e6833cebf")
+
+
+def test_a_request_fingerprint_rejects_a_field_value_that_contains_a_newline() -> None:
+    with pytest.raises(ValueError, match="must not contain a newline"):
+        fingerprint("deposit", ("note", "a\ncents:5"))

@@ -8,10 +8,12 @@ import pytest
 
 import landed.log
 from landed._internal.errors import ConfigurationError, Outcome, OutcomeUnknownError
+from landed.log.client.base import for_decisions
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.errors import (
     AggregateMissingError,
     LocalProtocolError,
+    PoolClosedError,
     ReadTimeoutError,
     SequenceInFlightError,
     SequenceTakenError,
@@ -155,3 +157,30 @@ async def test_the_embedded_log_raises_when_used_from_another_event_loop_or_proc
     with pytest.raises(ConfigurationError, match="parent process"):
         await log.read(read())
     assert engine.requests == [write()]
+
+
+async def test_closing_the_embedded_log_closes_its_engine_and_rejects_later_calls():
+    engine = ScriptedEngine()
+    async with EmbeddedLog(engine) as log:
+        assert for_decisions(log) is log
+        assert "at 8" in repr(log)
+    assert engine.closed == 1
+    assert "closed" in repr(log)
+    for ask in (log.info, lambda: log.write(write()), lambda: log.read(read())):
+        with pytest.raises(PoolClosedError):
+            await ask()
+
+
+async def test_the_embedded_log_tolerates_an_engine_response_that_arrives_after_the_caller_cancelled():
+    class Slow(ScriptedEngine):
+        def submit(self, request, done, /):
+            self.requests.append(request)
+            asyncio.get_running_loop().call_later(0.1, done, Appended((1,)))
+
+    log = EmbeddedLog(Slow())
+    task = asyncio.create_task(log.write(write()))
+    await asyncio.sleep(0.01)
+    task.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await task
+    await asyncio.sleep(0.2)

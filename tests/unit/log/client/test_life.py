@@ -5,7 +5,9 @@ import asyncio
 import pytest
 
 from landed._internal.errors import OutcomeUnknownError
+from landed.log.client.connection import PoolConnection
 from landed.log.client.node import BreakerState
+from landed.log.client.options import parse_address
 from landed.log.errors import PoolClosedError
 from landed.log.model import Appended
 from tests.unit.log.client.node import (
@@ -17,9 +19,11 @@ from tests.unit.log.client.node import (
     hand_over,
     hold,
     now,
+    pool_of,
     read,
     release,
     reply,
+    running,
     scene,
     silence,
     stats,
@@ -150,6 +154,29 @@ async def test_a_write_still_pending_when_the_pools_close_grace_period_ends_has_
             await sent
         assert raised.value.reason == "closing"
         await until(lambda: not node.up)
+
+
+async def test_closing_the_pool_during_a_handshake_leaks_no_connection(monkeypatch):
+    """Guards against an orphaned connection: it has connected, and no pool holds it."""
+    node = HostileNode()
+    take = PoolConnection.buffer_updated
+
+    def take_and_close(connection: PoolConnection, count: int) -> None:
+        take(connection, count)
+        pool._cluster.node(parse_address(node.address)).begin_close()
+
+    monkeypatch.setattr(PoolConnection, "buffer_updated", take_and_close)
+    async with running(node):
+        pool = pool_of(node)
+        with pytest.raises(PoolClosedError):
+            await pool.write(write())
+        await until(lambda: not node.up)
+
+
+async def test_an_unused_pool_can_be_closed():
+    async with pool_of("a:1") as pool:
+        assert "not used yet" in repr(pool)
+    assert repr(pool).startswith("<Pool closed")
 
 
 async def test_a_request_timeout_makes_the_pool_replace_all_idle_connections():

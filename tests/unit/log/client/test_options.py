@@ -1,6 +1,7 @@
 """The options of a pool, and how `connect` parses a URL."""
 
 import asyncio
+import os
 from random import Random
 
 import pytest
@@ -10,7 +11,7 @@ from landed._internal.errors import ConfigurationError
 from landed.log.client.options import Consistency, PoolOptions
 from landed.log.client.pool import Pool
 from landed.log.factory import connect
-from tests.unit.log.client.node import read
+from tests.unit.log.client.node import HostileNode, read, scene
 
 WRONG = [
     {"addresses": []},
@@ -101,3 +102,14 @@ async def test_a_pool_raises_when_used_from_another_event_loop():
 
     await asyncio.to_thread(elsewhere)
     await pool.close()
+
+
+async def test_a_pool_raises_when_used_from_another_process(monkeypatch):
+    node = HostileNode()
+    async with scene(node) as pool:
+        await pool.read(read())
+        with monkeypatch.context() as forked:
+            forked.setattr(os, "getpid", lambda: -1)
+            with pytest.raises(ConfigurationError):
+                await pool.read(read())
+        assert len(node.frames) == 1

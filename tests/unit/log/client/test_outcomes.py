@@ -28,6 +28,7 @@ from tests.unit.log.client.node import (
     deaf,
     drip,
     error,
+    farewell,
     fin,
     garbage,
     half_close,
@@ -134,6 +135,30 @@ async def test_a_write_times_out_on_schedule_even_while_its_response_is_slowly_a
         assert raised.value.reason == "timeout"
         assert now() - began == pytest.approx(0.5, abs=0.05)
         assert stats(pool).discards == {} or stats(pool).discards == {"timeout": 1}
+
+
+@pytest.mark.parametrize("code", [2007, 2008, 2029, 2026, 2028, 3002, 3003, 4004, 4005, 2999, 77])
+async def test_a_flush_failure_or_unrecognized_error_code_makes_a_write_unknown_but_keeps_the_connection(
+    code,
+):
+    node = HostileNode(script=[[error(code)]])
+    async with scene(node) as pool:
+        with pytest.raises(OutcomeUnknownError) as raised:
+            await pool.write(write())
+        assert (raised.value.reason, raised.value.code) == ("server", code)
+        await pool.write(write(2))
+        assert [frame.connection for frame in node.frames] == [0, 0]
+
+
+async def test_a_write_that_the_node_could_not_decode_is_reported_as_rejected():
+    node = HostileNode(script=[[farewell()]])
+    async with scene(node) as pool:
+        with pytest.raises(LogRejectedError) as raised:
+            await pool.write(write())
+        assert raised.value.outcome is Outcome.REJECTED
+        await until(lambda: not node.up)
+        await pool.write(write(2))
+        assert [frame.connection for frame in node.frames] == [0, 1]
 
 
 async def test_the_pool_rejects_an_invalid_write_without_opening_a_connection():

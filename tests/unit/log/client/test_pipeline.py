@@ -11,9 +11,11 @@ from landed.log.errors import (
     RemoteProtocolError,
 )
 from landed.log.model import Appended
+from landed.log.protocol.messages import Identified
 from tests.unit.log.client.node import (
     HostileNode,
     after,
+    both,
     farewell,
     fin,
     hold,
@@ -96,3 +98,17 @@ async def test_a_timed_out_request_retires_its_connection_without_failing_other_
         assert value_of(await later) == b"3"
         assert [frame.connection for frame in node.frames] == [0, 0, 1]
         assert stats(pool).discards == {"timeout": 1}
+
+
+async def test_a_node_that_stops_reading_is_sent_no_more_data():
+    deaf = both(reply(Identified()), lambda line, _received: line.transport.pause_reading())
+    node = HostileNode(welcome=deaf)
+    async with scene(node, max_connections=1, pipeline_depth=64, pipeline_bytes=10**9) as pool:
+        tasks = started(pool.write(write(n, value=b"x" * 100_000)) for n in range(20))
+        await asyncio.sleep(1.0)
+        more = started(pool.write(write(n, value=b"x" * 100_000)) for n in range(20))
+        await asyncio.sleep(1.0)
+        assert (stats(pool).pending, stats(pool).waiting) == (20, 20)
+        node.lines[0].transport.resume_reading()
+        assert await asyncio.gather(*tasks, *more) == [Appended((1,))] * 40
+        assert len(node.lines) == 1

@@ -72,6 +72,14 @@ async def test_the_leader_not_found_error_lists_every_node_when_all_are_unreacha
         assert (raised.value.outcome, raised.value.attempts) == (Outcome.NOT_SENT, 0)
 
 
+async def test_a_write_is_not_resent_to_another_node_after_a_connection_reset():
+    a, b = HostileNode("a", default=rst()), HostileNode("b")
+    async with scene(a, b) as pool:
+        with pytest.raises(OutcomeUnknownError):
+            await pool.write(write())
+        assert (a.writes, b.lines) == (1, [])
+
+
 async def test_a_write_is_not_sent_to_another_node_after_a_redirect_and_a_timeout():
     b, c = HostileNode("b", default=silence()), HostileNode("c")
     a = HostileNode("a", default=redirect(b))
@@ -129,6 +137,13 @@ async def test_refused_connections_open_the_circuit_breaker_which_later_allows_o
         async with running(node):
             assert await pool.write(write()) == Appended((1,))
             assert stats(pool).breaker is BreakerState.CLOSED
+
+
+async def test_a_redirect_to_an_invalid_address_falls_back_to_the_next_known_node():
+    b = HostileNode("b")
+    a = HostileNode("a", default=redirect("no address at all"))
+    async with scene(a, b) as pool:
+        assert await pool.write(write()) == Appended((1,))
 
 
 def test_following_redirects_always_terminates():

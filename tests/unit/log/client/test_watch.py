@@ -6,8 +6,10 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from landed._internal.errors import NotSentError
 from landed.log.client.base import Log
 from landed.log.client.embedded import EmbeddedLog
+from landed.log.client.watch import SILENT_S
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.ids import ClientId
 from landed.log.limits import Limits
@@ -74,6 +76,19 @@ async def test_watching_an_aggregate_resumes_after_a_lost_connection() -> None:
         await EmbeddedLog(scene.engine).write(write(1, 2))
         assert await reported(batches, 1) == [2]
         await batches.aclose()
+
+
+async def test_watching_an_aggregate_raises_when_the_log_server_shuts_down() -> None:
+    """Guards against a watcher that waits indefinitely for changes that cannot come."""
+    async with log_in("behind a server") as (log, scene):
+        batches = log.watch(key(1))
+        await log.write(write(1, 1))
+        assert await reported(batches, 1) == [1]
+        await scene.server.close(grace_s=0.1)
+        began = now()
+        with pytest.raises(NotSentError):
+            await anext(batches)
+        assert now() - began < 2 * SILENT_S
 
 
 @each

@@ -116,3 +116,11 @@ def test_a_failed_connection_attempt_counts_as_not_sent(
         psycopg.connect(connection.info.dsn + " " + change)
     assert classify_error(failed.value, CONNECTING).kind is kind
     assert "\n" not in str(storage_error(failed.value, CONNECTING, doing="here"))
+
+
+def test_a_client_side_psycopg_error_is_classified_as_rejected_even_during_commit(
+    connection,
+) -> None:
+    with pytest.raises(psycopg.ProgrammingError) as failed:
+        connection.execute("SELECT %s", (object(),))
+    assert classify_error(failed.value, COMMITTING).kind is FailureKind.REJECTED

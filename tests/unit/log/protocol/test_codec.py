@@ -122,6 +122,33 @@ def spoil(tree: Node, path: tuple[int, ...], new: Node) -> Node:
     return Node("array", items)
 
 
+FULL = Write.to(
+    KEY,
+    [EVENT._replace(iv=b"i" * 12)],
+    client_id=UUID(int=7),
+    user_id=UUID(int=8),
+    expected_version=3,
+)
+
+
+EVENT_PATH = (3, 1, 0, 0)
+
+
+@pytest.mark.parametrize("count", [6, 9])
+def test_the_wire_codec_decodes_an_event_only_if_it_has_seven_or_eight_fields(count):
+    tree = loose.parse(codec.encode_request(FULL, None))
+    event = [Node("int", 1)] * 2 + [Node("nil", None)] + [Node("int", 1)] * 3
+    event += [Node("bin", b"x"), Node("nil", None), Node("nil", None)]
+    spoiled = spoil(tree, EVENT_PATH, Node("array", event[:count]))
+    with pytest.raises(MalformedBodyError):
+        decode_request(Operation.WRITE, loose.write(spoiled))
+    eight = spoil(tree, EVENT_PATH, Node("array", event[:8]))
+    seven = spoil(tree, EVENT_PATH, Node("array", event[:7]))
+    assert decode_request(Operation.WRITE, loose.write(seven)) == decode_request(
+        Operation.WRITE, loose.write(eight)
+    )
+
+
 @pytest.mark.parametrize("operation", [Operation.WRITE, Operation.DELETE])
 def test_the_wire_codec_rejects_a_log_request_that_lists_an_aggregate_twice(operation):
     """Log rule M9; a decoder that kept the last one would drop a part in silence."""
@@ -133,6 +160,27 @@ def test_the_wire_codec_rejects_a_log_request_that_lists_an_aggregate_twice(oper
         spoiled = loose.write(spoil(tree, (3,), twice), choose)
         with pytest.raises(MalformedBodyError, match="twice"):
             decode_request(operation, spoiled)
+
+
+def test_the_wire_codec_rejects_a_write_that_lists_an_aggregate_twice_in_different_encodings():
+    tree = loose.parse(codec.encode_request(write(EVENT), None))
+    ((key, part),) = tree.value[3].value
+    as_number = Node("array", [Node("int", 1), Node("int", 2), Node("int", 3)])
+    spoiled = spoil(tree, (3,), Node("map", [(key, part), (as_number, part)]))
+    with pytest.raises(MalformedBodyError, match="twice"):
+        decode_request(Operation.WRITE, loose.write(spoiled))
+
+
+def test_the_wire_codec_rejects_an_identify_response_with_an_undefined_access_level():
+    with pytest.raises(MalformedBodyError, match="access level 3"):
+        codec.decode_response(Operation.IDENTIFY, bytes.fromhex("95c0c003c0c0"))
+
+
+@pytest.mark.parametrize("code", [b"\xcf\x00\x00\x00\x01\x00\x00\x07\xd3", b"\xff"])
+def test_the_wire_codec_rejects_an_error_response_whose_code_does_not_fit_in_32_bits(code):
+    assert codec.decode_error(b"\x93\xc0\xcf" + bytes(6) + b"\x07\xd3\xa0") == (2003, "", None)
+    with pytest.raises(MalformedBodyError):
+        codec.decode_error(b"\x93\xc0" + code + b"\xa0")
 
 
 # --- what we will not send ------------------------------------------------------------------------
@@ -162,6 +210,12 @@ def test_the_wire_codec_rejects_a_log_request_that_lists_an_aggregate_twice(oper
 def test_encoding_a_request_with_a_value_the_protocol_cannot_represent_raises(request_):
     with pytest.raises(MalformedBodyError):
         codec.encode_request(request_, None)
+
+
+@pytest.mark.parametrize("correlation", [b"", b"x" * 15, b"x" * 17, 5, "x" * 16])
+def test_a_correlation_id_must_have_16_bytes(correlation):
+    with pytest.raises(MalformedBodyError):
+        codec.encode_request(write(EVENT), correlation)
 
 
 # --- bounds ---------------------------------------------------------------------------------------

@@ -23,6 +23,7 @@ from landed.log.ids import AggregateKey
 from landed.log.model import (
     AggregateClosed,
     AggregateMissing,
+    Appended,
     BelowFirstVersion,
     Busy,
     Misrouted,
@@ -163,6 +164,11 @@ def test_a_log_rejection_round_trips_through_its_wire_error_code_and_fields(
     assert rejection_of(operation, failure) == rejection
 
 
+def test_converting_a_success_response_to_an_exception_raises_type_error():
+    with pytest.raises(TypeError):
+        error_of(WRITE, Appended((1,)))
+
+
 # --- the table ------------------------------------------------------------------------------------
 
 
@@ -292,6 +298,25 @@ def test_a_truncated_log_error_response_stays_valid_json_and_keeps_its_numeric_f
     assert {name: read[name] for name in numbers} == numbers
     for name, value in texts.items():
         assert value.startswith(read[name])
+
+
+@pytest.mark.parametrize("letter", ["x", '"', "\\", "\n", "\x00", "ü", "€", "😀"])
+@pytest.mark.parametrize("has_correlation", [True, False])
+@pytest.mark.parametrize("code", [100, 2008, 2**16, 2**32 - 1])
+def test_encoding_an_oversized_error_response_truncates_it_to_within_8_bytes_of_the_size_limit(
+    letter, has_correlation, code
+):
+    body = frame_body(Failure(code, {"detail": letter * 5000}), has_correlation=has_correlation)
+    assert 1007 - 8 <= len(body) <= 1007
+
+
+def test_an_oversized_error_field_that_cannot_be_truncated_is_dropped():
+    text = text_for(
+        Failure(2011, {"leader_address": "h" * 2000, "num_shards": 3}),
+        body_max=1007,
+        has_correlation=True,
+    )
+    assert json.loads(text) == {"num_shards": 3}
 
 
 # --- errors as objects ----------------------------------------------------------------------------

@@ -62,6 +62,17 @@ def test_a_protocol_version_2_request_decodes_to_the_same_value_as_its_messagepa
         assert new[1][:3] == old[:3]
 
 
+@pytest.mark.parametrize("vector", of_version_2(requests=True), ids=repr)
+def test_the_server_reports_a_truncated_protocol_version_2_request_as_a_protocol_violation(
+    vector: Vector,
+):
+    for end in range(len(vector.body)):
+        size = end.to_bytes(4, "little")
+        (message,) = taken(vector.frame[:8] + size + size + b"\0" + vector.body[:end])
+        assert isinstance(message, ProtocolViolation)
+        assert message.farewell == named("v2_res_protocol_error").frame
+
+
 @pytest.mark.parametrize("vector", of_version_2(requests=False), ids=repr)
 def test_the_server_encodes_protocol_version_2_responses_exactly_as_in_the_specification(
     vector: Vector,

@@ -343,6 +343,18 @@ def test_only_the_owner_and_group_can_connect_to_a_socket_file(tmp_path):
         assert (tmp_path / "log").stat().st_mode & 0o777 == 0o660
 
 
+def test_binding_a_unix_socket_path_that_is_in_use_raises(tmp_path):
+    """Guards against a server that removes a socket because it could not connect to it."""
+    from landed._internal.sockets import bind_unix
+
+    path = str(tmp_path / "log")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as other:
+        other.bind(path)
+        with pytest.raises(OSError, match="in use"):
+            bind_unix(path)
+    bind_unix(path).close()
+
+
 async def test_the_server_keeps_its_old_tls_certificate_if_the_new_one_fails_to_load(tmp_path):
     """Guards against a server that rejects all connections after a mistake in a file."""
     authority = Authority(tmp_path)
@@ -406,6 +418,13 @@ async def test_an_unresponsive_idle_tls_client_is_dropped_once_and_idle_checks_c
             assert scene.server.counters.dropped_idle == 1
             await scene.server.close(grace_s=20)
             assert not scene.server.connections
+
+
+@pytest.mark.parametrize("key", ["", "A" * 2000, f"{KEY}\n"])
+async def test_a_malformed_api_key_is_rejected_before_connecting(key):
+    """Guards against a pool that dials on and on with a key that does not fit into a request."""
+    with pytest.raises(ConfigurationError, match="must be one line"):
+        await landed.log.connect("landed+tls://127.0.0.1:1", api_key=key)
 
 
 async def test_with_both_credentials_the_api_key_sets_permissions_and_the_key_pair_the_client_id(

@@ -1,9 +1,11 @@
 """The port of ``--admin``: metrics and probes that cannot hurt the process."""
 
 import asyncio
+import socket
 import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from http import HTTPStatus
 
 import pytest
@@ -71,3 +73,17 @@ async def test_a_health_check_gets_503_while_the_event_loop_is_blocked(monkeypat
         monkeypatch.setattr(admin_server, "RESPONSE_S", 0.05)
         with ThreadPoolExecutor() as probe:
             assert probe.submit(get_sync, port, "/healthz").result() == (503, "stalled\n")
+
+
+async def test_idle_connections_to_the_admin_port_are_evicted_and_do_not_block_health_checks(
+    monkeypatch,
+):
+    monkeypatch.setattr("landed._internal.http_server.REQUEST_S", 600)
+    async with serve_admin(HEALTHY, host=HOST, port=0) as port:
+        with ExitStack() as stack:
+            idle = [
+                stack.enter_context(socket.create_connection((HOST, port), timeout=20))
+                for _ in range(admin_server.CONNECTIONS_MAX + 6)
+            ]
+            assert await get(port, "/healthz") == (200, "ok\n")
+            assert [one.recv(1) for one in idle[:6]] == [b""] * 6

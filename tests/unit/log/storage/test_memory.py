@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import pytest
 
+from landed._internal.errors import StorageDamagedError
 from landed.log.limits import Limits
 from landed.log.model import (
     AggregateMissing,
     Appended,
     BelowFirstVersion,
     Delete,
+    FeedRead,
     Page,
     Read,
     ReadFilters,
@@ -66,3 +68,14 @@ async def test_a_read_is_rejected_if_its_batches_were_concurrently_trimmed_or_de
     await writer.close()
     store.reclaim()
     assert store.read(Read(key(1)), seen, 1_000_000) == rejection
+
+
+async def test_a_missing_batch_makes_aggregate_and_feed_reads_report_corruption() -> None:
+    store = await filled(3)
+    head = store._heads[key(1)]
+    del store._generations[key(1), head.generation][2]
+    with pytest.raises(StorageDamagedError, match="Version 2 of"):
+        store.read(Read(key(1)), head, 1_000_000)
+    with pytest.raises(StorageDamagedError, match="Version 2 of"):
+        store.feed(FeedRead(0), 1_000_000)
+    assert store.feed(FeedRead(2), 1_000_000).is_at_end

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from landed._internal.errors import StorageError
-from landed.log.limits import Limits
+from landed._internal.errors import ConfigurationError, StorageError
+from landed.log.limits import Limits, with_settings
 from landed.log.model import (
     AggregateMissing,
     Appended,
@@ -274,6 +274,12 @@ async def test_a_response_callback_that_raises_does_not_stop_the_log_writer_from
     writer.gate.release()
     assert isinstance(await later, AggregateMissing)
     await writer.close()
+
+
+@pytest.mark.parametrize("setting", ["routing_rule=org", "num_shards=0"])
+def test_an_invalid_log_partitioning_setting_raises_a_configuration_error(setting: str) -> None:
+    with pytest.raises(ConfigurationError):
+        with_settings(Limits(), [setting])
 
 
 # --- reads

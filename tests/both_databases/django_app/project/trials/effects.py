@@ -42,6 +42,14 @@ def doubtful(api, order: int):
     raise TimeoutError
 
 
+@landed.job(key="{order}", retries=0, atomic=True)
+def deadlocked(order: int):
+    Entry.objects.create(order_id=order, what="deadlocked")
+    if is_first_time("deadlocked"):
+        with connection.cursor() as cursor:
+            cursor.execute("DO $$ BEGIN RAISE deadlock_detected; END $$")
+
+
 @landed.job(key="{order}", atomic=True)
 def expire(order: int):
     Entry.objects.create(order_id=order, what="job")

@@ -2,6 +2,7 @@
 
 import asyncio
 import shutil
+import sqlite3
 import subprocess
 import sys
 from collections.abc import Callable
@@ -79,6 +80,26 @@ async def test_a_write_after_the_open_logs_files_are_removed_gets_an_unknown_out
     await log.close()
     with opened(tmp_path / "killed.db") as killed:
         assert killed.versions(key(1))[0] == 1
+
+
+@pytest.mark.real_loop
+async def test_closing_a_moved_log_keeps_the_wal_of_another_database_at_its_old_path(
+    tmp_path: Path,
+) -> None:
+    """Guards against removing or overwriting another application's file at the same path."""
+    path = tmp_path / "log.db"
+    log = await _log(path)
+    assert await submit_request(log, _write(1)) == Appended((1,))
+    for name in ("log.db", "log.db-wal", "log.db-shm"):
+        (tmp_path / name).rename(tmp_path / name.replace("log", "moved"))
+    shutil.copy(tmp_path / "moved.db", path)
+    other = sqlite3.connect(path, isolation_level=None)
+    other.execute("CREATE TABLE theirs (x)")
+    assert isinstance(await submit_request(log, _write(2)), Unknown)
+    await log.close()
+    assert path.with_name("log.db-wal").exists()
+    other.execute("INSERT INTO theirs VALUES (1)")
+    other.close()
 
 
 def test_only_the_owning_os_user_can_read_the_log_files(tmp_path: Path) -> None:

@@ -1,5 +1,6 @@
 """Every reason not to open a file is reported clearly, and changes nothing."""
 
+import os
 import sqlite3
 import subprocess
 import sys
@@ -33,6 +34,10 @@ def rejection(path: Path, kind: type[LandedError], **settings: object) -> str:
     with pytest.raises(kind) as caught:
         SqliteStore(path, limits=Limits(**settings)).open()  # type: ignore[arg-type]
     return str(caught.value)
+
+
+def test_a_directory_is_rejected_as_a_log_file(tmp_path: Path) -> None:
+    assert "is a directory. Specify a file in it" in rejection(tmp_path, ConfigurationError)
 
 
 def test_opening_a_log_in_a_missing_directory_raises_and_says_to_create_the_directory(
@@ -78,6 +83,20 @@ def test_a_log_in_another_format_is_rejected_and_left_unchanged(path: Path, vers
     assert before == {end: Path(f"{path}{end}").read_bytes() for end in before}
 
 
+def test_opening_a_log_file_without_read_permission_raises_a_configuration_error(
+    path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with opened(path):
+        pass
+
+    def deny(*_: object, **__: object) -> None:
+        raise PermissionError(13, "Permission denied")
+
+    monkeypatch.setattr(Path, "open", deny)
+    message = rejection(path, ConfigurationError)
+    assert "Permission denied. The log must be readable and writable" in message
+
+
 def test_opening_a_log_file_truncated_in_the_middle_reports_corruption(path: Path) -> None:
     with opened(path) as log:
         log.write(key(1), 1)
@@ -94,6 +113,12 @@ def test_opening_a_missing_log_file_with_a_leftover_wal_raises_and_creates_no_ne
     assert not path.exists()
 
 
+def test_a_fifo_at_the_log_path_is_rejected_and_left_in_place(path: Path) -> None:
+    os.mkfifo(path)
+    assert "is not a regular file" in rejection(path, ConfigurationError)
+    assert path.is_fifo()
+
+
 def test_opening_a_log_file_that_has_several_hard_links_raises_a_configuration_error(
     path: Path,
 ) -> None:
@@ -106,6 +131,11 @@ def test_opening_a_log_file_that_has_several_hard_links_raises_a_configuration_e
     other.unlink()
     with opened(path) as log:
         log.write(key(1), 1)
+
+
+def test_a_log_path_that_is_too_long_or_contains_a_null_byte_is_rejected() -> None:
+    assert "Invalid log path" in rejection(Path("a\0b"), ConfigurationError)
+    assert "name too long" in rejection(Path("x" * 5000), ConfigurationError)
 
 
 # --- one owner
