@@ -659,7 +659,11 @@ Index(
 )
 Index(PREFIX + "incidents_oldest", incidents.c.opened_at, **_NOT_CLOSED)
 Index(PREFIX + "incidents_subject", incidents.c.subject_id)
-Index(PREFIX + "incidents_closed", incidents.c.closed_at, **only("state = 'closed'"))
+Index(
+    PREFIX + "incidents_closed",
+    *incidents.c["closed_at", "incident_id"],
+    **only("state = 'closed'"),
+)
 
 alerts: Final = Table(
     PREFIX + "alerts",

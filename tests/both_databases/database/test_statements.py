@@ -237,8 +237,11 @@ _MANY = {
         "{id}, 'r', 'd', 'o', n, 'rejected'",
     ),
     "landed_incidents": (
-        "incident_id, kind, cause, subject_kind, subject_id, severity, owner, description, opened_at, state",
-        "{id}, 'k', 'c', 'receipt', 's' || n, 'warning', 'o', '', n, 'closed'",
+        (
+            "incident_id, kind, cause, subject_kind, subject_id, severity, owner, description,"
+            " opened_at, state, closed_at"
+        ),
+        "{id}, 'k', 'c', 'receipt', 's' || n, 'warning', 'o', '', n, 'closed', n",
     ),
     "landed_tasks": (
         "task_id, queue, kind, function, key, state, cause_id, created_at, ready_at",

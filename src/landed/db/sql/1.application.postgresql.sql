@@ -616,7 +616,7 @@ CREATE TABLE landed.landed_incidents (
 
 CREATE INDEX landed_incidents_causes ON landed.landed_incidents (cause, opened_at, state, decision_id) WHERE state <> 'closed';
 
-CREATE INDEX landed_incidents_closed ON landed.landed_incidents (closed_at) WHERE state = 'closed';
+CREATE INDEX landed_incidents_closed ON landed.landed_incidents (closed_at, incident_id) WHERE state = 'closed';
 
 CREATE INDEX landed_incidents_oldest ON landed.landed_incidents (opened_at) WHERE state <> 'closed';
 

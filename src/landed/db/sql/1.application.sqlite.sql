@@ -360,7 +360,7 @@ CREATE TABLE main.landed_incidents (
 
 CREATE INDEX main.landed_incidents_causes ON landed_incidents (cause, opened_at, state, decision_id) WHERE state <> 'closed';
 
-CREATE INDEX main.landed_incidents_closed ON landed_incidents (closed_at) WHERE state = 'closed';
+CREATE INDEX main.landed_incidents_closed ON landed_incidents (closed_at, incident_id) WHERE state = 'closed';
 
 CREATE INDEX main.landed_incidents_oldest ON landed_incidents (opened_at) WHERE state <> 'closed';
 
