@@ -469,8 +469,9 @@ class Store:
                 events. With a reference such as ``lists[name]``, the page can append any of its events
                 that ``evolve`` accepts, and no command runs. Return an ``AggregateKey`` to accept any
                 JSON, or ``None`` to deny access.
-            check: Validates ``(user, name, event, data)``, and raises ``Rejected`` to reject the
-                event. It runs again when a page resends an event, so it must have no side effects.
+            check: Validates ``(user, name, event, data)``. It returns ``None`` to accept the event, and
+                raises ``Rejected`` to reject it. Any other result is an error, and the event stays
+                queued. It runs again when a page resends an event, so it must have no side effects.
 
         Raises:
             ConfigurationError: The application has no ``caller``.

@@ -321,7 +321,7 @@ class Gateway:
                 if named.address is not None:
                     entry = build(_encode(named.address, sent.type, data, _identity(caller)))
                 if self._check is not None:
-                    await _value(self._check(caller, body.name, sent.type, data))
+                    _require_none(await _value(self._check(caller, body.name, sent.type, data)))
             except Rejected as error:
                 if error.retryable:
                     raise
@@ -483,6 +483,15 @@ def _data(sent: SentEvent) -> Any:
         return parse_json(bytes(sent.data))
     except NotExactError as e:
         raise Rejected("invalid_event", str(e)) from None
+
+
+def _require_none(result: object) -> None:
+    """Raise if ``check`` returned a value. Even ``True`` raises, since a predicate may deny with ``None``."""
+    if result is not None:
+        raise ConfigurationError(
+            f"The check function of store.browser_sync() returned {type(result).__name__}, so the event "
+            "was not stored. Return None to accept an event, and raise Rejected to reject it."
+        )
 
 
 async def _value(found: Any) -> Any:

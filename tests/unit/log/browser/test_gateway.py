@@ -9,17 +9,17 @@ import pytest
 from fastapi import FastAPI
 from starlette.testclient import TestClient
 
-from landed import Landed
+from landed import ConfigurationError, Landed
 from landed.aggregates import Store
 from landed.log import AggregateKey
 
 PARTS = ("queue.js", "store.js", "sync.js", "tabs.js")
 
 
-def client() -> TestClient:
+def client(check=None) -> TestClient:
     store = Store(Landed("shop", caller="anonymous"), "memory:")
     key, app = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), FastAPI()
-    app.mount("/landed/offline", store.browser_sync(key=lambda *_: key))
+    app.mount("/landed/offline", store.browser_sync(key=lambda *_: key, check=check))
     return TestClient(app)
 
 
@@ -69,3 +69,21 @@ def test_the_browser_sync_endpoint_rejects_an_event_whose_data_could_not_be_deco
         ).json()
     assert found["landed"] == landed
     assert landed or found["rejected"]["code"] == "invalid_event"
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("result", [False, True, 0, "forbidden", iter(())])
+def test_a_check_that_returns_a_value_accepts_no_event(result, is_async):
+    """``True`` raises too, because a predicate may deny with ``None``, as ``re.match`` does."""
+    results = [None, result]
+
+    async def check(*_):
+        return results.pop()
+
+    event = {"seq": 1, "id": str(uuid4()), "type": "noted", "ms": 1, "data": 1}
+    body = {"user": "anonymous", "device": str(uuid4()), "name": "a", "tried": 0, "events": [event]}
+    with client(check if is_async else lambda *_: results.pop()) as http:
+        with pytest.raises(ConfigurationError, match="raise Rejected"):
+            http.post("/landed/offline/events", json=body)
+        body["events"] = [event | {"id": str(uuid4())}]  # the sequence is still free
+        assert http.post("/landed/offline/events", json=body).json()["landed"] == 1

@@ -34,7 +34,7 @@ export class NotSavedError extends Error {}
 /**
  * Opens the queue of one user on this device.
  * @param {object} [options]
- * @param {string | number} [options.user] The current user, as the server's `caller` identifies them. Omit it with `caller="anonymous"`.
+ * @param {string | number} [options.user] The name of the server's `caller`, such as `7` for an id or `"User:7"` for an object. Omit it with `caller="anonymous"`.
  * @param {string} [options.url] The gateway's URL. Defaults to the directory that this module was loaded from.
  * @param {typeof globalThis.fetch} [options.fetch] A replacement for `fetch`, for example to add a token.
  * @param {(rejection: Status["rejected"][number]) => "drop" | void | Promise<"drop" | void>} [options.onRejected] Called for a permanent rejection. The name is blocked until you drop the event or call `resume`.
