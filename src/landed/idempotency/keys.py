@@ -118,17 +118,18 @@ def name_of(caller: object, *, is_label: bool = False) -> str:
     if id is caller or not all(map(_is_identifier, id if isinstance(id, tuple) else [id])):
         raise ConfigurationError(
             f"caller= returned {type(caller).__name__}, which does not identify the same caller on a "
-            "retry. Return a string, an integer, a UUID, an object with an id, or a tuple of them."
+            "retry. Return a string, an integer, a UUID, an object with an id attribute, or a tuple "
+            'of them. For a dict, return its identifying values, such as user["id"].'
         )
     return f"{caller.__class__.__name__}:{name_of(id, is_label=is_label)}"
 
 
 def _id_of(caller: object) -> object:
-    if isinstance(caller, Mapping):
-        return caller.get("id", caller)
     state = None if _is_identifier(caller) else sqlalchemy.inspect(caller, raiseerr=False)
     if isinstance(state, InstanceState) and state.identity is not None:
         return state.identity  # reading an expired attribute would run a query
+    if getattr(caller, "is_anonymous", False) is True:
+        return None  # all guests may have the same id, such as 0
     return getattr(caller, "id", getattr(caller, "pk", caller))
 
 

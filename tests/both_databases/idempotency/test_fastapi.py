@@ -3,6 +3,7 @@
 from itertools import count
 from typing import Annotated
 from urllib.parse import quote
+from types import SimpleNamespace
 
 import pytest
 from fastapi import APIRouter, Depends, FastAPI, HTTPException
@@ -169,11 +170,19 @@ def test_an_invalid_option_or_function_raises_when_it_is_decorated(shop):
 
 
 @on_sqlite
-@pytest.mark.parametrize("caller", [object(), True, " ", 1.5])
+@pytest.mark.parametrize("caller", [object(), True, " ", 1.5, {"id": 7, "tenant": "acme"}])
 async def test_a_caller_that_would_differ_on_a_retry_raises(shop, caller):
     shop.route("/")(shop.once(caller=lambda: caller)(lambda: None))
     with pytest.raises(ConfigurationError, match="does not identify"):
         await shop.post()
+
+
+@on_sqlite
+@pytest.mark.parametrize(("is_anonymous", "status"), [(True, 401), (False, 200)])
+async def test_an_anonymous_user_is_no_caller_even_with_an_id(shop, is_anonymous, status):
+    user = SimpleNamespace(id=0, is_anonymous=is_anonymous)
+    shop.route("/")(shop.once(caller=lambda: user)(lambda: None))
+    assert (await shop.post()).status_code == status
 
 
 # --- What a service publishes
