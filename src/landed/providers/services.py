@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Final, Literal
-from urllib.parse import parse_qsl, urlencode, urlsplit
+from urllib.parse import urlencode, urlsplit
 
 from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError, require_package
@@ -399,7 +399,7 @@ class Twilio(Provider):
         if _is_json(body):
             return f"{'&' if '?' in self.url else '?'}bodySHA256={digest(body)}".encode()
         try:
-            fields = parse_qsl(body.decode(), keep_blank_values=True, max_num_fields=1000)
+            fields = _parse_unverified_form(body)
         except ValueError:
             return b"\xff" + body  # Twilio signs only UTF-8, so the signature will not match
         return "".join(name + value for name, value in sorted(set(fields))).encode()
@@ -426,6 +426,23 @@ class Twilio(Provider):
         return {"content-type": "application/x-www-form-urlencoded"}, urlencode(fields).encode()
 
 
+def _parse_unverified_form(body: bytes) -> list[tuple[str, str]]:
+    """Return a form's fields. Raise ``ValueError`` if it is malformed or has too many.
+
+    ``parse_qsl`` builds an object for each escape, which takes 190 MB for a stranger's megabyte.
+    """
+
+    def unquote(part: str) -> str:
+        escaped = part.replace("+", " ").replace("\\", "\\\\").replace("%", "\\x").encode()
+        return escaped.decode("unicode_escape").encode("latin-1").decode(errors="replace")
+
+    if body.count(b"&") >= _TWILIO_FIELDS_MAX:
+        raise ValueError("The form has too many fields.")
+    fields = (field.partition("=") for field in body.decode().split("&"))
+    return [(unquote(name), unquote(value)) for name, _, value in fields]
+
+
+_TWILIO_FIELDS_MAX: Final = 1000
 _TWILIO_STATUS: Final = {
     "MessageStatus": "message",
     "SmsStatus": "message",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hmac
 import json
+import tracemalloc
 from hashlib import sha256
 from urllib.parse import urlencode
 
@@ -216,6 +217,19 @@ def test_the_zendesk_signature_timestamp_is_parsed_as_iso_8601_and_checked_for_a
     assert isinstance(Zendesk(OLD).verify(headers, body, NOW_S * 1_000_000), Verified)
     late_us = (NOW_S + 301) * 1_000_000
     assert isinstance(Zendesk(OLD).verify(headers, body, late_us), RejectedDelivery)
+
+
+@pytest.mark.parametrize("unit", ["%", "%41", "%é", "\\", "+"])
+def test_a_forged_twilio_form_takes_little_more_memory_than_its_size(unit):
+    twilio = Twilio(OLD, url="https://shop.example")
+    headers, _ = twilio.sign("message.received", {}, id="")
+    body = f"a={unit * 100_000}".encode()
+    tracemalloc.start()
+    try:
+        assert not isinstance(twilio.verify(lines(headers), body, NOW_S), Verified)
+        assert tracemalloc.get_traced_memory()[1] < 16 * len(body)
+    finally:
+        tracemalloc.stop()
 
 
 def test_reordering_or_resplitting_twilio_form_fields_keeps_the_same_event_id():
