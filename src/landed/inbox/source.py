@@ -60,6 +60,7 @@ from landed.worker.functions import (
     TaskOptions,
     calling_module,
     check_strings,
+    describe,
 )
 from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime, Secrets
@@ -112,7 +113,7 @@ def _pydantic(validate: Any) -> SchemaCheck:
         try:
             return validate(document)
         except ValueError as e:
-            raise Invalid(str(e)) from None
+            raise Invalid(describe(e)) from None
 
     return _convert
 
@@ -177,7 +178,12 @@ class _Handler:
     def _is_wanted(self, event: ReceivedEvent[Any]) -> object:
         if type(event.data) is DecodeOutageError:
             raise event.data
-        return event.data is not _UNWANTED and (self.when is None or self.when(event))
+        return event.data is not _UNWANTED and self.matches(event)
+
+    def matches(self, event: ReceivedEvent[Any]) -> object:
+        result = self.when is None or self.when(event)
+        check_finished(result)  # a coroutine is true, whatever it would return
+        return result
 
     async def _check_async(self, returned: object) -> None:
         self._check(await await_result(returned))
@@ -552,7 +558,7 @@ class Source:
         except Invalid:
             with suppress(Exception):  # a `when` that needs the model cannot excuse the event
                 plain = self._decode(None, event)
-                if handler.when is not None and not handler.when(plain):
+                if not handler.matches(plain):
                     return replace(plain, data=_UNWANTED)
             raise
 

@@ -378,3 +378,34 @@ async def test_a_model_comes_back_equal_from_a_result(app_db: AppDb, value: Base
             bill.later(db, ORDER)
         await app.work()
     assert seen == [ORDER, value]
+
+
+class Card(BaseModel):
+    number: int
+
+
+@on_sqlite
+async def test_the_error_for_stored_arguments_that_do_not_fit_a_model_omits_their_values(
+    app_db: AppDb,
+) -> None:
+    def register(app: SampleApp, kind: type) -> list[Any]:
+        def charge(api: object, card: Any) -> None: ...
+
+        def save(db: Session, card: Any) -> None: ...
+
+        charge.__annotations__["card"] = save.__annotations__["card"] = kind
+        return [
+            app.landed.effect(key=None, on_unknown="incident")(charge),
+            app.landed.job(retries=0)(save),
+        ]
+
+    old, new = SampleApp(app_db), SampleApp(app_db)
+    functions = register(old, dict)
+    register(new, Card)
+    async with old, new:
+        with old.sessions.begin() as db:
+            for function in functions:
+                function.later(db, {"number": "ann@example.com"})
+        await new.work()
+        incidents = [str(incident) for incident in await new.incidents()]
+    assert [("valid integer" in one, "ann@" in one) for one in incidents] == [(True, False)] * 2

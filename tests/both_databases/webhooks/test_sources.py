@@ -148,12 +148,26 @@ async def test_a_handler_receives_only_events_that_match_its_model_versions_and_
     async with shop:
         await shop.send("ok", "charged", {"cents": 5}, dataschema="v2", time="2020-01-01T00:00:00Z")
         await shop.send("free", "charged", {"cents": 0}, dataschema="v1")
-        await shop.send("invalid", "charged", {"cents": "many"}, dataschema="v1")
+        await shop.send("invalid", "charged", {"cents": "ann@example.com"}, dataschema="v1")
         await shop.send("future", "charged", {"cents": 5}, dataschema="v3")
         (event,) = shop.seen
         assert (event.data, event.object, event.body["id"]) == (Charge(cents=5), {"cents": 5}, "ok")
         assert (event.schema_version, event.occurred_us) == ("v2", 1_577_836_800_000_000)
-        assert [incident["subject"] for incident in await shop.incidents()] == ["invalid", "future"]
+        incidents = await shop.incidents()
+        assert [incident["subject"] for incident in incidents] == ["invalid", "future"]
+        assert "cents" in incidents[0]["error"]["text"]
+        assert "ann@example.com" not in str(incidents)
+
+
+@sync_and_async
+async def test_a_condition_that_returns_a_coroutine_does_not_run_the_handler(app_db, driver):
+    shop = Shop(app_db, CloudEvents(KEY), driver)
+    shop.on("charged", when=lambda event: always(event), retries=0)  # noqa: PLW0108
+    async with shop:
+        await shop.send("1", "charged", {})
+        (incident,) = await shop.incidents()
+        assert not shop.seen
+        assert "coroutine" in incident["error"]["text"]
 
 
 @on_sqlite
@@ -246,7 +260,7 @@ async def test_twilio_signature_verification_agrees_with_the_twilio_sdk(app_db):
     url, sdk = "https://shop.example/in", RequestValidator(SECRET)
     shop = Shop(app_db, Twilio(SECRET, url=url))
     shop.on("message.delivered", "stream", text=lambda event: event.query.get("order", "-"))
-    fields = {"MessageSid": "SM1", "MessageStatus": "delivered", "Body": "1+1 & ü\n", "ToCity": ""}
+    fields = {"MessageSid": "SM1", "MessageStatus": "delivered", "Body": "1+1 & ü\n\\x41 %41", "ToCity": ""}
     stream = '{"id": "EZ1", "type": "stream"}'
     hashed = f"?order=9&bodySHA256={sdk.compute_hash(stream)}"
     queries = ["", "?order=7", "?order=8&note=a%20b+c", hashed]
