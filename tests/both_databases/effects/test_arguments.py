@@ -396,7 +396,7 @@ async def test_the_error_for_stored_arguments_that_do_not_fit_a_model_omits_thei
         charge.__annotations__["card"] = save.__annotations__["card"] = kind
         return [
             app.landed.effect(key=None, on_unknown="incident")(charge),
-            app.landed.job(retries=0)(save),
+            app.landed.job()(save),
         ]
 
     old, new = SampleApp(app_db), SampleApp(app_db)
@@ -407,5 +407,7 @@ async def test_the_error_for_stored_arguments_that_do_not_fit_a_model_omits_thei
             for function in functions:
                 function.later(db, {"number": "ann@example.com"})
         await new.work()
-        incidents = [str(incident) for incident in await new.incidents()]
-    assert [("valid integer" in one, "ann@" in one) for one in incidents] == [(True, False)] * 2
+        with app_db.engine.connect() as conn:
+            failed = conn.scalars(select(task_rows.c.last_error)).all()
+        errors = [str(failed), str(await new.incidents())]
+    assert [("valid integer" in one, "ann@" in one) for one in errors] == [(True, False)] * 2

@@ -1,9 +1,9 @@
 """What only FastAPI has: dependencies, ASGI messages, OpenAPI, and the routes for key lookups."""
 
 from itertools import count
+from types import SimpleNamespace
 from typing import Annotated
 from urllib.parse import quote
-from types import SimpleNamespace
 
 import pytest
 from fastapi import APIRouter, Depends, FastAPI, HTTPException

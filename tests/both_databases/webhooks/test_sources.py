@@ -260,7 +260,12 @@ async def test_twilio_signature_verification_agrees_with_the_twilio_sdk(app_db):
     url, sdk = "https://shop.example/in", RequestValidator(SECRET)
     shop = Shop(app_db, Twilio(SECRET, url=url))
     shop.on("message.delivered", "stream", text=lambda event: event.query.get("order", "-"))
-    fields = {"MessageSid": "SM1", "MessageStatus": "delivered", "Body": "1+1 & ü\n\\x41 %41", "ToCity": ""}
+    fields = {
+        "MessageSid": "SM1",
+        "MessageStatus": "delivered",
+        "Body": "1+1 & ü\n\\x41 %41",
+        "ToCity": "",
+    }
     stream = '{"id": "EZ1", "type": "stream"}'
     hashed = f"?order=9&bodySHA256={sdk.compute_hash(stream)}"
     queries = ["", "?order=7", "?order=8&note=a%20b+c", hashed]
