@@ -212,7 +212,7 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         _RESOLVE,
     ),
     "enqueued_again": IncidentText(
-        "may repeat an effect that a restore has lost",
+        "may repeat an effect that a restore lost",
         "The work that enqueued it may also have run between the backup and the restore, possibly with "
         "another id. This effect was not sent. Search {api} for the operation, not for the id.",
         _RESOLVE,
