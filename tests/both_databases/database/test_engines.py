@@ -375,3 +375,15 @@ async def test_connections_to_a_database_that_became_read_only_are_replaced(
         await write()
     finally:
         await shop.close()
+
+
+async def test_the_worker_uses_the_connection_settings_and_pool_size_of_the_engine_given_as_worker_engine(
+    hosted: Hosted,
+) -> None:
+    settings = {**hosted.settings("psycopg"), "application_name": "worker"}
+    worker_engine = engine_for("psycopg", hosted.address, connect_args=settings, **ONE_CONNECTION)
+    engine = engine_for("asyncpg", f"{hosted.address}?ssl=disable", **ONE_CONNECTION)
+    async with Shop(engine, worker_engine=worker_engine).running() as shop:
+        await asyncio.gather(*(shop.handle_one_event() for _ in range(4)))
+        pooled = listener = (True, "/CN=shop", "worker")
+        assert sorted(hosted.sessions()) == [(False, None, ""), pooled, listener]

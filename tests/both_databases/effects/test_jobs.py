@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 from sqlalchemy import update
+from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError
@@ -210,3 +211,22 @@ async def test_enqueuing_an_existing_job_key_with_another_due_time_raises(app_db
         app.call("later", "again")
         await app.work()
         assert (app.notes(), app.remind.get_sync("again").state) == ([], "parked")
+
+
+@on_sqlite
+async def test_a_cron_job_runs_its_next_tick_after_a_failed_run(app_db):
+    app, calls = SampleApp(app_db, "sqlite+aiosqlite"), []
+
+    @app.landed.job(cron="0 0 * * *", retries=0)
+    async def nightly(db: AsyncSession) -> None:
+        calls.append(db)
+        assert len(calls) > 1
+
+    first = datetime(2027, 1, 4, tzinfo=UTC)
+    async with app:
+        await run_at(app, first - HOUR, first, first + DAY)
+        statuses = [await nightly.get(tick) for tick in (first, first + DAY)]
+        async with app.sessions.begin() as db:
+            same_tick = datetime.fromisoformat("2027-01-05T01:00+01:00")
+            assert not (await nightly.later(db, same_tick)).created
+    assert [(one.state, one.failures) for one in statuses] == [("parked", 1), ("done", 0)]

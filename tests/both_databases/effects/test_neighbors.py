@@ -80,3 +80,33 @@ async def test_a_task_that_kills_its_worker_stops_after_its_retries(app_db, retr
             conn.execute(text("UPDATE landed_tasks SET attempts = :n"), {"n": crashes - 1})
         await shop.work()
         assert (len(calls), len(app_db.incidents())) == (runs, 1 - runs)
+
+
+@on_sqlite
+@pytest.mark.parametrize("fault", ["a bug", "one endpoint is down"])
+async def test_one_failing_effect_function_does_not_block_other_effects_of_the_same_api(
+    app_db, fault
+):
+    shop, calls = Shop(app_db, concurrency=1), asyncio.Queue()
+    capture = shop.effect("capture")
+    shop.statuses["/notes"] = 500
+
+    @shop.landed.effect(shop.api, key="{customer}")
+    async def note(api, customer: int):
+        calls.put_nowait(customer)
+        return await api.post({"one endpoint is down": "/notes"}[fault])
+
+    async with shop:
+        with shop.sessions.begin() as db:
+            for customer in range(15):
+                note.later(db, customer)
+        worker = shop.landed.worker(grace_s=0.1)
+        running = asyncio.create_task(worker.run())
+        try:
+            async with asyncio.timeout(15):
+                for _ in range(15 if fault == "a bug" else 5):
+                    await calls.get()
+                assert (await capture.now(7)).succeeded
+        finally:
+            worker.stop()
+            await running

@@ -310,3 +310,29 @@ async def test_an_error_listed_in_retry_on_leaves_the_effect_unknown_if_it_is_ch
         async with app:
             states = [await run(app, effect, 1) for effect in effects]
     assert states == [["retry"], ["unknown"], ["unknown"]]
+
+
+@pytest.mark.parametrize("on_unknown", [None, "incident"])
+async def test_an_effect_is_retried_after_a_failed_sdk_read_only_if_that_error_ends_the_function(
+    app, on_unknown
+):
+    boto3, config = pytest.importorskip("boto3"), pytest.importorskip("botocore.config")
+    throttled = 400, {"__type": "ThrottlingException"}
+    with serve(lambda request: 503 if request.command == "GET" else throttled) as (url, _):
+        api = Api("queue", url, read_only=["GetQueueUrl"])
+        aws = boto3.Session("id", "secret", region_name="eu-west-1")
+        once = config.Config(retries={"total_max_attempts": 1})
+        http = api.record(requests.Session())
+        sqs = api.record(aws.client("sqs", endpoint_url=url, config=once))
+        calls = [
+            lambda: http.get(url).raise_for_status(),
+            lambda: sqs.get_queue_url(QueueName="orders"),
+            lambda: (http.get(url), {}["the error of another SDK"]),
+        ]
+        effects = [
+            register(app, api, call, f"pay{n}", via=(http, sqs), on_unknown=on_unknown)
+            for n, call in enumerate(calls)
+        ]
+        async with app:
+            states = [await run(app, effect, 1) for effect in effects]
+    assert states == [["retry"], ["retry"], ["unknown"]]
