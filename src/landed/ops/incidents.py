@@ -413,6 +413,7 @@ class IncidentList:
         found = [
             self._other(one) if isinstance(one, DerivedIncident) else formatted[one.cause]
             for one in shown
+            if isinstance(one, DerivedIncident) or one.cause in formatted
         ]
         is_more = len(entries) > limit
         return found, f"{entries[limit - 1][0]}-{entries[limit - 1][1]}" if is_more else None
@@ -423,7 +424,7 @@ class IncidentList:
             rows = self.db.conn.execute(_members(id)).mappings().all()
             return next(iter(self._format_items(rows)), None)
         for row in self._counted(None, 1, incidents.c.cause == id):
-            return self._format_groups([row])[id]
+            return self._format_groups([row]).get(id)
         found = (one for one in self._others if one.id == id)
         return next(map(self._other, found), None)
 
@@ -600,7 +601,7 @@ class IncidentList:
         """Format a page of incidents as JSON, and return them by incident id.
 
         The database has a row for each affected event, effect or job. Rows with the same cause form
-        one incident, and ``groups`` has one summary row per incident.
+        one incident, and ``groups`` has one summary row per incident. One that has closed since is left out.
         """
         if not groups:
             return {}
@@ -613,6 +614,12 @@ class IncidentList:
             )
         ).mappings()
         samples = {row["cause"]: row for row in found if (row["cause"], row["opened_at"]) in oldest}
+        for cause in {
+            row.cause for row in groups
+        } - samples.keys():  # its oldest row has just closed
+            if member := self.db.conn.execute(_members(cause).limit(1)).mappings().first():
+                samples[cause] = member
+        groups = [row for row in groups if row.cause in samples]
         subjects = Subjects(self.db.conn, list(samples.values()), self.now_us)
         decisions = self.decisions(list(samples))
         sizes = {row.cause: _size(row, samples[row.cause]) for row in groups}

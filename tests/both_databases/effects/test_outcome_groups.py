@@ -3,8 +3,11 @@
 import asyncio
 from collections import defaultdict
 
+from sqlalchemy import event, text
+
 from landed import Api
 from landed.worker import loops
+from tests.both_databases.conftest import on_postgres
 from tests.both_databases.sample_app import SampleApp
 
 
@@ -56,3 +59,26 @@ async def test_an_effect_counts_against_the_concurrency_limit_until_its_outcome_
             worker.stop()
             await running
         assert await state_of(fourth) == "confirmed"
+
+
+@on_postgres
+async def test_the_list_of_incidents_leaves_out_one_that_closes_while_it_is_read(app_db):
+    app = SampleApp(app_db)
+
+    @app.landed.effect(key="{order}", on_unknown="incident")
+    def charge(api, order: int) -> None:
+        raise TimeoutError
+
+    def close_incidents(_conn, _cursor, statement: str, *_rest) -> None:
+        if "opened_at IN" in statement:  # the query for the details of the listed incidents
+            with app_db.engine.begin() as conn:
+                conn.execute(
+                    text("UPDATE landed.landed_incidents SET state = 'closed', closed_at = 1")
+                )
+
+    async with app:
+        app.enqueue(charge, 7)
+        await app.work()
+        assert len(await app.incidents()) == 1
+        event.listen(app.landed.runtime.database.engine, "before_cursor_execute", close_incidents)
+        assert await app.incidents() == []
