@@ -614,9 +614,8 @@ class IncidentList:
             )
         ).mappings()
         samples = {row["cause"]: row for row in found if (row["cause"], row["opened_at"]) in oldest}
-        for cause in {
-            row.cause for row in groups
-        } - samples.keys():  # its oldest row has just closed
+        # An incident has no sample if its oldest row has just closed.
+        for cause in {row.cause for row in groups} - samples.keys():
             if member := self.db.conn.execute(_members(cause).limit(1)).mappings().first():
                 samples[cause] = member
         groups = [row for row in groups if row.cause in samples]
