@@ -101,7 +101,7 @@ def _draw(rng: random.Random, name: str, *, is_killed: bool) -> Case:
 
     faults = [*TEMPORARY, *TEMPORARY, "402", "402", "400", *UNCLEAR, "lost", "lost"]
     if client in PLAIN_HTTP:
-        faults += REDIRECTS
+        faults += [*REDIRECTS, *["409 executed"] * 2 * is_recorded]
     if client == "api" and errors in ("", "refuse") and not call and not after:
         faults += ["error in 200"] * 2
     drawn = [rng.choice(faults) for _ in range(rng.choice((0, 1, 1, 1, 2, 2, 3)))]

@@ -13,6 +13,7 @@ from tests.both_databases.effects.generated.grammar import KILLS, MAIL, Case
 
 Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 _EXECUTING = ("", "lost", "truncated", "502 executed", "hang", "303 executed", "kill executed")
+_EXECUTING += ("409 executed",)
 
 
 class Provider:
@@ -114,6 +115,8 @@ class Provider:
             return False
         if fault in ("502 executed", "303 executed", "301"):
             status, body, extra = int(fault[:3]), _error("moved"), "Location: /moved\r\n"
+        if fault == "409 executed":  # a proxy has repeated the request, which is still in progress
+            status, body, extra = 409, _error("in_use"), "Retry-After: 0\r\n"
         writer.write(_response(status, body, extra))
         return True
 

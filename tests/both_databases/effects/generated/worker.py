@@ -15,6 +15,7 @@ import sys
 import warnings
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from datetime import timedelta
 from typing import Any
@@ -23,7 +24,7 @@ import httpx
 from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
-from landed import Api, Landed, Operator
+from landed import Api, KeyEndedError, Landed, Operator
 from landed.effects import attempts as ending
 from landed.effects import executor
 from landed.providers import Smtp, Stripe
@@ -95,7 +96,8 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
     def enqueue() -> None:
         with sessions.begin() as db:
             for effect in effects.values():
-                effect.later(db, 1)
+                with suppress(KeyEndedError):  # it was rejected before a kill
+                    effect.later(db, 1)
 
     def poll() -> int:
         # One read: asking each effect would take the worker's share of the database.
