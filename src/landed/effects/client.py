@@ -237,6 +237,8 @@ class Recorder:
             write = _identify(request)
             self._check_write(request, is_repeat=write == self._write, is_sdk=is_sdk)
             self._check_endpoint(request)
+            if not is_sdk:  # an SDK may have generated its key
+                self._check_key(request)
             self._write = write
             self.writes.append(exchange)
             self.last_read, self.other_host = None, ""
@@ -319,6 +321,19 @@ class Recorder:
             self.blocked = (
                 f"{request.method} to {request.url.host} was not sent: its method, host or path "
                 "differs from that of an earlier attempt, which may have been executed"
+            )
+            raise BlockedWriteError(self.blocked)
+
+    def _check_key(self, request: httpx.Request) -> None:
+        """Raise ``BlockedWriteError`` instead of replacing a key that the provider may already know."""
+        key = self.contract.key
+        if key is None or not self.contract.is_same_key_safe:
+            return
+        if self.key not in request.headers.get(key.header, self.key):
+            self.blocked = (
+                f"{request.method} to {request.url.host} was not sent, because it has its own "
+                f"{key.header}. Remove that header to use Landed's key. To keep your key, declare "
+                'the Api without idempotency_ttl, and pass on_unknown="retry" to the effect.'
             )
             raise BlockedWriteError(self.blocked)
 

@@ -182,6 +182,10 @@ def _define_adapter() -> Any:
         except httpx.RequestError as e:
             raise stripe.APIConnectionError(f"{type(e).__name__}: {e}") from e  # type: ignore[no-untyped-call]
 
+    def without_key(headers: Mapping[str, str]) -> dict[str, str]:
+        """Remove the key that the SDK generates for each call, so that Landed adds its own."""
+        return {name: value for name, value in headers.items() if name != "Idempotency-Key"}
+
     class Adapter(stripe.HTTPClient):
         name = "landed"
 
@@ -198,7 +202,9 @@ def _define_adapter() -> Any:
                     "the SDK's `…_async` method instead."
                 )
             with raise_as_sdk():
-                response = self._client.request(method, url, headers=headers, content=post_data)
+                response = self._client.request(
+                    method, url, headers=without_key(headers), content=post_data
+                )
             return response.content, response.status_code, response.headers
 
         async def request_async(
@@ -208,7 +214,7 @@ def _define_adapter() -> Any:
                 raise TypeError("The Stripe SDK's `…_async` methods require an `async def` effect.")
             with raise_as_sdk():
                 response = await self._client.request(
-                    method, url, headers=headers, content=post_data
+                    method, url, headers=without_key(headers), content=post_data
                 )
             return response.content, response.status_code, response.headers
 

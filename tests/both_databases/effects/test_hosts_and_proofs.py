@@ -364,3 +364,23 @@ async def test_a_blocking_request_to_a_slow_server_is_disconnected_when_its_atte
                 assert (await effect.get(1)).state == "unknown"
         finally:
             is_closed.set()
+
+
+@SYNC_AND_ASYNC
+@pytest.mark.parametrize(
+    ("ttl", "options", "keys"),
+    [(DAY, {}, []), (None, {"on_unknown": "retry"}, ["refund-1"])],
+)
+async def test_a_key_that_a_function_passes_to_api_is_never_replaced(
+    app, is_async, ttl, options, keys
+):
+    sent = []
+    api = fake_api(lambda request: sent.append(request) or httpx.Response(200), idempotency_ttl=ttl)
+
+    def refund(api, order):
+        return api.post("/refunds", headers={"Idempotency-Key": f"refund-{order}"})
+
+    effect = register(app, api, refund, is_async=is_async, **options)
+    async with app:
+        assert (await run(app, effect, 1) == ["confirmed"]) == bool(keys)
+    assert [one.headers["idempotency-key"] for one in sent] == keys
