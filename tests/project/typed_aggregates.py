@@ -26,7 +26,7 @@ class Redeemed(Event, name="redeemed"):
 
 
 class Cart(Value):
-    cards: tuple[int, ...] = ()
+    cards: tuple[str, ...] = ()
 
 
 class Closed(Value):
@@ -53,13 +53,13 @@ def move(payer: Card, payee: Card, cents: int) -> tuple[list[Redeemed], list[Iss
     return [Redeemed(cents)], [Issued(cents)]
 
 
-def cards_of(cart: Cart | Closed) -> tuple[int, ...]:
+def cards_of(cart: Cart | Closed) -> tuple[str, ...]:
     return cart.cards if isinstance(cart, Cart) else ()
 
 
 def submit(
-    cart: Cart | Closed, cards: Mapping[int, Card]
-) -> tuple[list[Submitted], dict[int, list[Redeemed]]]:
+    cart: Cart | Closed, cards: Mapping[str, Card]
+) -> tuple[list[Submitted], dict[str, list[Redeemed]]]:
     return [Submitted()], {id: [Redeemed(1)] for id in cards}
 
 
@@ -78,7 +78,7 @@ async def accepted(key: Key) -> None:
     assert_type(both, tuple[Loaded[Card], Loaded[Card]])
     cart, used = await store.execute((carts["a"], cards.related(cards_of)), submit, key=key)
     assert_type(cart.state, Cart | Closed)
-    assert_type(used, dict[int, Loaded[Card]])
+    assert_type(used, dict[str, Loaded[Card]])
     assert_type((await store.load(cards.many([1])))[1].state, Card)
     assert_type(store.history_sync(cards["a"])[0].data, Issued | Redeemed)
 

@@ -32,7 +32,7 @@ class AggregateEvent(ReceivedEvent[T]):
 
     Attributes:
         data: The event, as an instance of its class, after any upcasts.
-        aggregate_id: The aggregate's id, as a string.
+        aggregate_id: The aggregate's id.
         version: The aggregate's version after this event, starting at 1.
         id: A UUID string that is unique to the event. Use it as the key of a job, an effect or a command.
         type: The stored names of the aggregate and the event, such as ``card.redeemed``.

@@ -9,7 +9,6 @@ import typing
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import Context
 from dataclasses import dataclass
-from enum import Enum
 from functools import lru_cache
 from typing import Any, Final, Generic, Literal, NamedTuple, Self, TypeVar
 from uuid import UUID, uuid5
@@ -23,6 +22,7 @@ from landed.aggregates.values import (
     Event,
     compile_codec,
     dump_value,
+    list_fields,
     load_value,
     members_of,
 )
@@ -31,8 +31,7 @@ from landed.log.ids import AggregateKey, ClientId, organisation_of
 
 S = TypeVar("S")
 E = TypeVar("E", bound=Event)
-Id = str | int | UUID
-K = TypeVar("K", bound=Id)
+K = TypeVar("K", bound=str)
 First = TypeVar("First")
 First_contra = TypeVar("First_contra", contravariant=True)
 States_co = TypeVar("States_co", covariant=True)
@@ -105,8 +104,7 @@ decode_envelope: Final = msgspec.json.Decoder(Envelope).decode
 class Aggregate(Generic[S, E]):
     """A kind of entity whose history is stored. Create it with ``Store.aggregate``.
 
-    ``cards["gift-1"]`` refers to one aggregate, and ``many`` and ``related`` to several. An id is a
-    ``str``, an ``int`` or a ``UUID``, and is stored as a string, so ``7`` and ``"7"`` are the same id.
+    ``cards["gift-1"]`` refers to one aggregate, and ``many`` and ``related`` to several. An id is a string.
 
     Attributes:
         name: The name under which the aggregates are stored.
@@ -141,12 +139,12 @@ class Aggregate(Generic[S, E]):
     def __repr__(self) -> str:
         return f"<Aggregate {self.name}>"
 
-    def __getitem__(self, id: Id) -> Ref[S, E]:
+    def __getitem__(self, id: str) -> Ref[S, E]:
         """Refer to one aggregate. If it has no events, it has the initial state and version 0.
 
         Raises:
             Rejected: ``invalid_id`` (422) if the id is blank, has a control character, or has over 255.
-            TypeError: The id is not a str, an int or a UUID.
+            TypeError: The id is not a string.
         """
         return Ref(self, {id: parse_id(id)})
 
@@ -181,12 +179,19 @@ class Aggregate(Generic[S, E]):
         return (_REPLAYING if is_stored else _DECIDING).copy().run(self._call_evolve, state, event)
 
     def _call_evolve(self, state: S, event: E) -> S:
-        after = self._evolve(state, event)
+        if (after := self._evolve(state, event)) is None:  # a missing case would reset the state
+            raise TypeError("It must return the new state, which cannot be None.")
         try:
             frozen: S = self._codec.freeze(after)
         except TypeError as error:
             raise TypeError(f"It must return the new state. {error}") from None
         return frozen
+
+    def _describe_release(self, state: S) -> str:
+        """Return the definitions that a state depends on, as far as they are declared."""
+        upcasts = {name: len(kind.__landed_upcasts__) for name, kind in self._events.items()}
+        counts = sorted((name, count) for name, count in upcasts.items() if count)
+        return repr((self._snapshot_version, sorted(list_fields(state)), counts))
 
     def _encode(self, event: object, id: str, tenant: str | None, caller: str | None) -> bytes:
         """Return the bytes to store for an event. Raise ``TypeError`` if it is another aggregate's."""
@@ -294,10 +299,10 @@ def _accepts_none(kind: type[Event], name: str) -> bool:
 
 def parse_id(id: object) -> str:
     """Return the stored form of an aggregate's id. See ``Aggregate.__getitem__``."""
-    plain = id.value if isinstance(id, Enum) else id
-    if isinstance(plain, bool) or not isinstance(plain, str | int | UUID):
-        raise TypeError(f"An id must be a str, an int or a UUID, not {type(id).__name__}.")
-    text = "".join(plain) if isinstance(plain, str) else str(plain)  # never a subclass of str
+    if not isinstance(id, str):
+        # Handlers receive ids as strings, and would silently find them unequal to any other type.
+        raise TypeError(f"An id must be a string, not {type(id).__name__}. Write str(id).")
+    text = "".join(id)  # never a subclass of str
     if not text.strip() or len(text) > ID_CHARS_MAX or _UNSTORABLE.search(text):
         detail = f"An id has 1 to {ID_CHARS_MAX} characters, and no control character."
         raise Rejected("invalid_id", detail, status=422)
@@ -316,7 +321,7 @@ class Loaded(Generic[S]):
     """An aggregate's state at one version.
 
     Attributes:
-        id: The aggregate's id, as a string.
+        id: The aggregate's id.
         version: The number of its events, or 0 if it has none.
         state: The result of ``evolve`` for those events.
     """
@@ -375,7 +380,7 @@ class Ref(Target[object, S, Iterable[E], Loaded[S]], Generic[S, E]):
 
     @property
     def id(self) -> str:
-        """The aggregate's id, as a string."""
+        """The aggregate's id."""
         return next(iter(self._ids.values()))
 
     def at(self, version: int | None) -> Self:

@@ -71,7 +71,7 @@ class Folded(NamedTuple):
 
 
 class _Snapshot(msgspec.Struct):
-    snapshot_version: int
+    release: str
     state: Any
     version: int
     log_version: int
@@ -228,7 +228,7 @@ class States(MemoryProjection[Folded]):
     async def _find_snapshot(
         self, key: AggregateKey, version_max: int | None
     ) -> Advance[Folded] | None:
-        """Return the newest snapshot that has this release's version and fields, and is not too new."""
+        """Return the newest snapshot that this release would have written, and that is not too new."""
         aggregate, place = self._folder.aggregate_of(key), self._names.snapshots_of(key)
         assert aggregate is not None
         try:
@@ -239,9 +239,10 @@ class States(MemoryProjection[Folded]):
         for batch in reversed(batches):
             with suppress(TypeError, ValueError, AttributeError):  # the state's fields have changed
                 found = msgspec.json.decode(batch.events[0].value, type=_Snapshot)
-                is_usable = version_max is None or found.version <= version_max
-                if is_usable and found.snapshot_version == aggregate._snapshot_version:
-                    state = aggregate._codec.freeze(aggregate._codec.load(found.state))
+                if version_max is not None and found.version > version_max:
+                    continue
+                state = aggregate._codec.freeze(aggregate._codec.load(found.state))
+                if found.release == aggregate._describe_release(state):
                     folded = Folded(state, found.version)
                     return Advance(key, 0, folded, found.log_version, found.client_seq, 0, ())
         return None
@@ -257,10 +258,9 @@ class States(MemoryProjection[Folded]):
             unchanged = Part(step.key, (), step.version, False, False)
             guards = unchanged, build_epoch_guard(self._names.org, *self.epoch)
         try:
-            state, version = aggregate._codec.dump(step.state.state), step.state.version
-            snapshot = _Snapshot(
-                aggregate._snapshot_version, state, version, step.version, step.client_seq
-            )
+            state, version = step.state.state, step.state.version
+            release, stored = aggregate._describe_release(state), aggregate._codec.dump(state)
+            snapshot = _Snapshot(release, stored, version, step.version, step.client_seq)
             event = Event.new(SNAPSHOT, msgspec.json.encode(snapshot), client_seq=0, event_id=None)
             write = Write(client_id, (Part(place, (event,), None, True, False), *guards))
             await log.write(write, timeout_s=TIMEOUT_S)

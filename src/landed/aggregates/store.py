@@ -122,9 +122,9 @@ class Store:
             initial: The state before the first event.
             evolve: A pure function that takes a state and an event, and returns the next state. Its
                 annotations name the state's type and the union of all event classes. It must accept
-                every stored event.
+                every stored event, and never return ``None``.
             snapshot_version: Store a snapshot after every 100 writes, so that a load replays only the
-                later ones. Raise this number whenever the state, ``evolve`` or an upcast changes.
+                later ones. Raise this number whenever ``evolve`` or the initial state changes.
             shared: Whether all tenants use the same aggregates. It must not change.
 
         Raises:
@@ -229,13 +229,13 @@ class Store:
         """Decide a command and commit its events. This is the blocking form of ``execute``."""
         return self._log.run_sync(self._prepare(on, command, args, key), KeyProblem)
 
-    def new_id(self, key: Key, name: str = "") -> UUID:
-        """Return an id for a new aggregate. Every retry of the key gets the same one, unlike ``uuid4()``.
+    def new_id(self, key: Key, name: str = "") -> str:
+        """Return a UUID, as a string, for a new aggregate. Every retry of the key gets the same one.
 
         Pass a different ``name`` for each aggregate that one command creates.
         """
         request_id = self._identify(check_key(key), self._find_tenant())
-        return self._names.derive("new", str(request_id), name)
+        return str(self._names.derive("new", str(request_id), name))
 
     def _prepare(
         self, on: Any, command: Callable[..., Any], args: tuple[Any, ...], key: Key

@@ -120,7 +120,7 @@ class Value(metaclass=_ValueType):
     ``datetime`` keeps its UTC offset but not its time zone.
 
     A field is a ``str``, ``int``, ``bool``, ``float``, ``bytes``, ``Decimal``, ``UUID``, ``date``,
-    ``time``, ``datetime`` or ``timedelta``, an ``Enum`` of strings or integers, a ``Literal``, another
+    ``time``, ``datetime`` or ``timedelta``, an ``Enum`` of strings, a ``Literal``, another
     ``Value``, a union of them, ``X | None``, a ``tuple``, a ``frozenset`` or a ``Mapping``. In a union,
     a ``Value`` is stored with the name of its class, or with ``name`` in ``class Cash(Value, name="cash")``.
 
@@ -231,6 +231,17 @@ def dump_value(value: Value) -> dict[str, Any]:
     }
 
 
+def list_fields(value: object) -> set[tuple[str, ...]]:
+    """Return the names of the fields of each ``Value`` in a frozen value, at any depth."""
+    if isinstance(value, Value):
+        names = tuple(value.__landed_fields__)
+        return {names} | list_fields(tuple(getattr(value, name) for name in names))
+    members = value.values() if isinstance(value, FrozenMap) else value
+    if isinstance(members, tuple | frozenset | abc.ValuesView):
+        return set().union(*map(list_fields, members))
+    return set()
+
+
 def load_value(kind: type[Value], data: Any) -> Any:
     """Build a value from JSON data. An absent field is ``None``, and never gets its default.
 
@@ -289,8 +300,9 @@ def compile_codec(annotation: Any) -> Codec:
     if isinstance(hint, _ValueType):
         return _of_types([hint], dump_value, partial(load_value, hint))  # type: ignore[arg-type]
     if isinstance(hint, type) and issubclass(hint, Enum):
-        if not all(type(member.value) in (str, int) for member in hint):
-            raise TypeError(f"The values of the Enum {hint.__name__} must be strings or integers.")
+        if not all(type(member.value) is str for member in hint):
+            # A new member changes the numbers of auto(), and with them the meaning of stored events.
+            raise TypeError(f"The values of {hint.__name__} must be strings. Use a StrEnum.")
         return _of_types([hint], lambda member: member.value, hint)
     if isinstance(hint, type) and hint in _SCALARS:
         return _SCALARS[hint]

@@ -79,7 +79,7 @@ async def problem_of(call, kind=Problem) -> Problem:
 @EVERY_LOG
 async def test_a_retry_returns_the_state_of_its_decision_after_the_aggregate_has_moved_on(log):
     async with started(log) as shop:
-        store, card = shop.store, shop.cards[7]
+        store, card = shop.store, shop.cards["7"]
         first = await store.execute(card, issue, 100, key=Key.shared("a"))
         await store.execute(card, redeem, 100, key=Key.shared("b"))
         assert await store.execute(card, issue, 100, key=Key.shared("a")) == first
@@ -265,12 +265,13 @@ async def test_conditions_on_aggregates_are_rejections(log):
             (cards["typo"].existing(), accept, "not_found", 404),
             (cards["old"].at(0), accept, "version_conflict", 409),
             ((cards["old"], cards["old"]), move, "duplicate_aggregate", 422),
-            (shop.stocks.many([7, "7"]), restock, "duplicate_aggregate", 422),
             (shop.stocks.many(["typo"]).existing(), restock, "not_found", 404),
-            (shop.stocks.many(range(2001)), restock, "too_many_aggregates", 422),
+            (shop.stocks.many(map(str, range(2001))), restock, "too_many_aggregates", 422),
         ]:
             rejection = await problem_of(store.execute(on, command, 1, key=new_key()), Rejected)
             assert (rejection.code, rejection.status) == (code, status)
+        with pytest.raises(TypeError, match=r"Write str\(id\)"):
+            cards[uuid4()]
         assert await store.load(cards["old"].at(0)) == Loaded("old", 0, Card())
         assert (await problem_of(store.load(cards["old"].at(2)), Rejected)).status == 404
         assert (await store.load(cards["old"])).version == 1

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from landed import Key, Landed
+from landed import ConfigurationError, Key, Landed
 from landed.aggregates import Event, Store, Value
 from landed.log import UndecodableEventError
 
@@ -23,14 +23,16 @@ def append(till: Till, event: Any) -> list[Any]:
 class Release:
     """The application with one definition of its event ``paid``."""
 
-    def __init__(self, log: str, paid: type[Event], *, mark: str = "", **options: Any) -> None:
-        def evolve(till: Till, event: paid) -> Till:
+    def __init__(
+        self, log: str, paid: type[Event], *, mark: str = "", state: Any = Till, **options: Any
+    ) -> None:
+        def evolve(till: state, event: paid) -> state:
             self.applied += 1
-            return Till((*till.events, f"{mark}{event}".rpartition(".")[2]))
+            return state((*till.events, f"{mark}{event}".rpartition(".")[2]))
 
         self.applied, self.landed = 0, Landed("shop")
         self.store = Store(self.landed, log)
-        self.tills = self.store.aggregate("till", Till(), evolve, **options)
+        self.tills = self.store.aggregate("till", state(), evolve, **options)
         self.till = self.tills["7"]
 
     def pay(self, event: Event, key: object) -> Any:
@@ -106,6 +108,41 @@ def test_an_event_without_a_class_is_not_skipped(deploy):
         old.pay(Paid(1), 1)
     with deploy(Renamed) as new, pytest.raises(UndecodableEventError, match="name='paid'"):
         new.load()
+
+
+class NamedTill(Value):
+    events: tuple[str, ...] = ()
+    name: str | None = "main"
+
+
+class PaidInEuros(Event, name="paid", upcasts=[lambda old: {"cents": old["cents"] * 100}]):
+    cents: int
+
+
+@pytest.mark.parametrize(("paid", "state"), [(Paid, NamedTill), (PaidInEuros, Till)])
+def test_a_snapshot_is_not_used_after_a_new_field_of_the_state_or_an_upcast(deploy, paid, state):
+    with deploy(Paid, snapshot_version=1) as release:
+        for number in range(100):
+            release.pay(Paid(number), number)
+    loaded = []
+    for version in (1, None):
+        with deploy(paid, state=state, snapshot_version=version) as release:
+            loaded.append(release.store.load_sync(release.till))
+    assert loaded[0] == loaded[1]
+
+
+def test_a_missing_case_of_evolve_does_not_reset_a_state_that_starts_as_none():
+    def evolve(till: Till | None, event: Paid) -> Till | None:
+        return Till() if till is None else None
+
+    landed = Landed("shop")
+    store = Store(landed, "memory:")
+    till = store.aggregate("till", None, evolve)["7"]
+    store.execute_sync(till, append, Paid(1), key=Key.shared("1"))
+    with pytest.raises(ConfigurationError, match="cannot be None"):
+        store.execute_sync(till, append, Paid(2), key=Key.shared("2"))
+    assert store.load_sync(till).version == 1
+    landed.close_sync()
 
 
 def test_a_snapshot_shortens_a_load_and_a_retry_until_its_version_changes(deploy):

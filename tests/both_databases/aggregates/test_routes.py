@@ -35,7 +35,7 @@ class Service:
         ):
             command = redeem if action == "redeem" else issue
             with landed.for_tenant(tenant):
-                card = cards[{"new_id": store.new_id(key), "uuid4": uuid4()}.get(action, "c")]
+                card = cards[{"new_id": store.new_id(key), "uuid4": str(uuid4())}.get(action, "c")]
                 for _ in range(2 if action == "twice" else 1):
                     done = await store.execute(card, command, cents + self.bonus, key=key)
             return {"id": done.id, "cents": done.state.cents}

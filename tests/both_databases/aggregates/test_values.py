@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import field, replace
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
-from enum import Enum, IntEnum
+from enum import Enum, StrEnum, auto
 from itertools import count
 from typing import Any, ClassVar, Literal, NewType
 from uuid import UUID, uuid4
@@ -27,9 +27,9 @@ class Color(Enum):
     BLUE = "blue"
 
 
-class Size(IntEnum):
-    SMALL = 1
-    LARGE = 2
+class Size(StrEnum):
+    SMALL = auto()
+    LARGE = auto()
 
 
 class Cash(Value):
@@ -179,7 +179,8 @@ class Model(BaseModel):
         (int | str, "only Value classes"),
         (Mapping[Cash, int], "The key of a Mapping"),
         (Mapping[bool, int], "The key of a Mapping"),
-        (Enum("Vat", {"STANDARD": Decimal("0.2")}), "strings or integers"),
+        (Enum("Vat", {"STANDARD": Decimal("0.2")}), "must be strings"),
+        (Enum("Cause", {"NETWORK": auto()}), "Use a StrEnum"),
     ],
 )
 def test_an_unsupported_annotation_fails_at_import_and_names_the_field(hint, advice):
