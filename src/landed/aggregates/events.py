@@ -14,7 +14,7 @@ import msgspec
 from landed._internal.errors import ConfigurationError
 from landed.aggregates.model import ERASING, UNCHANGED, Aggregate, Envelope, Names
 from landed.aggregates.states import open_event
-from landed.aggregates.values import dump_value
+from landed.aggregates.values import Event, dump_value, members_of
 from landed.inbox.events import DeliveredEvent, IdentityRule
 from landed.log.ids import AggregateKey
 from landed.log.model import Batch
@@ -49,7 +49,7 @@ class AggregateEvent(ReceivedEvent[T]):
 
     @property
     def at(self) -> datetime:
-        """The time at which the log stored the event, in UTC."""
+        """The time at which the log stored the event, in UTC, truncated to milliseconds."""
         return _EPOCH + timedelta(microseconds=self.occurred_us or 0)
 
 
@@ -140,12 +140,8 @@ def read_events(names: Names, name: str, key: AggregateKey, batch: Batch) -> Ite
             )
 
 
-def select_events(aggregate: object, kinds: Sequence[object]) -> list[str]:
-    """Return the stored names of the event classes that were passed to ``on``, or of all of them.
-
-    Raises:
-        ConfigurationError: There is no aggregate, or a class is not one of its events.
-    """
+def check_events(aggregate: object, kinds: Sequence[object]) -> None:
+    """Raise ``ConfigurationError`` unless ``on`` was given an aggregate and classes of its events."""
     if not isinstance(aggregate, Aggregate):
         raise ConfigurationError(
             f"on() takes an aggregate and its event classes, not {aggregate!r}. Write "
@@ -157,14 +153,30 @@ def select_events(aggregate: object, kinds: Sequence[object]) -> list[str]:
             f"{getattr(others[0], '__name__', others[0])} is not an event of {aggregate.name}. Its "
             f"events are {', '.join(kind.__name__ for kind in known.values())}."
         )
-    return [name for name, kind in known.items() if kind in kinds or not kinds]
 
 
-def check_event_parameter(spec: FunctionSpec) -> None:
-    """Raise ``ConfigurationError`` unless a function takes one ``AggregateEvent``."""
+def select_events(
+    aggregate: Aggregate[Any, Any], kinds: Sequence[object], spec: FunctionSpec
+) -> list[str]:
+    """Return the stored names of the events in ``kinds``, or else of those in the function's annotation.
+
+    Raises:
+        ConfigurationError: The function does not take one ``AggregateEvent`` of this aggregate.
+    """
     annotation = spec.parameters[0].annotation if len(spec.parameters) == 1 else None
     if (typing.get_origin(annotation) or annotation) not in (Any, AggregateEvent, ReceivedEvent):
         raise ConfigurationError(
             f"{spec.name} handles an aggregate's event, but its parameters do not match. Write "
             f"`{spec.format_signature('event: AggregateEvent[...]')}`, and read event.data."
         )
+    known = aggregate._events
+    if kinds:
+        return [name for name, kind in known.items() if kind in kinds]
+    members = members_of(next(iter(typing.get_args(annotation)), Any))
+    if not all(isinstance(one, type) and issubclass(one, Event) for one in members):
+        return list(known)
+    if not (names := [name for name, kind in known.items() if issubclass(kind, members)]):
+        raise ConfigurationError(
+            f"The annotation of {spec.name} names no event of {aggregate.name}."
+        )
+    return names

@@ -26,7 +26,7 @@ from landed.aggregates.events import (
     AggregateEvent,
     LoggedEvent,
     StoredEvent,
-    check_event_parameter,
+    check_events,
     read_events,
     select_events,
 )
@@ -120,13 +120,13 @@ class AggregateHandlers:
         options: Mapping[str, object],
     ) -> Callable[[F], F]:
         """Return the decorator of ``Store.on``."""
-        types = [f"{aggregate.name}.{one}" for one in select_events(aggregate, kinds)]
+        check_events(aggregate, kinds)
         former = check_strings("store.on", "aliases", aliases)
 
         def register(function: F) -> F:
             spec = self._runtime.inspect_task(function, name, options)
             self._runtime.check_not_started(spec.name)
-            check_event_parameter(spec)
+            types = [f"{aggregate.name}.{one}" for one in select_events(aggregate, kinds, spec)]
             self._handlers += [_Handler(spec, aggregate, one, former) for one in types]
             return function
 

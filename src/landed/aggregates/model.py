@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import decimal
 import inspect
 import re
 import typing
@@ -53,9 +54,13 @@ UNCHANGED: Final = 5
 INTERNAL: Final = UUID("6c616e64-6564-4000-8000-00000000006b")
 """The aggregate type of receipts and snapshots in the log."""
 
-_DECIDING: Final = Context()
-_REPLAYING: Final = Context()
-_REPLAYING.run(IS_REPLAYING.set, True)
+
+def create_context(*, is_replaying: bool) -> Context:
+    """Return a context without the variables of any request, but with the current ``decimal`` settings."""
+    context = Context()
+    context.run(decimal.setcontext, decimal.getcontext())
+    context.run(IS_REPLAYING.set, is_replaying)
+    return context
 
 
 class Names:
@@ -135,6 +140,8 @@ class Aggregate(Generic[S, E]):
         self._evolve = evolve
         self._snapshot_version = snapshot_version
         self._is_shared = shared
+        self._deciding = create_context(is_replaying=False)
+        self._replaying = create_context(is_replaying=True)
 
     def __repr__(self) -> str:
         return f"<Aggregate {self.name}>"
@@ -176,7 +183,8 @@ class Aggregate(Generic[S, E]):
 
     def _apply(self, state: S, event: E, *, is_stored: bool) -> S:
         """Return the state after an event. ``evolve`` sees no context variable of a request."""
-        return (_REPLAYING if is_stored else _DECIDING).copy().run(self._call_evolve, state, event)
+        context = self._replaying if is_stored else self._deciding
+        return context.copy().run(self._call_evolve, state, event)
 
     def _call_evolve(self, state: S, event: E) -> S:
         if (after := self._evolve(state, event)) is None:  # a missing case would reset the state
@@ -231,7 +239,8 @@ class Aggregate(Generic[S, E]):
         try:
             data = msgspec.json.decode(stored.data)
             for upcast in upcasts[stored.upcasts :]:
-                data = msgspec.json.decode(msgspec.json.encode(_DECIDING.copy().run(upcast, data)))
+                converted = self._deciding.copy().run(upcast, data)
+                data = msgspec.json.decode(msgspec.json.encode(converted))
             event: E = load_value(kind, data)
         except Exception as error:  # an upcast may raise anything
             reason = str(error) if type(error) is TypeError else f"{error!r}."

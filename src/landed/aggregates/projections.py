@@ -6,7 +6,6 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from contextvars import Context
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
@@ -14,8 +13,8 @@ from uuid import UUID
 
 from landed._internal.errors import ConfigurationError, Problem, StorageError, StorageInUseError
 from landed._internal.process import run_coroutine, running_loop
-from landed.aggregates.events import check_event_parameter, select_events
-from landed.aggregates.model import ERASING, Address, Aggregate, Names, Ref
+from landed.aggregates.events import check_events, select_events
+from landed.aggregates.model import ERASING, Address, Aggregate, Names, Ref, create_context
 from landed.aggregates.projector import ERASED, Definition, Projector
 from landed.aggregates.shared_log import SharedLog
 from landed.aggregates.values import Event
@@ -64,6 +63,7 @@ class TableProjection:
         self._log = owner.log
         self._locate = owner.locate
         self._definition = definition
+        self._context = create_context(is_replaying=False)
 
     def on(
         self, aggregate: Aggregate[Any, Any] | UUID, /, *events: type[Event]
@@ -76,18 +76,17 @@ class TableProjection:
         Args:
             aggregate: The kind of aggregate. For events that you write to the log yourself, pass the
                 ``type`` of their ``AggregateKey``. The function then receives each ``FeedEntry`` of it.
-            events: Its event classes. By default, all of them.
+            events: Its event classes. By default, those in the annotation of ``event``, or else all.
 
         Raises:
             ConfigurationError: An event or the function's signature is invalid.
         """
-        is_raw = isinstance(aggregate, UUID) and not events
-        names = [""] if is_raw else select_events(aggregate, events)
+        if events or not isinstance(aggregate, UUID):
+            check_events(aggregate, events)
 
         def register(function: F) -> F:
             spec = _inspect(self._runtime, function, ["event: AggregateEvent"])
-            if not is_raw:
-                check_event_parameter(spec)
+            names = [""] if isinstance(aggregate, UUID) else select_events(aggregate, events, spec)
             for name in names:
                 self._definition.add(aggregate, name, spec)
             return function
@@ -103,7 +102,7 @@ class TableProjection:
         Raises:
             ConfigurationError: ``aggregate`` or the function's signature is invalid.
         """
-        select_events(aggregate, ())
+        check_events(aggregate, ())
 
         def register(function: F) -> F:
             spec = _inspect(self._runtime, function, ["aggregate_id: str"])
@@ -193,7 +192,7 @@ class TableProjection:
             StorageError: The projection has stopped at an event, or made no progress for a minute.
         """
         # As in a worker, the functions must not see the caller's tenant or its other context variables.
-        return await asyncio.create_task(self._rebuild(progress), context=Context())
+        return await asyncio.create_task(self._rebuild(progress), context=self._context.copy())
 
     async def _rebuild(self, progress: Callable[[RebuildProgress], object] | None) -> int:
         runtime, definition = self._runtime, self._definition

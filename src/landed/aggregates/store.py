@@ -393,7 +393,7 @@ class Store:
 
         Args:
             aggregate: The kind of aggregate.
-            events: Its event classes. By default, all of them.
+            events: Its event classes. By default, those in the annotation of ``event``, or else all.
             name: The name under which its work is stored. Defaults to the function's name.
             aliases: Former names of the handler. Work that is stored under them is handled too.
             options: ``atomic`` and the limits, as for a job. See :class:`TaskOptions`.

@@ -187,8 +187,8 @@ def _check_definition(
         raise TypeError(
             f"The name of {title} has 1 to 63 letters, digits, _ and -, unlike {name!r}."
         )
-    if upcasts and not any(issubclass(base, Event) for base in bases):
-        raise TypeError(f"{title} is not an Event. Add the upcast to each event that contains it.")
+    if upcasts and not (name and any(issubclass(base, Event) for base in bases)):
+        raise TypeError(f"{title} is not an Event with a name. Add the upcast to each such event.")
     if callable(upcasts) or not all(map(callable, upcasts)):
         raise TypeError(f"The upcasts of {title} must be a list of functions: upcasts=[add_till].")
 

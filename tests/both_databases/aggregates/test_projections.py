@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import decimal
 import json
 import random
 import sys
@@ -548,3 +549,42 @@ async def test_misusing_the_projection_api_raises_a_configuration_error_that_sho
     with pytest.raises(ConfigurationError, match="no function for"):
         await projection.wait(release.others["a"])
     await release.__aexit__()
+
+
+@on_sqlite
+async def test_an_annotation_selects_the_events_of_a_function_without_classes(app_db):
+    release, received = Release(app_db), []
+
+    def note(event: AggregateEvent[Frozen], db: Session) -> None:
+        received.append(event.data)
+
+    release.projection.on(release.others)(note)
+    release.store.on(release.others)(note)
+    async with release:
+        await release.do(move, release.others["a"], 1)
+        await release.do(freeze, release.others["a"])
+        await release.work()
+        await release.landed.worker().run_until_idle()
+    assert received == [Frozen()] * 2
+
+
+@on_sqlite
+async def test_evolve_and_a_rebuild_use_the_decimal_settings_of_the_application(app_db):
+    taxes = []
+
+    def round_tax(*_: object) -> None:
+        taxes.append(str(round(decimal.Decimal("0.125"), 2)))
+
+    def evolve_with_tax(purse: Purse, _event: Moved) -> Purse:
+        round_tax()
+        return purse
+
+    with decimal.localcontext(rounding=decimal.ROUND_HALF_UP):
+        release = Release(app_db)
+        taxed = release.store.aggregate("taxed", Purse(), evolve_with_tax)
+    release.before = round_tax
+    async with release:
+        await release.do(move, "a", 1)
+        await release.projection.rebuild()
+        await release.do(move, taxed["a"], 1)
+    assert taxes == ["0.13"] * 2
