@@ -270,7 +270,9 @@ def _format_end(document: dict[str, Any], run: Backfill | Replay) -> Iterator[st
     from landed.ops.replays.retained import Replay, received_at
 
     origin = document["origin"]
-    yield f"Origin: {origin}" if origin else "This was a dry run. Nothing was stored."
+    yield (
+        f"Origin: {origin}" if origin else "This was a dry run. Its transactions were rolled back."
+    )
     if document["error"]:
         yield f"Failed: {document['error']}"
     if document["is_complete"]:

@@ -54,6 +54,8 @@ class DerivedIds:
         """Forget the calls so far, because the handler starts from its beginning."""
         self._counts: Counter[tuple[str, ...]] = Counter()
         self._changed: set[tuple[str, ...]] = set()
+        self._repeated: Counter[str] = Counter()
+        """The number of calls that have added nothing, by the name of their job or effect."""
         self.cancelled: list[Call] = []
         """The waiting jobs and effects that this run has cancelled, and has not replaced yet."""
         self.report: list[str] = []
@@ -99,10 +101,20 @@ class DerivedIds:
         if not found.has_arguments(digest):
             self._changed.add(series)
             self.report.append(f"{label} has other arguments now, and is not enqueued again")
+        self._repeated[label.partition(" ")[2]] += 1
         return id, found
 
     def record_cancelled(self, db: AppConnection, call: Call) -> None:
-        """Remember that this run has cancelled a waiting job or effect."""
+        """Remember that this run has cancelled a waiting job or effect.
+
+        Raises:
+            PayloadMismatchError: An earlier call that added nothing may have been meant to replace it.
+        """
+        if self._repeated[call.function]:
+            raise PayloadMismatchError(
+                f"The handler cancels a waiting {call.function} after a call of later that this event "
+                "has made before, and that adds nothing now. To restart a timer, call cancel first."
+            )
         self.cancelled.append(call)
         self._mark(db, call, "cancelled")
 
@@ -132,6 +144,7 @@ class DerivedIds:
         for one in candidates:
             if one.key == call.key or one.arguments == call.arguments:
                 self.cancelled.remove(one)
+                self._repeated[call.function] -= 1
                 self._mark(db, one, "replaced")
                 self.report.append(f"new {one.function}, in place of one that is cancelled")
                 return True

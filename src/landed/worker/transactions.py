@@ -428,7 +428,8 @@ def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
     inner = f'sessions(bind={connection}, join_transaction_mode="create_savepoint")'
     fixes = (
         f"Landed commits when the function returns, so use {db}.flush() instead of {db}.commit(). "
-        f"Or give code that commits a session on a savepoint: `{inner}`."
+        f"Or give code that commits a session on a savepoint, `{inner}`, and use only that session "
+        "until it is closed. This needs a sessionmaker without binds= or get_bind."
     )
     if tx.cause.kind == "projection":
         return fixes

@@ -466,6 +466,35 @@ async def test_a_replay_opens_an_incident_if_an_older_event_has_cancelled_its_ti
 
 @KINDS
 @on_postgres
+async def test_a_replay_keeps_a_timer_that_its_handler_starts_before_it_cancels_the_old_one(
+    app_db, kind
+):
+    shop, timers = Shop(app_db), []
+    shop.items = list
+
+    def job(db: Session) -> None: ...
+
+    effect = shop.landed.effect(shop.api, name="suspend", key=None)
+    suspend = shop.landed.job(job) if kind == "job" else effect(lambda api: api.post("/"))
+
+    @shop.stripe.on("paid")
+    def postpone(event: ReceivedEvent, db: Session) -> None:
+        new = suspend.options(after=DAY).later(db)
+        if timers:
+            suspend.cancel(db, timers[-1])
+        timers.append(new)
+
+    async with shop:
+        for id in ("evt_1", "evt_2"):
+            await shop.handle(id)
+        for id in ("evt_1", "evt_2"):
+            await shop.replay(id=id)
+            assert (await suspend.get(timers[1])).state == "pending"
+        assert "call cancel first" in str(await shop.incidents())
+
+
+@KINDS
+@on_postgres
 async def test_a_replay_does_not_report_a_timer_that_an_earlier_replay_has_replaced(app_db, kind):
     shop, timers = Shop(app_db), []
     shop.items = list

@@ -151,7 +151,7 @@ class DryRun:
                     kind="receipt", id=receipt_id, handler=name, tenant=event.tenant, ids=ids
                 )
                 if handler.limits.batch is None:
-                    with running_dry():
+                    with running_dry(), running_task(cause):
                         call(handler.function, Tx(db, cause=cause, event=event), event)
                 else:
                     single = Call(argument=event, event=event, cause=cause, subject="", span={})
