@@ -438,7 +438,9 @@ def _parse_unverified_form(body: bytes) -> list[tuple[str, str]]:
 
     if body.count(b"&") >= _TWILIO_FIELDS_MAX:
         raise ValueError("The form has too many fields.")
-    fields = (field.partition("=") for field in body.decode().split("&"))
+    fields = [field.partition("=") for field in body.decode().split("&")]
+    if not all(separator for _, separator, _ in fields):
+        raise ValueError("A field of the form has no value.")
     return [(unquote(name), unquote(value)) for name, _, value in fields]
 
 

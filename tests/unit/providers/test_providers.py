@@ -244,6 +244,8 @@ def test_reordering_or_resplitting_twilio_form_fields_keeps_the_same_event_id():
         (event,) = twilio.read(lines(headers), sent)
         ids.add(event.id)
     assert len(ids) == 1
+    for malformed in (body + b"&", body.replace(b"Body=", b"Body")):  # each would be quarantined
+        assert not isinstance(twilio.verify(lines(headers), malformed, NOW_S), Verified)
 
 
 @pytest.mark.parametrize(
