@@ -130,7 +130,8 @@ def _id_of(caller: object) -> object:
         return state.identity  # reading an expired attribute would run a query
     if getattr(caller, "is_anonymous", False) is True:
         return None  # all guests may have the same id, such as 0
-    return getattr(caller, "id", getattr(caller, "pk", caller))
+    pk = getattr(caller, "pk", caller)
+    return pk if isinstance(pk, tuple) else getattr(caller, "id", pk)  # an id may be part of a pk
 
 
 # --- The key of a request

@@ -185,6 +185,13 @@ async def test_an_anonymous_user_is_no_caller_even_with_an_id(shop, is_anonymous
     assert (await shop.post()).status_code == status
 
 
+@on_sqlite
+async def test_users_with_one_id_and_different_composite_keys_share_no_response(shop):
+    users = [SimpleNamespace(id=7, pk=(tenant, 7)) for tenant in (1, 2)]
+    shop.route("/")(shop.once(caller=lambda: users[-1])(lambda: users.pop().pk[0]))
+    assert [(await shop.post()).json() for _ in range(2)] == [2, 1]
+
+
 # --- What a service publishes
 
 
