@@ -200,7 +200,7 @@ class Webhook(Provider):
     Args:
         name: The source's name. It must not change after deployment.
         verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with
-            status 401, and an exception with 500.
+            status 401, and an exception with 503.
         read: Returns the event's id and type, both taken from data that ``verify`` covers. For a
             batch it returns a list of ``ProviderEvent``, each with its own ``data``. If it raises,
             the delivery is quarantined.
