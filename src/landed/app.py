@@ -502,7 +502,8 @@ class Landed:
             app: A FastAPI application whose idempotent routes are validated first.
 
         Raises:
-            ConfigurationError: A secret is missing, or a route, handler or job is misconfigured.
+            ConfigurationError: A secret is missing, or a route, handler or job is misconfigured. Or
+                the application has a ``Store``, and its lifespan is running on another event loop.
         """
         return self._resources.lifespan(app)
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
@@ -152,6 +153,8 @@ class Resources:
         self.has_worker = True
         """Whether the lifespan runs a worker."""
         self.is_running = False
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._entering = threading.Lock()
         self._owner = owner
         if is_django_project():
             from landed.frameworks.django.runtime import register
@@ -329,11 +332,19 @@ class Resources:
             from landed.frameworks.fastapi.routes import check_app
 
             check_app(app)
-        if self.is_running:  # an application may use both this and install()
+        loop = asyncio.get_running_loop()
+        with self._entering:
+            was_running, self.is_running = self.is_running, True
+            self._loop = self._loop if was_running else loop
+        if was_running:  # an application may use both this and install()
+            if self.store is not None and self._loop not in (None, loop):
+                raise ConfigurationError(
+                    "The event log is already open in a lifespan on another event loop, whose end would "
+                    "close it. Enter the lifespan once per process. A view needs none for execute_sync."
+                )
             yield
             return
         async with AsyncExitStack() as stack:
-            self.is_running = True
             stack.callback(setattr, self, "is_running", False)
             if self.store is not None:
                 await stack.enter_async_context(self.store.lifespan())
@@ -351,7 +362,7 @@ class Resources:
                     stack.push_async_callback(lambda: running)
                     stack.callback(worker.stop)
             await stack.enter_async_context(self.expiring_responses())
-            self.keys.loop = asyncio.get_running_loop()
+            self.keys.loop = loop
             stack.callback(setattr, self.keys, "loop", None)
             yield
 

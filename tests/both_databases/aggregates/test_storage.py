@@ -55,6 +55,20 @@ async def test_a_store_works_before_during_and_after_the_lifespan(tmp_path):
         assert shop.store.load_sync(shop.cards["c"]).state == Card(10)
 
 
+async def test_a_second_lifespan_on_another_event_loop_is_refused(tmp_path):
+    async with started(f"sqlite:///{tmp_path}/log.sqlite") as shop:
+
+        async def view() -> int:
+            async with shop.landed.lifespan():
+                return await change(shop, issue, 5)
+
+        async with shop.landed.lifespan():
+            assert await view() == 5
+            with pytest.raises(ConfigurationError, match="already open"):
+                await asyncio.to_thread(asyncio.run, view())
+        assert await asyncio.to_thread(asyncio.run, view()) == 10
+
+
 async def test_a_log_that_is_unreachable_at_first_use_is_a_retryable_problem(caplog):
     async with started("postgresql://nobody@127.0.0.1:1/shop") as shop:
         card = shop.cards["c"]
