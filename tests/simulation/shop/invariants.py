@@ -172,7 +172,12 @@ class Oracle:
                 for f in self._find("cancelled", call.work)
                 if earlier and f.number > earlier[0].number
             )
-            if (is_cancelled or call.joined in _UNEXECUTED) and not is_repeat:
+            is_given_up = any(  # it may have been executed, so a new key would be wrong advice
+                f.action == "discard" and f.kind in ("unknown_outcome", "function_error")
+                for f in self._find("discarded", call.work)
+                if f.number < call.number
+            )
+            if (is_cancelled or call.joined in _UNEXECUTED) and not (is_repeat or is_given_up):
                 yield f"{call.work} had ended unexecuted, but this call was accepted: {call}"
 
     def _runs_by_notice(self, work: Work) -> list[list[Fact]]:

@@ -240,7 +240,10 @@ class Operator:
             return
         history.record_stored("resolved", action=action, kind=incident["kind"])
         for work in works:
-            history.record_stored(ACTIONS[action], work, action=action, result=body.get("result"))
+            facts = {"action": action, "kind": incident["kind"], "result": body.get("result")}
+            history.record_stored(ACTIONS[action], work, **facts)
+            if (action, incident["kind"], work.kind) == ("discard", "unsettled", "effect"):
+                history.record_stored("discarded", work.of(work.function.replace("e", "d")))
             if not is_true:
                 history.record("misjudged", work)
 
