@@ -173,7 +173,7 @@ class Oracle:
                 if earlier and f.number > earlier[0].number
             )
             is_given_up = any(  # it may have been executed, so a new key would be wrong advice
-                f.action == "discard" and f.kind in ("unknown_outcome", "function_error")
+                f.action == "discard" and f.kind not in ("not_executed", "rejected", "unsettled")
                 for f in self._find("discarded", call.work)
                 if f.number < call.number
             )
@@ -572,11 +572,11 @@ class Oracle:
     def _stuck(self, incidents: Incidents) -> list[Work]:
         """Return the work that has not ended, has no incident, and waits for none."""
         reported = {work for incident in incidents for work in incident["works"]}
-        reported |= {  # the incident of a `done` function may name its effect
+        reported |= {  # a `done` function's incident may name its effect, and it waits for an outcome
             work.of(work.function.replace("e", "d"))
             for incident in incidents
             for work in incident["works"]
-            if incident["kind"] == "unsettled"
+            if incident["kind"] in ("unsettled", "unknown_outcome")
         }
         blocked = {key.order for work in reported if (key := self._order_key(work))}
         is_anonymous = any(not one["is_identified"] for one in incidents) and self._find("erased")
@@ -647,7 +647,10 @@ class Oracle:
 
         acknowledged, delivered = (self._find(v, work) for v in ("acknowledged_event", "delivered"))
         is_shown = any(fact.kind == "conflict" for fact in self._find("shown", work))
-        if is_shown and count_payloads(delivered) == 1:
+        is_reimported = delivered[0].flaw not in same and any(  # a backfill has the usual payload
+            fact.kind == "backfill" for fact in self._find("replayed")
+        )
+        if is_shown and count_payloads(delivered) == 1 and not is_reimported:
             fail("incident_is_true", f"{work} is a conflict, but no field that counts differs")
         # A listed event may have another API version, so it is not compared.
         is_plain = not any(f.is_quarantined or not f.handlers for f in acknowledged)

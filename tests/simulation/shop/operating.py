@@ -88,7 +88,8 @@ class Operator:
             return Work(functions[-1] if functions else "event", tenant, int(item[1]))
         ids = _HANDLE.findall(subject)
         work = self._history.names.get(ids[0]) if ids else None
-        return work.of(functions[-1]) if work and work.kind == "event" and functions else work
+        is_named = work and functions and (work.kind == "event" or functions[-1].startswith("d"))
+        return work.of(functions[-1]) if work and is_named else work
 
     async def activity(self) -> list[Json]:
         """Return every listed item, with its ``work``."""
