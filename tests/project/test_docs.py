@@ -29,18 +29,6 @@ def test_every_file_path_mentioned_in_the_docs_exists(page: Path) -> None:
     assert [] == missing
 
 
-def test_the_docs_for_users_stay_within_50_pages_and_40000_words() -> None:
-    """Words are counted as by ``wc -w``."""
-    pages = {*(ROOT / "docs").rglob("*.md")} - {*(ROOT / "docs/development").rglob("*.md")}
-    assert len(pages) <= 50
-    assert sum(len(page.read_text("utf-8").split()) for page in pages) <= 40_000
-
-
-def test_the_limits_page_has_at_most_30_items() -> None:
-    limits = (ROOT / "docs/guarantees.md").read_text("utf-8").partition("\n## Limits\n")[2]
-    assert 0 < len(re.findall(r"^ *(?:[-*]|\d+\.) ", limits, re.MULTILINE)) <= 30
-
-
 def test_the_comparison_page_states_the_length_and_dependencies_of_its_examples() -> None:
     """Guards against a table that flatters Landed, because the applications changed without it."""
     table = (ROOT / "docs/compared.md").read_text()

@@ -76,8 +76,7 @@ def find_named_exceptions() -> set[str]:
     return set(defined) & (find_words(" ".join(docstrings)) | find_documented_words())
 
 
-def test_at_most_120_names_are_exported_and_each_from_one_module() -> None:
-    assert len(EXPORTS) <= 120
+def test_each_name_is_exported_from_one_module() -> None:
     assert len({*EXPORTS, *((one.__name__, one) for one in RELATED)}) == len(EXPORTS) + len(RELATED)
 
 

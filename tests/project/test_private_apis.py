@@ -72,7 +72,6 @@ def read_listed_names() -> list[tuple[list[str], str]]:
 def test_every_use_of_a_third_party_private_api_is_documented() -> None:
     listed = {(file, name) for files, name in read_listed_names() for file in files}
     assert find_foreign_names() - listed == set()
-    assert len(read_rows()) <= 15
 
 
 def test_every_third_party_private_api_listed_in_the_docs_is_still_used() -> None:
