@@ -30,7 +30,7 @@ from sqlalchemy.schema import CreateIndex, CreateTable
 
 from landed.cli.app import run
 from landed.db import migrations, scripts
-from landed.db.types import _LOCK, privileges_of, schema_on
+from landed.db.types import _LOCK, privileges_of, schema_on, use_main_schema
 from landed.idempotency.tables import TABLES
 from landed.log.projections.postgres import store
 from landed.log.storage.postgres import schema
@@ -182,6 +182,7 @@ def write_rows(url: str) -> None:
     assert run(["migrate", "--database", url]) == 0
     asyncio.run(use(Shop(url)))
     engine: Engine = create_engine(url)
+    use_main_schema(engine.dialect)
     with engine.begin() as conn:
         real = dump(conn)
         for table, row in list(synthetic_rows(conn)):
