@@ -57,6 +57,7 @@ def application_statements(dialect: str) -> list[str]:
     emitted: list[Any] = [CreateTable(migrations.applied)]
     url = "sqlite://" if dialect == "sqlite" else "postgresql+psycopg://"
     engine = create_mock_engine(url, lambda sql, *_: emitted.append(sql), paramstyle="named")
+    use_main_schema(engine.dialect)
     for tables in TABLE_SETS:
         tables.metadata.create_all(engine, checkfirst=False)
         emitted.append(insert(migrations.applied).values(tables=tables.name, version=1).inline())
