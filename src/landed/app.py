@@ -305,8 +305,9 @@ class Landed:
     def on_incident(self, function: F) -> F:
         """Register a function that a worker calls for a new incident, for example to page an operator.
 
-        It is called at the first, tenth, hundredth (and so on) occurrence of one cause, and is
-        retried if it raises.
+        It is called once for failures that share a cause, and is retried if it raises. It is called
+        again if the cause returns after its incident has closed, or after an hour without a new failure.
+        Of the incidents that are never grouped, the first, tenth, hundredth (and so on) of a kind call it.
 
         Args:
             function: A ``def`` or ``async def`` that takes the incident as a dict, in the format of

@@ -553,8 +553,16 @@ class IncidentHook:
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Call the application's ``on_incident`` function with each open incident behind an alert."""
-        subject = json.loads(message.data)["subject"].partition("/")[2]
-        for entry in await self._runtime.database.read(lambda db: IncidentList(db).named(subject)):
+        alert = json.loads(message.data)
+
+        def find_incidents(db: AppConnection) -> list[Json]:
+            incident_list = IncidentList(db)
+            # The cause comes first, because its first subject may have recovered without the others.
+            if alert.get("cause") and (entries := incident_list.named(alert["cause"])):
+                return entries
+            return incident_list.named(alert["subject"].partition("/")[2])
+
+        for entry in await self._runtime.database.read(find_incidents):
             if entry["kind"] == unknown_requests.KIND:  # a caller or a path may be personal data
                 entry["details"] = []
             if inspect.iscoroutinefunction(self._function):

@@ -80,8 +80,7 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
     """Open an incident about an event, effect or job, and enqueue an alert for operators.
 
     No second incident is opened if the item already has an open one of the same kind.
-    Incidents with the same cause send an alert only at the 1st, 10th, 100th occurrence and
-    so on.
+    An item that joins the open incident of its cause sends no further alert.
 
     Return ``True`` if the incident is new, or if it was reopened because a retry failed.
     """
@@ -89,8 +88,9 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
         id, why = incident.subject_id, f"now: {prepare_error(incident.description)}"[:2000]
         close_subjects(db, [id], note=why, but=incident.kind)
     at = db.now
+    new_id = db.new_id()
     statement = insert_into(db.conn, incidents).values(
-        incident_id=db.new_id(),
+        incident_id=new_id,
         kind=incident.kind,
         subject_kind=incident.subject_kind,
         subject_id=incident.subject_id,
@@ -115,7 +115,7 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
     if opened is None:
         return False
     if not incident.is_known:
-        _enqueue_alert(db, incident)
+        _enqueue_alert(db, incident, new_id)
     return True
 
 
@@ -231,7 +231,15 @@ def _pages(subject_ids: Collection[UUID | str]) -> list[list[str]]:
     return [texts[start : start + _PAGE] for start in range(0, len(texts), _PAGE)]
 
 
-def _enqueue_alert(db: AppConnection, incident: NewIncident) -> None:
+def _was_open(conn: Connection, incident: NewIncident, new_id: UUID) -> bool:
+    """Return whether this cause had an open incident before the row ``new_id`` was added."""
+    earlier = select(incidents.c.incident_id).where(
+        IS_OPEN, incidents.c.cause == incident.cause, incidents.c.incident_id != new_id
+    )
+    return conn.execute(earlier.limit(1)).first() is not None
+
+
+def _enqueue_alert(db: AppConnection, incident: NewIncident, new_id: UUID) -> None:
     at = db.now
     key = f"{incident.kind}/{incident.owner}/{incident.cause}"
     # "critical" sorts before "warning". A shared alert keeps the higher severity.
@@ -252,7 +260,13 @@ def _enqueue_alert(db: AppConnection, incident: NewIncident) -> None:
         )
         .returning(alerts.c.count, alerts.c.severity)
     ).one()
-    if str(count).rstrip("0") != "1":
+    if incident.cause:
+        # The statement above has locked the cause, so concurrent failures see each other's rows.
+        is_due = count == 1 or not _was_open(db.conn, incident, new_id)
+    else:
+        # These are separate incidents of one kind. Only the 1st, 10th, 100th and so on alert.
+        is_due = str(count).rstrip("0") == "1"
+    if not is_due:
         return
     # Alerts leave the system, so they omit the description, which may quote a payload.
     tasks.add(
@@ -269,6 +283,7 @@ def _enqueue_alert(db: AppConnection, incident: NewIncident) -> None:
                         "severity": severity,
                         "owner": incident.owner,
                         "subject": f"{incident.subject_kind}/{incident.subject_id}",
+                        "cause": incident.cause,
                         "count": count,
                     },
                     ensure_ascii=False,

@@ -66,10 +66,9 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
         assert {one.disposition for one in taken} == {"quarantined"}
     worker = landed.worker(queues=["alert", "housekeeping"])
     await worker.run_until_idle(rounds_max=5)
-    raised = [count for count in (1, 10, 100, 1000, 10_000) if count <= events]
     assert app_db.count(receipt_rows) == app_db.count(quarantine) == events
     assert app_db.count(incidents, incidents.c.state == "open") == events
-    assert app_db.count(all_tasks, all_tasks.c.kind == "alert") == len(raised)
+    assert app_db.count(all_tasks, all_tasks.c.kind == "alert") == 1
     registry = CollectorRegistry()
     registry.register(landed.metrics_collector())
 
@@ -91,7 +90,7 @@ async def test_undeliverable_alerts_do_not_pile_up_or_block_incoming_events(
     app_db.transact(lambda conn: conn.execute(update(task_rows).values(ready_at=1)))
     fixed = landed.worker(queues=["alert", "housekeeping"])
     await fixed.run_until_idle(rounds_max=50)
-    assert [incident["count"] for incident in pager.got] == [events] * len(raised)
+    assert [incident["count"] for incident in pager.got] == [events]
     assert alert_age_s() == 0
     invariants(runtime)
     await landed.close()
