@@ -91,7 +91,8 @@ class Landed:
             Required for ``once`` and ``idempotency_key``.
         duplicate_wait: Seconds that a duplicate waits for the first call with its key, before it gets a 409.
         unknown_after: Seconds after which a request under ``once`` that has not ended is reported as
-            unknown. Set it above the duration of your slowest route. No timeout lets a route start again.
+            unknown. Set it above the duration of your slowest route. Only a route with
+            ``on_unknown="retry"`` can then start again.
         auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
             --database URL`` before you start the application.
         response_ttl: How long stored responses are retained. Defaults to ``retention``.
@@ -150,28 +151,46 @@ class Landed:
     def once(self, function: F, /) -> F: ...
     @overload
     def once(
-        self, /, *, caller: Caller | None = None, key: Literal["required", "optional"] = "required"
+        self,
+        /,
+        *,
+        caller: Caller | None = None,
+        key: Literal["required", "optional"] = "required",
+        on_unknown: Literal["incident", "retry"] = "incident",
     ) -> Callable[[F], F]: ...
     def once(
-        self, function: Any = None, /, *, caller: Caller | None = None, key: str = "required"
+        self,
+        function: Any = None,
+        /,
+        *,
+        caller: Caller | None = None,
+        key: str = "required",
+        on_unknown: str = "incident",
     ) -> Any:
         """Let a route start at most one time for each caller and key. Write it below the route's decorator.
 
         The key is committed first, and nothing in the route behaves differently. A retry that reaches the
         decorator gets the first response, even an error. After an unhandled exception or a crash, every retry
         gets 500 ``outcome_unknown``, until an operator releases or resolves the key. So this recovers a lost
-        response, and never a failure. For that, use :meth:`run`. See docs/guides/requests.md.
+        response, and never a failure. For that, use :meth:`run` or ``on_unknown="retry"``.
+        See docs/guides/requests.md.
 
         Args:
             function: A route of FastAPI, Flask, Django, DRF or django-ninja, sync or async.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
             key: With ``"optional"``, a request without a key runs the route every time. FastAPI still
                 resolves ``caller``, so a public route needs ``caller="anonymous"``.
+            on_unknown: ``"retry"`` declares that the route is safe to repeat. A retry then runs it again after
+                an unhandled exception, a 5xx, a 409 or a 429, or after ``unknown_after`` without a response.
+                Other responses are replayed, and no incident opens. If decorators are nested, the
+                outermost one decides.
 
         Raises:
             ConfigurationError: An option is invalid, or the application has no ``caller`` or database.
         """
-        decorate = create_once(self._resources.use_once, self._resources.choose_caller(caller), key)
+        decorate = create_once(
+            self._resources.use_once, self._resources.choose_caller(caller), key, on_unknown
+        )
         return decorate if function is None else decorate(function)
 
     def release(self, request: object = None, /) -> None:

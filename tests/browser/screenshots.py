@@ -11,7 +11,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 import httpx
-from fastapi import FastAPI, Response
+from fastapi import FastAPI
 from playwright.sync_api import Page, sync_playwright
 from sqlalchemy import create_engine
 from sqlalchemy.orm import sessionmaker
@@ -77,10 +77,13 @@ def shoot_unknown_requests(page: Page, folder: Path) -> None:
     landed = Landed("shop", sessions, caller=lambda: "customer-481")
     install(landed, app := FastAPI(), auth=lambda _: Operator("ann@example.org"))
 
+    def send_receipt() -> None:
+        raise ConnectionRefusedError
+
     @app.post("/orders/{order}/refunds")
     @landed.once
-    def refund(order: int) -> Response:
-        return Response(status_code=502)
+    def refund(order: int) -> None:
+        send_receipt()
 
     with serving.served(app) as url:
         for order in "1043", "1046":

@@ -46,6 +46,12 @@ async def test_the_example_of_once_runs(shop):
             response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
             assert response.status_code == 201
         assert (await shop.column(Order.id), send.await_count) == ([7], 1)
+        outage = Rejected("provider_down", status=503)
+        await page.run("async def pay", charge=AsyncMock(side_effect=[outage, "ch_1"]))
+        for status in (503, 201, 201):
+            assert (
+                await post(page["app"], "/orders/7/payment", headers={"Idempotency-Key": "pay"})
+            ).status_code == status
 
 
 async def test_the_examples_of_run_and_of_a_fence_run(shop):

@@ -13,17 +13,21 @@ import socket
 import subprocess
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
 import psycopg
 import pytest
+from fastapi import FastAPI, Response
+from fastapi.testclient import TestClient
 from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session
 
 from landed import Landed
 from landed._internal.clock import SystemClock
+from landed.fastapi import install
 from landed.log.limits import Limits
 from landed.log.model import Appended, Busy, FeedPage, FeedRead, Read
 from landed.log.storage.interface import submit_all, submit_request
@@ -132,4 +136,31 @@ def test_behind_pgbouncer_the_lock_of_an_idempotency_key_ends_with_its_transacti
         for _ in range(2):
             run_keyed(landed, place, "k")
         assert (len(seen), lock_holders()) == (1, [])
+        engine.dispose()
+
+
+@pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
+def test_concurrent_retries_of_a_repeatable_route_run_once_behind_pgbouncer(
+    postgres_place: LogDatabase, tmp_path: Path
+) -> None:
+    database = postgres_place.new_database()
+    with pooler(postgres_place, "postgres", tmp_path, database) as port:
+        url = f"postgresql+psycopg://postgres@127.0.0.1:{port}/{database}"
+        engine = create_engine(url, connect_args={"prepare_threshold": None})
+        landed = Landed("tests", engine, caller="ann", duplicate_wait=60)
+        app = FastAPI()
+        statuses = [503] * 8 + [201]
+
+        @app.post("/")
+        @landed.once(on_unknown="retry")
+        def pay() -> Response:
+            return Response(status_code=statuses.pop(0))
+
+        install(landed, app, worker=False)
+        with (
+            TestClient(app, headers={"idempotency-key": "k"}) as http,
+            ThreadPoolExecutor(6) as pool,
+        ):
+            assert [http.post("/").status_code for _ in range(8)] == [503] * 8
+            assert list(pool.map(lambda _: http.post("/").status_code, range(6))) == [201] * 6
         engine.dispose()

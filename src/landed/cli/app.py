@@ -44,7 +44,7 @@ COMMANDS: Final = {
         "resume": ("pauses", "End a pause."),
         "explain": (
             "doctor",
-            "Show the timeline of an event, effect or job.",
+            "Show the timeline of an event, effect, job or request.",
         ),
         "backfill": ("replay", "Import saved webhook deliveries from a file."),
         "replay": ("replay", "Pass retained events to their handlers again."),

@@ -185,34 +185,36 @@ def _explain(
         str,
         typer.Argument(
             metavar="SUBJECT",
-            help="order/77, a provider's event id, an idempotency key, or any id.",
+            help="order/77, request/5f0c2a9be317, a provider's event id, an idempotency key, or any id.",
         ),
     ],
     reveal: Annotated[
         bool, typer.Option("--reveal", help="Print payloads too. This is audited.")
     ] = False,
 ) -> CommandResult:
-    """Show the state, the timeline and the next step of an event, effect or job.
+    """Show the state, the timeline and the next step of an event, effect, job or request.
 
     Example: landed explain order/77 --database sqlite:///app.db
     """
     from landed.ops import audit
+    from landed.ops.request_timeline import explain_requests
     from landed.ops.timeline import load_timelines, subjects_named
 
     def output(tx: AppConnection) -> list[Timeline]:
         return list(load_timelines(tx, subjects_named(tx.conn, what)).values())
 
     found = db.read_sync(output)
-    if not found:
+    document = db.read_sync(lambda tx: explain_requests(tx, what))
+    if not found and not document:
         raise ActionRejectedError(
             f"Nothing matches {what}. Pass a subject such as order/77, a provider's event "
             "id, or an id. Finished work is deleted after the retention period."
         )
     db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in found})
-    document, lines = [], []
+    lines = [line for request in document for line in _lines(request)]
     for timeline in found:
         document.append({**asdict(timeline), "lines": [line._asdict() for line in timeline.lines]})
-        lines += _lines(timeline)
+        lines += _lines(document[-1])
         if reveal and timeline.kind in audit.KINDS:
             contents = db.act(audit.reveal, action, timeline.kind, timeline.id)
             document[-1]["payloads"] = [one.decode(errors="replace") for one in contents]
@@ -223,20 +225,21 @@ def _explain(
 explain = with_options(_explain, why="viewed with landed explain")
 
 
-def _lines(timeline: Timeline) -> list[str]:
+def _lines(timeline: dict[str, Any]) -> list[str]:
     output = [
-        f"{timeline.subject} is {timeline.state}: {timeline.explanation}",
-        f"  {timeline.kind} {timeline.id}",
+        f"{timeline['subject']} is {timeline['state']}: {timeline['explanation']}",
+        f"  {timeline['kind']} {timeline['id']}",
     ]
-    for line in timeline.lines:
+    for line in timeline["lines"]:
         output.append(
-            f"  {when(line.at_us)}  {line.text}" + (f": {line.detail}" if line.detail else "")
+            f"  {when(line['at_us'])}  {line['text']}"
+            + (f": {line['detail']}" if line["detail"] else "")
         )
-        output += [f"      {one}" for one in line.traceback.splitlines()]
+        output += [f"      {one}" for one in line["traceback"].splitlines()]
     for title, items in (
-        ("next", [timeline.waits_for] if timeline.waits_for else []),
-        ("can be resolved by", timeline.resolvable_by),
-        ("related", [f"{kind} {id}" for kind, id in timeline.related]),
+        ("next", [timeline["waits_for"]] if timeline["waits_for"] else []),
+        ("can be resolved by", timeline["resolvable_by"]),
+        ("related", [f"{kind} {id}" for kind, id in timeline["related"]]),
     ):
         output += [f"  {title}: {'; '.join(items)}"] if items else []
     return output

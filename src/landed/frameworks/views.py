@@ -29,9 +29,14 @@ from landed.idempotency.once import (
 
 
 def create_once(
-    get_store: Callable[[], KeyStore], caller: Caller, key: str
+    get_store: Callable[[], KeyStore], caller: Caller, key: str, on_unknown: str
 ) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """Return the decorator of ``@landed.once(caller=caller, key=key)``."""
+    """Return the decorator of ``@landed.once`` with these options."""
+    if on_unknown not in ("incident", "retry"):
+        raise ConfigurationError(
+            f'on_unknown= must be "incident" or "retry", not {on_unknown!r}. Write on_unknown="retry" '
+            "only if the route is safe to run again after a failure."
+        )
     if key not in ("required", "optional"):
         raise ConfigurationError(
             f'key= must be "required" or "optional", not {key!r}. For a key of your own, write '
@@ -45,7 +50,14 @@ def create_once(
                 'name, as in @landed.once(key="optional").'
             )
         name = full_name(found if hasattr(found, "__qualname__") else type(found))
-        return _protect(found, Route(get_store(), name, caller, key == "optional"))
+        route = Route(
+            get_store(),
+            name,
+            caller,
+            is_key_optional=key == "optional",
+            is_repeatable=on_unknown == "retry",
+        )
+        return _protect(found, route)
 
     return decorate
 
@@ -64,22 +76,28 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
         )
 
     def call(*args: Any, **kwargs: Any) -> Any:
+        begun = None
         if FASTAPI_PARAMETER not in kwargs:
-            begin = _find_begin(route, args, kwargs, is_required=not is_endpoint)
-            if begin is not None and (response := begin()) is not None:
-                return response
+            if begin := _find_begin(route, args, kwargs, is_required=not is_endpoint):
+                begun = begin()
         elif (keyed := _take_request(kwargs)) is not None:
-            keyed[0].claim_sync(route, keyed[1])
-        return function(*args, **kwargs)
+            begun, request = keyed
+            begun.claim_sync(route, request)
+        if isinstance(begun, Attempt):
+            return begun.call_sync(lambda: function(*args, **kwargs))
+        return function(*args, **kwargs) if begun is None else begun
 
     async def call_async(*args: Any, **kwargs: Any) -> Any:
+        begun = None
         if FASTAPI_PARAMETER not in kwargs:
-            begin = _find_begin(route, args, kwargs, is_required=not is_endpoint)
-            if begin is not None and (response := await _off_loop(begin)) is not None:
-                return response
+            if begin := _find_begin(route, args, kwargs, is_required=not is_endpoint):
+                begun = await _off_loop(begin)
         elif (keyed := _take_request(kwargs)) is not None:
-            await keyed[0].claim(route, keyed[1])
-        return await function(*args, **kwargs)
+            begun, request = keyed
+            await begun.claim(route, request)
+        if isinstance(begun, Attempt):
+            return await begun.call(lambda: function(*args, **kwargs))
+        return await function(*args, **kwargs) if begun is None else begun
 
     wrapper: Any = functools.wraps(function)(call_async if _is_async(function) else call)
     if is_endpoint:
@@ -130,7 +148,11 @@ def _has_flask_request() -> bool:
 def _find_begin(
     route: Route, args: tuple[Any, ...], kwargs: Mapping[str, Any], *, is_required: bool
 ) -> Callable[[], Any] | None:
-    """Return the blocking call that claims a Django or Flask request's key. It may return a response."""
+    """Return the blocking call that claims a Django or Flask request's key.
+
+    That call returns the ``Attempt`` that has claimed it, ``None`` if no claim is needed, or the response
+    to send instead of starting the view.
+    """
     if "django" in sys.modules:
         from landed.frameworks.django import requests
 

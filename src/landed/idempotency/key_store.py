@@ -165,7 +165,9 @@ class KeyStore:
             db = self.scoped()
         return resolve_tenant(self.tenants, subject, db)
 
-    def claim_for_request(self, request: KeyedRequest, db: object = None) -> Claim:
+    def claim_for_request(
+        self, request: KeyedRequest, db: object = None, *, is_repeatable: bool = False
+    ) -> Claim:
         """Return the claim of a request's key. The application may read the tenant from ``db``."""
         identity, tenant = request.identity, self.find_tenant("An idempotency key", db)
         operation = Operation(
@@ -178,7 +180,7 @@ class KeyStore:
             tenant=tenant,
             expires_us=identity.expires_us,
         )
-        return Claim(operation, self.timing)
+        return Claim(operation, self.timing, is_repeatable=is_repeatable)
 
     def claim_for_call(self, key: str, fingerprint: bytes, name: str, db: object) -> Claim:
         """Return the claim of a shared key, for a call of the function ``name``."""

@@ -1,7 +1,7 @@
-"""``@landed.once``: the life of one request, in any framework (rules K15 to K18).
+"""``@landed.once``: the life of one request, in any framework (rules K15 to K18, and K23 to K26).
 
 The outermost middleware creates an ``Attempt`` and finishes it. In between, the decorator claims the key
-and starts the function. Nothing that the function does is observed.
+and starts the function. Only its end is observed, and nothing that it does.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ import inspect
 import logging
 import threading
 import time
-from collections.abc import AsyncIterable, Callable, Iterable, Iterator
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import filterfalse
 from typing import Any, Final, NamedTuple
@@ -27,6 +27,7 @@ from landed.idempotency.keys import Key, KeyedRequest, create_key
 from landed.idempotency.problems import Code, key_problem
 from landed.idempotency.records import STORED_BYTES_MAX, Claim, Outcome, State, StoredResponse
 from landed.idempotency.requests import SAFE_METHODS
+from landed.idempotency.route_errors import RouteError, describe_error
 
 Caller = Callable[..., Any] | str
 """A function that returns the request's caller, or one name for all callers."""
@@ -38,6 +39,9 @@ DECORATED: Final[WeakSet[Any]] = WeakSet()
 """The functions that ``@landed.once`` has received."""
 WRAPPERS: Final[WeakSet[Any]] = WeakSet()
 """The functions that ``@landed.once`` has returned."""
+_RETRY_STATUSES: Final = (409, 429)
+"""The responses below 500 after which a repeatable route runs again."""
+_SHORT_PAUSE_S: Final = 0.2
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -49,12 +53,15 @@ class Route(NamedTuple):
     """The function's name, for metrics. It is not part of a key's identity."""
     caller: Caller
     is_key_optional: bool
+    is_repeatable: bool
+    """The route has ``on_unknown="retry"``."""
 
 
 class _Stage(enum.Enum):
     IDLE = enum.auto()
     CLAIMED = enum.auto()  # the row may exist, and the function has not started
     STARTED = enum.auto()
+    DETACHED = enum.auto()  # the request has ended, and its repeatable function is still running
     FINISHED = enum.auto()
 
 
@@ -72,6 +79,8 @@ class Attempt:
         self._head: StoredResponse | None = None
         self._body: bytearray | None = bytearray()
         self._is_complete = False
+        self._is_running = False
+        self._error: RouteError | None = None
 
     @property
     def is_claimed(self) -> bool:
@@ -91,7 +100,7 @@ class Attempt:
     @property
     def has_started(self) -> bool:
         """Whether a function has started under the request's key."""
-        return self._stage is _Stage.STARTED
+        return self._stage in (_Stage.STARTED, _Stage.DETACHED)
 
     @property
     def keeps_key(self) -> bool:
@@ -140,7 +149,7 @@ class Attempt:
                 Code.MALFORMED, "This route does not support the Landed-Fence header."
             )
         route = route._replace(store=route.store.for_request())
-        claim = route.store.claim_for_request(request)
+        claim = route.store.claim_for_request(request, is_repeatable=route.is_repeatable)
         with self._lock:
             if self._stage is not _Stage.IDLE:
                 raise key_problem(Code.KEY_IN_USE)
@@ -151,6 +160,9 @@ class Attempt:
         assert self._claimed is not None
         claim = self._claimed[1]
         pause_s = claim.take(conn, (State.RESPONSE,))
+        # ASGI sends an error response before it is stored, so a prompt retry may arrive in between.
+        if claim.is_repeatable and pause_s < _SHORT_PAUSE_S:
+            return pause_s
         return 0 if claim.is_running_elsewhere else pause_s  # the middleware waits for that
 
     def _look(self, conn: Connection) -> float:
@@ -167,6 +179,42 @@ class Attempt:
             if self._stage is _Stage.FINISHED:
                 raise key_problem(Code.TEMPORARILY_UNAVAILABLE, "The request has been cancelled.")
             self._stage = _Stage.STARTED
+            self._is_running = True
+
+    # --- The function
+
+    def call_sync(self, function: Callable[[], Any]) -> Any:
+        """Call the function for which the key was claimed, and record its end."""
+        try:
+            return function()
+        except BaseException as e:
+            self.record_error(e)
+            raise
+        finally:
+            if self._end_call():
+                self.finish_sync()
+
+    async def call(self, function: Callable[[], Awaitable[Any]]) -> Any:
+        """Await the function like ``call_sync``."""
+        try:
+            return await function()
+        except BaseException as e:
+            self.record_error(e)
+            raise
+        finally:
+            if self._end_call():
+                await self.finish()
+
+    def _end_call(self) -> bool:
+        """Return whether the function has outlived its request, and so must finish the attempt."""
+        with self._lock:
+            self._is_running = False
+            return self._stage is _Stage.DETACHED
+
+    def record_error(self, error: BaseException) -> None:
+        """Record the request's first exception. It is stored only if the outcome is unknown."""
+        if self._claimed is not None and self._error is None:
+            self._error = describe_error(error, self._claimed[0].name)
 
     # --- The response
 
@@ -189,6 +237,9 @@ class Attempt:
                 self.record_body(chunk, is_last=False)
                 yield chunk
             self._is_complete = True
+        except Exception as e:
+            self.record_error(e)
+            raise
         finally:
             self.finish_sync()
 
@@ -199,11 +250,15 @@ class Attempt:
                 self.record_body(chunk, is_last=False)
                 yield chunk
             self._is_complete = True
+        except Exception as e:
+            self.record_error(e)
+            raise
         finally:
             await self.finish()
 
-    def record_failure(self) -> None:
+    def record_failure(self, error: BaseException) -> None:
         """Record an unhandled exception. It may follow a complete response, as from a late commit."""
+        self.record_error(error)
         self._is_complete = False
 
     # --- After all of the application's code
@@ -249,15 +304,26 @@ class Attempt:
     def _completions(self) -> list[tuple[KeyStore, Callable[[Connection], None]]]:
         """End the attempt, and return the tries of the work that completes or deletes its row."""
         with self._lock:
-            keeps_key, stage, self._stage = self.keeps_key, self._stage, _Stage.FINISHED
+            # A timeout middleware cannot stop a thread, and a retry must not run beside it.
+            if self._is_running and self._claimed is not None and self._claimed[0].is_repeatable:
+                self._stage = _Stage.DETACHED
+                return []
+            keeps_key = self.keeps_key
+            stage = self._stage
+            self._stage = _Stage.FINISHED
         if self._claimed is None or stage is _Stage.FINISHED:
             return []
-        (route, claim), outcome = self._claimed, self._outcome()
+        route, claim = self._claimed
+        outcome = self._outcome()._replace(error=self._error)
         if claim.found is not None:
             route.store.count_replay(route.name)
+        if claim.needs_escalation:
+            return [(route.store, claim.escalate)]
         if not keeps_key:
             return [(route.store, claim.discard)] * 2 if claim.may_own else []
-        if outcome.is_unresolved:
+        if route.is_repeatable and (outcome.is_unresolved or outcome.status in _RETRY_STATUSES):
+            outcome = outcome._replace(state=State.STARTED, content=None)
+        elif outcome.is_unresolved:
             message = "The outcome of %s is unknown. Its key needs an operator: %s"
             _LOG.error(message, claim.operation.route, claim.digest.hex())
         erase = route.store.next_erasure()

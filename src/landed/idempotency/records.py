@@ -4,6 +4,9 @@ Only the call that inserted a key's row runs the function, and only its token co
 is no lease, so no timeout ever lets a function run again. ``once`` commits the row before the function
 starts. ``run`` inserts it in the function's transaction.
 
+The one exception is a repeatable claim, of ``once(on_unknown="retry")``. It takes over a row whose outcome
+is unknown, by replacing its token.
+
 Every function here runs in the transaction of its ``conn``, which the caller commits.
 """
 
@@ -43,7 +46,9 @@ from landed.db.connection import DATABASE_CLOCK, DURABLE, insert_into, is_among,
 from landed.db.deadlines import limit_idle_time
 from landed.db.markers import FINGERPRINT_BYTES
 from landed.idempotency.problems import STATUS_OF, Code, key_problem
+from landed.idempotency.route_errors import RouteError
 from landed.idempotency.tables import fences, keys
+from landed.worker.incidents import cause_digest
 
 STORED_BYTES_MAX: Final = 1024 * 1024
 """The largest response body or return value that is stored."""
@@ -107,22 +112,56 @@ def decode_response(status: int, outcome: bytes | None) -> StoredResponse:
 # give up instead. Correctness depends only on the primary key.
 _INSERT: Final = """
 INSERT INTO {keys} (key_digest, scope_digest, state, fingerprint, status, outcome, recorded_at,
-  token, unknown_at, route, path, caller, tenant)
+  token, unknown_at, is_repeatable, route, path, caller, tenant, error_type, error_location, cause)
 SELECT :key_digest, :scope_digest, :state, :fingerprint, :status, :outcome, {now},
-  :token, {now} + :unknown_in, :route, :path, :caller, :tenant
+  :token, {now} + :unknown_in, :is_repeatable, :route, :path, :caller, :tenant,
+  :error_type, :error_location, :cause
 WHERE {is_unlocked} ON CONFLICT (key_digest) DO NOTHING RETURNING {settings}"""
 # A caller may have been erased while its request was in progress.
-_COMPLETE: Final = """
+_SET_OUTCOME: Final = """
 UPDATE {keys} SET state = :state, status = :status, token = NULL, unknown_at = {now} + :unknown_in,
   route = :route, tenant = :tenant, outcome = CASE WHEN erased_at IS NULL THEN :outcome ELSE outcome END,
   path = CASE WHEN erased_at IS NULL THEN :path ELSE path END,
-  caller = CASE WHEN erased_at IS NULL THEN :caller ELSE caller END
-WHERE key_digest = :key_digest AND token = :own_token RETURNING {settings}"""
+  caller = CASE WHEN erased_at IS NULL THEN :caller ELSE caller END,
+  is_repeatable = :is_repeatable, error_type = :error_type, error_location = :error_location, cause = :cause
+"""
+_COMPLETE: Final = (
+    _SET_OUTCOME + "WHERE key_digest = :key_digest AND token = :own_token RETURNING {settings}"
+)
+# Erasure leaves a prefix of the fingerprint.
+_WHERE_SAME_REQUEST: Final = """
+WHERE key_digest = :key_digest AND fingerprint = substr(:fingerprint, 1, length(fingerprint))
+"""
+_COMPLETE_LATE: Final = (
+    _SET_OUTCOME + _WHERE_SAME_REQUEST + "AND state = 'started' RETURNING {settings}"
+)
+# A retry brings its own copy of whatever was erased, and that copy must be erasable too.
+_SET_REQUEST: Final = """
+UPDATE {keys} SET scope_digest = :scope_digest, fingerprint = :fingerprint, erased_at = NULL,
+  is_repeatable = :is_repeatable, route = :route, path = :path, caller = :caller, tenant = :tenant,
+"""
+# A failure keeps its row, so that the fingerprint is still compared, and a lookup never says "absent".
+_TAKE_OVER: Final = (
+    _SET_REQUEST
+    + "state = :state, status = NULL, outcome = NULL, recorded_at = {now}, token = :token, "
+    + "unknown_at = {now} + :unknown_in, error_type = NULL, error_location = NULL, cause = :cause"
+    + _WHERE_SAME_REQUEST
+    + "AND unknown_at <= {now} RETURNING {settings}"
+)
+_ESCALATE: Final = (
+    _SET_REQUEST
+    + "cause = coalesce(cause, :cause)"
+    + _WHERE_SAME_REQUEST
+    + "AND is_repeatable AND unknown_at <= {now} RETURNING {settings}"
+)
 _TYPES: Final = {
     **{column.name: column.type for column in keys.columns},
     **dict.fromkeys(("now", "lock", "own_token", "unknown_in"), BigInteger()),
 }
-_RESOLVED: Final[dict[str, Any]] = dict.fromkeys(("token", "route", "path", "caller", "tenant"))
+_NO_DETAILS: Final[dict[str, Any]] = dict.fromkeys(
+    ("route", "path", "caller", "tenant", "error_type", "error_location", "cause")
+)
+_RESOLVED: Final[dict[str, Any]] = {**_NO_DETAILS, "token": None, "is_repeatable": None}
 
 
 @cache
@@ -166,7 +205,7 @@ class Operation(NamedTuple):
 
 
 class Timing(NamedTuple):
-    """The options ``duplicate_wait`` and ``unknown_after`` of ``Landed``. Neither affects safety."""
+    """The options ``duplicate_wait`` and ``unknown_after`` of ``Landed``."""
 
     wait_s: float = 5.0
     unknown_after_s: float = 60.0
@@ -178,10 +217,11 @@ class Outcome(NamedTuple):
     state: State
     status: int | None
     content: bytes | None
+    error: RouteError | None = None
 
     @property
     def is_unresolved(self) -> bool:
-        """Whether an operator must decide. A 5xx is replayed, but may have taken effect."""
+        """Whether the outcome is unknown. A 5xx is replayed, but may have taken effect."""
         is_error = self.state is State.RESPONSE and (self.status or 0) >= 500
         return self.state is State.STARTED or is_error
 
@@ -192,10 +232,17 @@ NO_RESPONSE: Final = Outcome(State.STARTED, None, None)
 class Claim:
     """One call's view of its key's row."""
 
-    def __init__(self, operation: Operation, timing: Timing) -> None:
+    def __init__(
+        self, operation: Operation, timing: Timing, *, is_repeatable: bool = False
+    ) -> None:
         self.operation = operation
+        self.is_repeatable = is_repeatable
+        """This call may take over a key whose outcome is unknown."""
+        self.needs_escalation = False
+        """The key was left to a retry, but the route is no longer repeatable. See ``escalate``."""
+        self._is_repeat = False
         self.is_owned = False
-        """This call has inserted the row, so it may run the function."""
+        """This call has inserted the row or taken it over, so it may run the function."""
         self.may_own = False
         """It may have, because the insert's result was lost."""
         self.found: tuple[State, StoredResponse] | None = None
@@ -220,6 +267,10 @@ class Claim:
             "token": self._token,
             "own_token": self._token,
             "unknown_in": round(timing.unknown_after_s * _US),
+            "is_repeatable": is_repeatable or None,
+            "error_type": None,
+            "error_location": None,
+            "cause": cause_digest("request", operation.route),
             **{name: getattr(operation, name) for name in ("route", "path", "caller", "tenant")},
         }
 
@@ -231,27 +282,44 @@ class Claim:
         Raises:
             KeyProblem: The function must not run, and there is no outcome to report.
         """
+        self.is_running_elsewhere = False
         self.may_own = True
         self.may_own = self.is_owned = self._execute(conn, _INSERT)
         # After the insert, so that a key which is absent after its deadline stays absent (rule K8).
         expires_us = self.operation.expires_us
         if expires_us is not None and conn.execute(select(_now(conn))).scalar_one() > expires_us:
             raise key_problem(Code.EXPIRED)
-        return 0 if self.is_owned else self.look(conn, replayable)
+        if self.is_owned:
+            return 0
+        row = self._find(conn)
+        if self.is_repeatable and row is not None and row.is_unknown:
+            self._is_repeat = True
+            self.may_own = True
+            self.may_own = self.is_owned = self._execute(conn, _TAKE_OVER)
+            if self.is_owned:
+                return 0
+            row = self._find(conn)
+        return self._read(row, replayable)
 
     def look(self, conn: Connection, replayable: Collection[State]) -> float:
         """Read the row of another call like ``take``, without inserting one."""
+        return self._read(self._find(conn), replayable)
+
+    def _read(self, row: Row[Any] | None, replayable: Collection[State]) -> float:
         self.is_running_elsewhere = False
-        if (row := self._find(conn)) is not None:
+        if row is not None:
             if row.state == State.TOMBSTONED:
                 raise key_problem(Code.TOMBSTONED)
             # Erasure leaves a prefix.
             if not self._values["fingerprint"].startswith(row.fingerprint):
                 raise key_problem(Code.KEY_REUSED)
+            if self.is_repeatable and row.is_unknown:
+                raise key_problem(Code.KEY_IN_USE)  # it has just failed, and the next retry runs
             if row.state in replayable:
                 self.found = State(row.state), decode_response(row.status, if_readable(row.outcome))
                 return 0
             if row.state != State.STARTED or row.is_unknown:
+                self.needs_escalation = bool(row.is_repeatable)
                 raise key_problem(Code.OUTCOME_UNKNOWN, request_id=self.digest.hex())
             self.is_running_elsewhere = True
         if time.monotonic() >= self._until_s:
@@ -261,14 +329,24 @@ class Claim:
 
     def complete(self, conn: Connection, outcome: Outcome) -> bool:
         """Store the outcome. Return ``False`` if the row is not this call's."""
-        return self._execute(conn, _COMPLETE, **self._values_of(outcome))
+        is_success = outcome.state is State.RESPONSE and (outcome.status or 0) < 400
+        # The first success stands, even if a retry has taken the key since.
+        template = _COMPLETE_LATE if self.is_repeatable and is_success else _COMPLETE
+        return self._execute(conn, template, **self._values_of(outcome))
+
+    def escalate(self, conn: Connection) -> None:
+        """Leave a repeatable key to an operator. Without an incident, its client would wait forever."""
+        self._execute(conn, _ESCALATE)
 
     def insert(self, conn: Connection, outcome: Outcome) -> bool:
         """Insert the row with its outcome. Return ``False`` if another call has the key."""
         return self._execute(conn, _INSERT, **self._values_of(outcome))
 
     def discard(self, conn: Connection) -> None:
-        """Delete the row if it is this call's, so that a retry runs the function."""
+        """Free the key if it is this call's, so that a retry runs the function."""
+        if self._is_repeat:  # an earlier run may have taken effect
+            self.complete(conn, NO_RESPONSE)
+            return
         is_own = keys.c.key_digest == self.digest, keys.c.token == self._token
         conn.execute(delete(keys).where(*is_own))
 
@@ -290,12 +368,22 @@ class Claim:
             self.await_standby(conn)
         return row
 
-    @staticmethod
-    def _values_of(outcome: Outcome) -> dict[str, Any]:
-        state, status, content = outcome
-        resolved = {**_RESOLVED, "unknown_in": None}
-        rest = {"token": None, "unknown_in": 0} if outcome.is_unresolved else resolved
-        return {"state": state.value, "status": status, "outcome": content, **rest}
+    def _values_of(self, outcome: Outcome) -> dict[str, Any]:
+        values: dict[str, Any] = {
+            "state": outcome.state.value,
+            "status": outcome.status,
+            "outcome": outcome.content,
+        }
+        if not outcome.is_unresolved:
+            return {**values, **_RESOLVED, "unknown_in": None}
+        values.update(token=None, unknown_in=0)
+        route = self.operation.route
+        if (error := outcome.error) is not None:
+            values.update(error_type=error.type, error_location=error.location)
+            values["cause"] = cause_digest("request", route, error.type, error.source)
+        elif outcome.status is not None:
+            values["cause"] = cause_digest("request", route, str(outcome.status))
+        return values
 
     def _execute(self, conn: Connection, template: str, **changes: Any) -> bool:
         statement = _build(template, limit_idle_time(conn) if is_postgres(conn.dialect) else None)
@@ -312,6 +400,7 @@ def _build_find(*, is_on_postgres: bool) -> Any:
         keys.c.fingerprint,
         keys.c.status,
         keys.c.outcome,
+        keys.c.is_repeatable,
         (keys.c.unknown_at <= now).label("is_unknown"),
         (standbys != "" if is_on_postgres else false()).label("has_standby"),
     ).where(keys.c.key_digest == bindparam("digest"))
@@ -330,7 +419,10 @@ class KeyState(StrEnum):
     TOMBSTONED = "tombstoned"
     IN_PROGRESS = "in_progress"
     UNKNOWN = "unknown"
-    """A route under ``once`` was started, and failed or has not responded. An operator decides."""
+    """A route under ``once`` was started, and failed or has not responded.
+
+    An operator decides. With ``on_unknown="retry"``, a retry runs the route again.
+    """
     ABSENT = "absent"
     """No request with this key has completed or is running. A delayed request may still arrive."""
 
@@ -405,8 +497,9 @@ def advance_fence(conn: Connection, resource: Sequence[str], version: int) -> No
 
 
 def is_unresolved(conn: Connection) -> ColumnElement[bool]:
-    """Return an SQL condition for the keys that ended in a crash or a 5xx, or have run for too long."""
-    return keys.c.unknown_at.is_not(None) & (keys.c.unknown_at <= _now(conn))
+    """Return an SQL condition for the keys whose unknown outcome an operator must decide."""
+    is_indexed = keys.c.unknown_at.is_not(None) & keys.c.is_repeatable.is_(None)
+    return is_indexed & (keys.c.unknown_at <= _now(conn))
 
 
 def release(conn: Connection, digest: bytes) -> bool:
@@ -435,14 +528,16 @@ def resolve(conn: Connection, digest: bytes, response: StoredResponse) -> bool:
 def erase_expired(conn: Connection, ttl_us: int, *, rows_max: int) -> int:
     """Erase at most ``rows_max`` outcomes that are older than ``ttl_us``, and return the count."""
     is_old = keys.c.recorded_at < _now(conn) - min(ttl_us, _VERSION_MAX // 2)
+    is_abandoned = keys.c.is_repeatable & (keys.c.unknown_at <= _now(conn))
     due = (
         select(keys.c.key_digest)
-        .where(is_old, keys.c.erased_at.is_(None), keys.c.unknown_at.is_(None))
+        .where(is_old, keys.c.erased_at.is_(None), keys.c.unknown_at.is_(None) | is_abandoned)
         .order_by(keys.c.recorded_at)
         .limit(rows_max)
         .with_for_update(skip_locked=True)
     )
-    return conn.execute(_erasing(conn).where(is_among(conn, keys.c.key_digest, due))).rowcount
+    erasing = _erasing(conn).values(**_NO_DETAILS)
+    return conn.execute(erasing.where(is_among(conn, keys.c.key_digest, due))).rowcount
 
 
 def find_responses(conn: Connection, scopes: Collection[str]) -> Sequence[bytes]:

@@ -178,6 +178,9 @@ class Call:
             KeyProblem: A duplicate has taken the key since the rollback, so it may still succeed.
         """
         claim = self.claim
+        if claim.needs_escalation:
+            with reporting_outages():
+                commit(claim.escalate)
         if not isinstance(error, Rejected) or error.retryable:
             return
         with reporting_outages():

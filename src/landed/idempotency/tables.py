@@ -7,6 +7,7 @@ from weakref import WeakSet
 
 from sqlalchemy import (
     BigInteger,
+    Boolean,
     CheckConstraint,
     Column,
     Connection,
@@ -47,17 +48,25 @@ keys: Final = Table(
     Column("erased_at", BigInteger),
     # The other columns are NULL once the outcome is known.
     Column("token", BigInteger),  # identifies the call that may complete the row
-    Column("unknown_at", BigInteger),  # from then on, the key needs an operator
+    Column("unknown_at", BigInteger),  # from then on, the outcome is unknown
+    Column("is_repeatable", Boolean),  # true if a retry may then run; NULL if an operator decides
     Column("route", Text),
     Column("path", PAYLOAD_TEXT),
     Column("caller", PAYLOAD_TEXT),
     Column("tenant", Text),
+    Column("error_type", Text),
+    Column("error_location", Text),
+    Column("cause", Text),  # requests with the same cause form one incident
     # In key order, so that new rows reuse the space of erased responses.
     sqlite_with_rowid=False,
 )
 """One row for each key. Erasing its outcome reduces a row to a marker, which is permanent."""
 Index("landed_idempotency_keys_to_erase", keys.c.recorded_at, **only("erased_at IS NULL"))
-Index("landed_idempotency_keys_unresolved", keys.c.unknown_at, **only("unknown_at IS NOT NULL"))
+Index(
+    "landed_idempotency_keys_unresolved",
+    keys.c.unknown_at,
+    **only("unknown_at IS NOT NULL AND is_repeatable IS NULL"),
+)
 
 fences: Final = Table(
     "landed_fences",

@@ -682,7 +682,9 @@ class Subjects:
         }
         shown = [(name, str(value)) for name, value in details.items() if value is not None]
         words["origin"] = f" ({row.caller} at {began})" if row.caller else f" ({began})"
-        return SubjectInfo(kind, about, words, None, shown, row.tenant)
+        response = "No response was recorded" if row.status is None else f"HTTP {row.status}"
+        error = _error(row.error_type or response, row.error_location)
+        return SubjectInfo(kind, about, words, error, shown, row.tenant)
 
     def _queue(self, kind: str, incident: IncidentRow) -> SubjectInfo:
         name = incident["subject_id"]

@@ -1,4 +1,4 @@
-"""Incidents for the idempotency keys whose request has an unknown outcome, one for each route.
+"""Incidents for the idempotency keys whose request has an unknown outcome, grouped by route and error.
 
 A request never writes an incident, since it may have crashed. A sweep compares the unresolved keys with
 the open incidents instead. An incident's row holds only the key's digest and the route. The caller and the
@@ -24,7 +24,6 @@ from landed.idempotency.tables import TABLES, keys
 from landed.worker.incidents import (
     IS_OPEN,
     NewIncident,
-    cause_digest,
     close_subjects,
     open_incident,
 )
@@ -32,7 +31,8 @@ from landed.worker.incidents import (
 KIND: Final = "unknown_request"
 REQUEST: Final = "request"
 """The kind of the subject, whose id is the ``request_id`` in the client's error."""
-_NAME: Final = re.compile(rf"(?:{REQUEST}/(?=.{{12}}$)|(?=.{{64}}$))([0-9a-f]+)")
+_NAME: Final = re.compile(rf"(?:{REQUEST}/(?=.{{12}}$)|(?:{REQUEST}/)?(?=.{{64}}$))([0-9a-f]+)")
+_COLUMNS: Final = [column for column in keys.columns if column is not keys.c.outcome]
 _BATCH: Final = 200
 _BATCHES_MAX: Final = 10
 """The rest is left to the next sweep, so that a page still loads after a flood of errors."""
@@ -54,12 +54,22 @@ def find_incidents(conn: Connection, text: str) -> Sequence[Row[Any]]:
     return conn.execute(select(incidents).where(_IS_REPORTED, is_named)).all()
 
 
+def find_keys(conn: Connection, text: str) -> Sequence[Row[Any]]:
+    """Return the rows of the keys that have this name or this full id, in any state."""
+    match = _NAME.fullmatch(text.strip())
+    if match is None or not migrations.version(conn, TABLES):
+        return ()
+    lowest = bytes.fromhex(match[1])
+    highest = bytes.fromhex(match[1].ljust(64, "f"))
+    query = select(*_COLUMNS).where(keys.c.key_digest.between(lowest, highest))
+    return conn.execute(query).all()
+
+
 def load(
     conn: Connection, ids: Collection[str], *, is_locking: bool = False
 ) -> dict[str, Row[Any]]:
     """Return the rows of those keys that are still unresolved, by id."""
-    columns = keys.c["key_digest", "route", "path", "caller", "tenant", "recorded_at", "status"]
-    query = select(*columns).where(is_unresolved(conn)).order_by(keys.c.key_digest)
+    query = select(*_COLUMNS).where(is_unresolved(conn)).order_by(keys.c.key_digest)
     query = query.with_for_update() if is_locking else query
     digests = sorted(map(bytes.fromhex, ids))
     pages = (digests[start : start + _BATCH] for start in range(0, len(digests), _BATCH))
@@ -106,8 +116,9 @@ def _find_changes(db: AppConnection) -> tuple[Sequence[str], Sequence[str]]:
     conn = db.conn
     if not migrations.version(conn, TABLES):
         return (), ()
-    unresolved = select(_id_of_key(conn)).where(is_unresolved(conn))
-    reported = select(incidents.c.subject_id).where(_IS_REPORTED)
+    # With the cause, so that a slow request moves to the group of the error in which it ends.
+    unresolved = select(_id_of_key(conn), keys.c.cause).where(is_unresolved(conn))
+    reported = select(incidents.c.subject_id, incidents.c.cause).where(_IS_REPORTED)
     return (
         conn.scalars(except_(unresolved, reported).limit(_BATCH)).all(),
         conn.scalars(except_(reported, unresolved).limit(_BATCH)).all(),
@@ -132,7 +143,7 @@ def _apply_changes(db: AppConnection) -> int:
             subject_id=id,
             severity="critical",
             description=row.route,
-            cause=cause_digest(KIND, row.route),
+            cause=row.cause,
             is_known=not has_worker,
         )
         open_incident(db, incident)

@@ -180,7 +180,7 @@ def describe_failure(error: BaseException, function: str) -> Failure:
     """Return the message, code location and incident grouping key of a handler's exception."""
     kind = type(error).__name__
     text = prepare_error(error)
-    frames = [one for one in traceback.walk_tb(error.__traceback__) if _is_application(one[0])]
+    frames = [one for one in traceback.walk_tb(error.__traceback__) if is_application(one[0])]
     if not frames:
         return Failure(text, None, incidents.cause_digest(function, kind))
     frame, number = frames[-1]
@@ -198,7 +198,7 @@ def format_traceback(error: BaseException) -> str:
     beginning.
     """
     first = error.__traceback__
-    while first is not None and not _is_application(first.tb_frame):
+    while first is not None and not is_application(first.tb_frame):
         first = first.tb_next
     parts = traceback.format_exception(type(error), error, first or error.__traceback__)
     parts = [prepare_error(_SOURCE.sub(r"\1\2", one)) for one in parts]
@@ -206,7 +206,8 @@ def format_traceback(error: BaseException) -> str:
     return text if len(text) <= _TRACEBACK_CHARS else f"…{text[-_TRACEBACK_CHARS:]}"
 
 
-def _is_application(frame: FrameType) -> bool:
+def is_application(frame: FrameType) -> bool:
+    """Return whether a frame is outside Landed, the standard library and the installed packages."""
     return not frame.f_code.co_filename.startswith((*_LIBRARY_FOLDERS, "<frozen"))
 
 

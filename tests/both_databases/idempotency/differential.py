@@ -18,6 +18,7 @@ from itertools import count
 from typing import NamedTuple
 
 from landed.db.commit_guard import CommitGuard
+from landed.idempotency import once
 from landed.idempotency.once import Attempt
 from landed.idempotency.run import Call
 from tests.both_databases.idempotency import programs
@@ -85,7 +86,32 @@ def runs_again(program: Program, response: Response) -> bool:
     return program.mode == "run" and response.status >= 400 and not is_rejected
 
 
+def asks_for_retry(response: Response) -> bool:
+    return response.status >= 500 or response.status in (409, 429)
+
+
+def check_repeatable(program: Program) -> None:
+    """Compare with a client that retries a route without Landed, and stops at a final response."""
+    case = uuid.uuid4().hex
+    plain_case = uuid.uuid4().hex
+    expected, expected_world = send(program, "plain", plain_case)
+    has_raised = programs.escaped.pop(plain_case, False)
+    first, world = send(program, "retry", case)
+    assert (first.shape, world) == (expected.shape, expected_world), f"{first} with {world}"
+    retry, world = send(program, "retry", case)
+    if asks_for_retry(expected) or has_raised:
+        counts["retry: ran again"] += 1
+        expected, expected_world = send(program, "plain", plain_case)
+        assert retry.shape == expected.shape, f"{retry} instead of {expected}"
+    else:
+        counts["retry: replayed"] += 1
+        assert retry == first
+    assert world == expected_world, f"{world} instead of {expected_world}"
+
+
 def check_retry(program: Program) -> None:
+    if program.mode == "once":
+        check_repeatable(program)
     case = uuid.uuid4().hex
     expected, expected_world = without_landed(program)
     first, before = send(program, program.mode, case)
@@ -116,6 +142,8 @@ def check_retry(program: Program) -> None:
 def check_errors(program: Program) -> None:
     check_retry(program)
     check_retry(replace(program, ending="return 201"))
+    if program.mode == "once":
+        check_repeatable(replace(program, ending="return 409"))
     for length in range(1, len(program.steps) + 1):
         check_retry(replace(program, steps=program.steps[:length], ending="crash"))
 
@@ -135,6 +163,32 @@ def check_kills(program: Program) -> None:
     check_kill_points(program)
     if program.mode == "run":  # most generated functions fail, and so never reach their commit
         check_kill_points(replace(program, steps=("insert", "task"), ending="return 201"))
+    else:
+        check_repeatable_kills(
+            replace(program, mode="retry", steps=("provider",), ending="return 201")
+        )
+
+
+def check_repeatable_kills(program: Program) -> None:
+    """Kill a request and then its retry. The next retry must succeed, and the last must be a replay."""
+    for point in count(1):
+        case = uuid.uuid4().hex
+        if not unconnected.apply(send_until_killed, (program, case, point)):
+            return
+        unconnected.apply(send_until_killed, (program, case, point))
+        retry, world = send_after_kill(program, case)
+        counts["retry: recovered after a kill"] += 1
+        assert retry.status == 201, f"{retry} after point {point}"
+        assert send(program, "retry", case) == (retry, world), f"changed after point {point}"
+
+
+def send_after_kill(program: Program, case: str) -> tuple[Response, World]:
+    retry, world = send(program, program.mode, case)
+    until_s = time.monotonic() + 10
+    while "idempotency_key_in_use" in retry.body:  # PostgreSQL has yet to notice the kill
+        assert time.monotonic() < until_s, "the key stays in use"
+        retry, world = send(program, program.mode, case)
+    return retry, world
 
 
 def check_kill_points(program: Program) -> None:
@@ -145,11 +199,7 @@ def check_kill_points(program: Program) -> None:
         case = uuid.uuid4().hex
         if not unconnected.apply(send_until_killed, (program, case, point)):
             return
-        retry, world = send(program, program.mode, case)
-        until_s = time.monotonic() + 10
-        while "idempotency_key_in_use" in retry.body:  # PostgreSQL has yet to notice the kill
-            assert time.monotonic() < until_s, f"the key stays in use after point {point}"
-            retry, world = send(program, program.mode, case)
+        retry, world = send_after_kill(program, case)
         counts[
             f"{program.mode}: {'unknown' if retry.is_unknown else 'recovered'} after a kill"
         ] += 1
@@ -176,6 +226,7 @@ def _commit_first(call: Call, conn, value, store=Call.store_value):
 
 
 BUGS = {
+    "a repeatable route replays a 409": (once, "_RETRY_STATUSES", ()),
     "a commit is allowed": (CommitGuard, "_reject", lambda *_: None),
     "a rejection is not stored": (Call, "end_in_error", lambda *_: None),
     "an exception releases the key": (Attempt, "_completions", _release_after_error),

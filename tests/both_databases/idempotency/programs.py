@@ -1,6 +1,7 @@
 """Generated routes, and applications in every framework that serve them with and without Landed.
 
-A program is a list of steps and an ending. The mode ``plain`` is the oracle for ``once``. The oracle for
+A program is a list of steps and an ending. The mode ``plain`` is the oracle for ``once``, and for
+``retry``, which is ``once(on_unknown="retry")``. The oracle for
 ``run`` is ``by_hand``, which commits on a return and rolls back on an exception. Importing this module
 configures Django, so it needs a process of its own. It reads ``DATABASE_URL`` and ``PROVIDER_FILE``.
 """
@@ -331,6 +332,7 @@ def _create_fastapi(owner: str, *, is_async: bool) -> fastapi.FastAPI:
 
     app.post("/plain")(async_route if is_async else route)
     app.post("/once")(landed.once(async_route if is_async else route))
+    app.post("/retry")(landed.once(on_unknown="retry")(async_route if is_async else route))
     app.post("/run")(async_run if is_async else run)
     if owner == "middleware":
         app.middleware("http")(commit)
@@ -371,6 +373,7 @@ def _create_flask(owner: str) -> flask.Flask:
             db.remove()
 
     views = {"plain": view, "once": landed.once(view), "by_hand": oracle, "run": run}
+    views["retry"] = landed.once(on_unknown="retry")(view)
     for mode, function in views.items():
         app.add_url_rule(f"/{mode}", mode, function, methods=["POST"])
     return app
@@ -388,7 +391,8 @@ def _add_django_views(patterns: list, api, landed: Landed, mode: str) -> None:
     from django.views import View
     from rest_framework import exceptions, response, views
 
-    decorate = landed.once if mode == "once" else lambda view: view
+    decorators = {"once": landed.once, "retry": landed.once(on_unknown="retry")}
+    decorate = decorators.get(mode, lambda view: view)
 
     def django_operation(body, error) -> dict[str, str]:
         return perform(None, body, error)
@@ -467,7 +471,7 @@ def _create_django():
     BaseDatabaseWrapper.commit = commit
     api = ninja.NinjaAPI()
     landed = Landed("shop", **OPTIONS)
-    for mode in ("plain", "once", "by_hand", "run"):
+    for mode in ("plain", "once", "retry", "by_hand", "run"):
         _add_django_views(patterns, api, landed, mode)
     patterns.append(path("django_ninja/", api.urls))
     return get_wsgi_application()
@@ -480,6 +484,8 @@ APPS = {
 }
 DJANGO = _create_django()
 _get_loop = cache(asyncio.new_event_loop)
+escaped: dict[str, bool] = {}
+"""The cases in which an exception left FastAPI, perhaps after a successful response."""
 
 
 def send(program: Program, mode: str, case: str) -> httpx.Response:
@@ -488,7 +494,15 @@ def send(program: Program, mode: str, case: str) -> httpx.Response:
     request = {"json": body, "headers": {"Idempotency-Key": case}}
     app, url = APPS.get((program.framework, program.owner)), f"http://shop/{mode}"
     if "fastapi" in program.framework:
-        http = httpx.AsyncClient(transport=httpx.ASGITransport(app, raise_app_exceptions=False))
+
+        async def observed(*connection):
+            escaped[case] = True
+            await app(*connection)
+            del escaped[case]
+
+        http = httpx.AsyncClient(
+            transport=httpx.ASGITransport(observed, raise_app_exceptions=False)
+        )
         return _get_loop().run_until_complete(http.post(url, **request))
     if app is None:
         from django.db import connection

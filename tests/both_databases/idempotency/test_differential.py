@@ -42,20 +42,21 @@ def test_a_first_request_is_unchanged_and_a_retry_is_safe_after_an_error_at_any_
 ):
     ran = compare("errors", seeds)
     assert ran.returncode == 0, ran.stderr
-    assert len(ast.literal_eval(ran.stdout)) == 5, "every kind of outcome has occurred"
+    assert len(ast.literal_eval(ran.stdout)) == 7, "every kind of outcome has occurred"
 
 
 @pytest.mark.parametrize("seeds", [8, long(192)])
 def test_once_never_starts_twice_and_run_always_recovers_after_a_kill_at_any_point(compare, seeds):
     ran = compare("kills", seeds)
     assert ran.returncode == 0, ran.stderr
-    assert len(ast.literal_eval(ran.stdout)) == 3, "every kind of outcome has occurred"
+    assert len(ast.literal_eval(ran.stdout)) == 4, "every kind of outcome has occurred"
 
 
 @pytest.mark.parametrize("compare", ["postgres"], indirect=True)
 @pytest.mark.parametrize(
     ("check", "bug"),
     [
+        ("errors", "a repeatable route replays a 409"),
         ("errors", "a commit is allowed"),
         ("errors", "a rejection is not stored"),
         ("errors", "an exception releases the key"),

@@ -6,6 +6,7 @@ import json
 import sys
 from collections import Counter
 from dataclasses import replace
+from datetime import timedelta
 from types import SimpleNamespace
 from typing import Annotated
 
@@ -33,7 +34,7 @@ def current_user(x_user: Annotated[str, Header()]) -> str:
 class Shop:
     """Its routes raise while ``failure`` is ``None``, and otherwise respond with that status."""
 
-    def __init__(self, db, engine, **options):
+    def __init__(self, db, engine, on_unknown="incident", **options):
         self.db, self.engine = db, engine
         self.landed = landed = Landed("tests", engine, caller=current_user, **options)
         self.starts, self.failure = Counter(), None
@@ -43,7 +44,7 @@ class Shop:
 
         @app.post("/orders/{name}")
         @app.post("/refunds/{name}")
-        @landed.once
+        @landed.once(on_unknown=on_unknown)
         async def place(name: str):
             self.starts[name] += 1
             self.started.set()
@@ -190,6 +191,75 @@ async def test_admin_encrypt_covers_the_caller_and_the_path(open_shop, capsys, m
         assert shop.find(CALLER) == shop.find(SECRET) == set()
         (incident,) = await shop.incidents()
         assert dict(incident["details"])["Path"] == f"/orders/{SECRET}"
+
+
+@sync_only
+async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
+    def save(*, fails):
+        if fails:
+            raise TimeoutError(SECRET)
+
+    async with open_shop() as shop:
+
+        @shop.app.post("/pay/{name}")
+        @shop.landed.once
+        def pay(name: str):
+            save(fails=name.startswith("unpaid"))
+            save(fails=True)
+
+        for name in ("unpaid1", "paid", "unpaid2"):
+            await shop.post(name, "pay")
+        errors = {group["count"]: group["error"] for group in await shop.incidents()}
+        assert errors[1]["text"] == errors[2]["text"] == "TimeoutError"
+        assert errors[1]["where"] != errors[2]["where"]
+        assert shop.find(SECRET) == set()
+        name = "request/" + (await shop.post("paid", "pay")).json()["request_id"][:12]
+        code, output = await shop.cli(capsys, "explain", name)
+        assert code == 0
+        for expected in (f"{name} is unknown", errors[1]["where"], CALLER, "/pay/paid"):
+            assert expected in output
+        why = "--reason", "paid", "--no-approver"
+        await shop.cli(capsys, "incidents", "resolve", name, "respond", "--status", "201", *why)
+        assert f"{name} is completed" in (await shop.cli(capsys, "explain", name))[1]
+
+
+@sync_only
+async def test_a_slow_request_moves_to_the_group_of_its_error(open_shop):
+    async with open_shop(unknown_after=0) as shop:
+        await shop.post("fast")
+        shop.started.clear()
+        shop.may_end.clear()
+        slow = asyncio.create_task(shop.post("slow"))
+        await shop.started.wait()
+        assert [group["count"] for group in await shop.incidents()] == [1, 1]
+        shop.may_end.set()
+        await slow
+        assert [group["count"] for group in await shop.incidents()] == [2]
+
+
+async def test_an_abandoned_repeatable_key_opens_no_incident_and_expires(open_shop):
+    async with open_shop(on_unknown="retry") as shop:
+        await shop.post("a")
+        assert await shop.incidents() == []
+        assert await shop.landed.purge_responses(older_than=timedelta(0)) == 1
+        assert shop.find(CALLER) == shop.find("/orders") == set()
+        shop.failure = 201
+        assert [(await shop.post("a")).text for _ in "ab"] == ["a", "a"]
+        assert shop.starts == {"a": 2}
+
+
+@sync_only
+async def test_the_current_release_decides_whether_a_failed_request_runs_again(open_shop):
+    async with open_shop(on_unknown="retry") as repeating, open_shop() as strict:
+        await repeating.post("a")
+        assert (await strict.post("a")).json()["code"] == "outcome_unknown"
+        strict.failure = 503
+        await strict.post("b")
+        errors = {group["error"]["text"] for group in await strict.incidents()}
+        assert errors == {"RuntimeError", "HTTP 503"}
+        repeating.failure = 201
+        assert [(await repeating.post(name)).status_code for name in "ab"] == [201, 201]
+        assert await strict.incidents() == []
 
 
 # --- ``landed erase --caller``

@@ -19,6 +19,7 @@ from sqlalchemy.util import await_only
 from landed import ConfigurationError, Rejected
 from landed.db.engines import in_greenlet
 from landed.idempotency.records import KeyState
+from landed.ops.request_timeline import explain_requests
 from tests.both_databases.idempotency import sites
 from tests.both_databases.idempotency.sites import Reply
 
@@ -345,6 +346,64 @@ def test_taking_the_requests_key_under_once_raises(site):
         return Reply()
 
     assert site.once(handle)().status_code == 201
+
+
+# --- `once(on_unknown="retry")`
+
+
+def repeatable(site, *steps):
+    """Add a route that performs the next step in each run. A step is a status, or returns one."""
+    remaining = iter(steps)
+
+    def handle(incoming):
+        step = next(remaining)
+        return Reply(status=step(incoming) if callable(step) else step)
+
+    return site.once(handle, on_unknown="retry")
+
+
+@pytest.mark.parametrize("final", [201, 402])
+def test_a_repeatable_route_runs_until_its_response_is_final_and_keeps_its_request(site, final):
+    send = repeatable(
+        site, lambda _: 1 / 0, 503, 409, 429, lambda incoming: incoming.release() or 400, final
+    )
+    for status in (500, 503, 409, 429, 400):
+        assert send().status_code == status
+        assert code_of(send(content="other")) == (422, "idempotency_key_reused")
+        assert code_of(send(headers=[("Landed-Expires", "1")])) == (408, "expired")
+        assert site.landed.tombstone("k", caller=f"ann-{site.name}").state is KeyState.UNKNOWN
+    assert [send().status_code for _ in "ab"] == [final, final]
+
+
+def test_concurrent_retries_of_a_failed_request_run_once(new_site):
+    send = repeatable(new_site(duplicate_wait=60), 503, 201)
+    send()
+    with ThreadPoolExecutor(6) as pool:
+        assert list(pool.map(lambda _: send().status_code, range(6))) == [201] * 6
+
+
+@pytest.mark.parametrize(
+    ("slow", "retry", "stored"), [(201, 503, 201), (503, 200, 200), (201, 200, 200)]
+)
+def test_the_first_success_stands_if_a_retry_overlaps_a_slow_request(new_site, slow, retry, stored):
+    gate = Gate()
+    send = repeatable(new_site(unknown_after=0), lambda _: gate() or slow, retry)
+    with gate.holding(send):
+        assert send().status_code == retry
+    assert (gate.first.result().status_code, send().status_code) == (slow, stored)
+
+
+def test_the_type_and_the_location_of_an_exception_are_stored(site):
+    def charge():
+        raise ConnectionError
+
+    route = Counted(site, before=charge)
+    route.send()
+    request_id = route.send().json()["request_id"]
+    (request,) = site.landed.runtime.database.read_sync(lambda db: explain_requests(db, request_id))
+    error = request["lines"][1]["detail"]
+    assert error.startswith("ConnectionError in ")
+    assert error.endswith(f"charge, in test_requests.py line {charge.__code__.co_firstlineno + 1}")
 
 
 # --- `run`

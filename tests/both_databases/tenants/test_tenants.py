@@ -426,7 +426,17 @@ async def test_flask_routes_jobs_and_effects_run_under_the_tenant_stored_in_flas
         db.session.commit()
         return {"tenant": flask.g.tenant}
 
+    statuses = {tenant: iter([503, 200 + number]) for number, tenant in enumerate(PAIR)}
+
+    @app.post("/payments")
+    @landed.once(on_unknown="retry")
+    def pay() -> Any:
+        return "", next(statuses[flask.g.tenant])
+
     init_app(landed, app)
+    for tenant, status in zip(PAIR * 3, [503, 503, 200, 201, 200, 201], strict=True):
+        headers = {"tenant": tenant, "Idempotency-Key": "payment"}
+        assert app.test_client().post("/payments", headers=headers).status_code == status
     for tenant in PAIR * 2:
         headers = {"tenant": tenant, "Idempotency-Key": "k"}
         assert app.test_client().post("/orders", headers=headers).json == {"tenant": tenant}

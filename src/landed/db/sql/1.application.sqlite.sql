@@ -510,17 +510,21 @@ CREATE TABLE main.landed_idempotency_keys (
     erased_at BIGINT,
     token BIGINT,
     unknown_at BIGINT,
+    is_repeatable BOOLEAN,
     route TEXT,
     path TEXT,
     caller TEXT,
     tenant TEXT,
+    error_type TEXT,
+    error_location TEXT,
+    cause TEXT,
     PRIMARY KEY (key_digest)
 )
  WITHOUT ROWID;
 
 CREATE INDEX main.landed_idempotency_keys_to_erase ON landed_idempotency_keys (recorded_at) WHERE erased_at IS NULL;
 
-CREATE INDEX main.landed_idempotency_keys_unresolved ON landed_idempotency_keys (unknown_at) WHERE unknown_at IS NOT NULL;
+CREATE INDEX main.landed_idempotency_keys_unresolved ON landed_idempotency_keys (unknown_at) WHERE unknown_at IS NOT NULL AND is_repeatable IS NULL;
 
 CREATE TABLE main.landed_fences (
     resource_digest BLOB NOT NULL,

@@ -50,6 +50,7 @@ class Middleware:
 
     def process_exception(self, request: Any, error: Exception) -> Any:
         """Return the response for a ``Problem``, and ``None`` for any other exception."""
+        request.landed_attempt.record_error(error)  # it may be from the commit of ATOMIC_REQUESTS
         return problem_response(request, error) if isinstance(error, Problem) else None
 
     async def _survive_disconnect(self, request: Any, attempt: Attempt) -> Any:

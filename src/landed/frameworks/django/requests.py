@@ -35,7 +35,7 @@ def find_request(args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
 
 
 def begin(route: Route, request: Any) -> Any:
-    """Claim a request's key. Return ``None`` if the view may start, and otherwise the response."""
+    """Claim a request's key. Return its attempt, ``None`` if it needs no claim, or an error response."""
     raw = unwrap_request(request)
     attempt = getattr(raw, "landed_attempt", None) or Attempt()
     if attempt.needs_claim(route, raw.method, lambda: _has_key(raw, request)):
@@ -43,6 +43,7 @@ def begin(route: Route, request: Any) -> Any:
             _attempt_of(raw).claim_sync(route, _read_request(request, route.caller))
         except KeyProblem as problem:
             return problem_response(raw, problem)
+        return attempt
     return None
 
 

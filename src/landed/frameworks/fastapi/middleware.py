@@ -69,8 +69,8 @@ class AsgiAttempt(Attempt):
             return await app(scope, self._receive, self._send)
         try:
             await app(scope, self._receive_message, self._send_message)
-        except BaseException:
-            self.record_failure()
+        except BaseException as e:
+            self.record_failure(e)
             raise
         finally:
             with anyio.CancelScope(shield=True):

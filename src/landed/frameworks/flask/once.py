@@ -24,12 +24,19 @@ def install(app: flask.Flask) -> None:
     check = functools.cache(lambda: check_order(app.view_functions.values()))
     app.before_request(lambda: check())  # noqa: PLW0108  # Flask needs a plain function
     app.wsgi_app = functools.partial(_serve, app.wsgi_app)
+    flask.got_request_exception.connect(_record_error, app)
     if Problem not in app.error_handler_spec[None][None]:
         app.register_error_handler(Problem, problem_response)
 
 
-def begin(route: Route) -> None:
-    """Claim the current request's key, and return only if the view may start."""
+def _record_error(_app: flask.Flask, exception: BaseException, **_: Any) -> None:
+    """Record an exception from outside the view, such as from a commit in ``after_request``."""
+    if flask.has_request_context() and ATTEMPT in flask.request.environ:
+        current_attempt().record_error(exception)
+
+
+def begin(route: Route) -> Attempt | None:
+    """Claim the current request's key or abort. Return its attempt, or ``None`` if it needs no claim."""
     attempt = current_attempt()
     if attempt.needs_claim(route, flask.request.method, has_key):
         try:
@@ -37,6 +44,8 @@ def begin(route: Route) -> None:
         except KeyProblem as problem:
             # Not returned, because a decorator such as `marshal_with` would turn it into a 200.
             flask.abort(problem_response(problem))
+        return attempt
+    return None
 
 
 def problem_response(problem: Problem) -> Any:
@@ -100,6 +109,10 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
         else:
             attempt.record_body(content := b"".join(body), is_last=True)
             body = ClosingIterator([content], close)
+    except BaseException as e:
+        attempt.record_error(e)
+        raise
+    else:
         return body
     finally:
         if not is_streaming:
