@@ -213,7 +213,7 @@ class Effect(Task[Result], Generic[P]):
         self,
         *,
         after: timedelta | None = None,
-        deadline: datetime | None = None,
+        deadline: datetime | timedelta | None = None,
         replaces: object = None,
         wait: float | None = None,
     ) -> Self:
@@ -223,7 +223,8 @@ class Effect(Task[Result], Generic[P]):
 
         Args:
             after: For ``later``, the time to wait before the first attempt.
-            deadline: For ``later``, a time with a time zone. No attempt begins after it, and an
+            deadline: For ``later``, a ``timedelta`` from that call, or a time with a time zone.
+                No attempt begins after it, and an
                 effect that is known not to have been executed is cancelled.
             replaces: For ``later``, the key of an earlier call to cancel in favor of this one.
             wait: For ``now``, the seconds to wait for the result. Defaults to 10.
@@ -233,8 +234,11 @@ class Effect(Task[Result], Generic[P]):
         """
         self._check_delay(check_delay(after))
         given: object = deadline
-        if given is not None and not (isinstance(given, datetime) and given.tzinfo is not None):
-            raise TypeError(f"deadline={deadline!r} must be a datetime with a time zone.")
+        is_aware = isinstance(given, datetime) and given.tzinfo is not None
+        if not (is_aware or isinstance(given, timedelta | None)):
+            raise TypeError(
+                f"deadline={deadline!r} must be a datetime with a time zone, or a timedelta."
+            )
         replaced = None if replaces is None else self._stored_key(replaces)
         return self._with_options(CallOptions(after, deadline, replaced, wait))
 
@@ -296,7 +300,7 @@ class Effect(Task[Result], Generic[P]):
             order=order
             and replace(order, is_numbered_at_commit=self._runtime.numbers_at_commit(tx)),
             after_us=None if after is None else after // _MICROSECOND,
-            not_after_us=None if deadline is None else int(deadline.timestamp() * 1_000_000),
+            not_after_us=None if deadline is None else _deadline_us(tx, deadline),
             tenant=tenant,
             has_stable_key=self._has_stable_key,
             returns_result=returns_result,
@@ -877,3 +881,10 @@ def _read(result: bytes | None) -> Any:
         return None if not result else json.loads(result)
     except ValueError:  # not JSON, or truncated
         return result.decode(errors="replace") if result else None
+
+
+def _deadline_us(tx: Tx, deadline: datetime | timedelta) -> int:
+    """Return a deadline in microseconds since 1970. A relative one uses the clock that later enforces it."""
+    if isinstance(deadline, datetime):
+        return int(deadline.timestamp() * 1_000_000)
+    return tx.run(lambda: tx.db.now_us() + deadline // _MICROSECOND)

@@ -66,14 +66,14 @@ class StripeApi(Api):
         Raises:
             ConfigurationError: The key is missing or malformed.
         """
+        if not self._has_url:
+            self.url = environ.get("STRIPE_API_URL") or self.url
         key = clean_credential(self._key or environ.get("STRIPE_API_KEY"), "stripe: the API key")
         if not key:
             raise ConfigurationError(
                 "stripe: no API key is configured. Set STRIPE_API_KEY, or pass Stripe.api(key=…)."
             )
         self.headers = {"authorization": f"Bearer {key}"}
-        if not self._has_url:
-            self.url = environ.get("STRIPE_API_URL") or self.url
 
     def serves(self, url: httpx.URL) -> bool:
         """Return whether a URL belongs to Stripe or to the configured API URL."""

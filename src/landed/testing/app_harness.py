@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import random
 import secrets
 import socket
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import ExitStack, asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -35,13 +36,15 @@ from landed.db.database import Database, Options, Work
 from landed.db.roles import restricted_role, set_role
 from landed.db.tables import DIGEST_KEY, effects
 from landed.db.tables import tasks as task_rows
-from landed.effects import records
-from landed.effects.api import Smtp
+from landed.effects import completion, records
+from landed.effects.api import Api, Smtp
 from landed.effects.effect import Effect
-from landed.effects.models import Success
+from landed.effects.models import TERMINAL, Success
+from landed.effects.transport import BufferingTransport
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receiver import receive_in_transaction
 from landed.inbox.source import Source
+from landed.ops.housekeeping import Housekeeper
 from landed.outbox.sinks import Delivered, OutgoingMessage
 from landed.outbox.topic import Topic
 from landed.testing.checks import is_database_port, watch_network
@@ -90,7 +93,8 @@ async def harness(
         landed: The application.
         conn: In a transaction that you began. Asynchronous if the application's sessions are.
         now: An aware datetime at which Landed's clock starts. Only :meth:`Harness.settle` advances it.
-        allow_hosts: Hosts that effects may really connect to, such as a local fake of a provider.
+        allow_hosts: Hosts that effects may really connect to, such as a local fake of a provider. This
+            includes requests through ``api``, unless :meth:`Harness.respond` has set the effect's response.
     """
     sessions = landed.runtime.sessions
     configuration = dict(sessions.kw)
@@ -202,7 +206,8 @@ class Harness:
             while self._clock.us < end_us:
                 next_us = await self._database.transact(partial(self._next_us, end_us, step_us))
                 self._clock.us = max(self._clock.us, next_us)
-                step_us = _STEP_US if await self._work(self._loops) else step_us * 2
+                has_worked = await self._work(self._loops, skips_idle=self._clock.us < end_us)
+                step_us = _STEP_US if has_worked else step_us * 2
 
     @asynccontextmanager
     async def _initial_schemas(self) -> AsyncIterator[None]:
@@ -244,8 +249,7 @@ class Harness:
             stack.enter_context(patch.object(topic, "sink", self._sinks[name]))
         for effect in self._landed._resources.effects.values():
             if effect.api is not None:
-                transport = httpx.MockTransport(self._respond)
-                stack.enter_context(patch.object(effect.api, "transport", transport))
+                self._replace_network(stack, effect.api)
             for method in ("attempt", "run_lookup", "run_tombstone"):
                 guarded = partial(self._call_effect, effect, getattr(effect, method))
                 stack.enter_context(patch.object(effect, method, guarded))
@@ -254,6 +258,16 @@ class Harness:
         self._loops = [
             loop for loop in self._landed.worker(concurrency=1).loops if loop.name != ALERT_QUEUE
         ]
+
+    def _replace_network(self, stack: ExitStack, api: Api) -> None:
+        stack.enter_context(
+            patch.object(api, "transport", _Transport(api, self._admit, self._respond))
+        )
+        if self._allowed and not isinstance(api, Smtp):
+            # The environment may have a local fake's URL, as in STRIPE_API_URL. Secrets stay optional.
+            stack.enter_context(patch.multiple(api, url=api.url, headers=api.headers))
+            with suppress(ConfigurationError):
+                api.load(os.environ)
 
     def _create_tables(self, conn: Connection) -> AppContext:
         migrations.migrate_within(conn, migrations.CORE)
@@ -272,12 +286,15 @@ class Harness:
     async def _run_queue(self, queue: str) -> None:
         await self._work([loop for loop in self._loops if loop.name == queue])
 
-    async def _work(self, loops: Sequence[Loop]) -> bool:
+    async def _work(self, loops: Sequence[Loop], *, skips_idle: bool = False) -> bool:
         """Run the worker until no work is due. Return whether it did any work."""
         async with self._working:
             for rounds in range(_ROUNDS_MAX):
                 count = 0
+                idle = await self._database.transact(self._find_idle_loops) if skips_idle else ()
                 for loop in loops:
+                    if loop.name in idle:
+                        continue
                     count += await loop.run_once()
                     if self._errors:
                         error, self._errors = self._errors[0], []
@@ -289,11 +306,44 @@ class Harness:
             "or handler that enqueues new work every time it runs."
         )
 
+    def _find_idle_loops(self, db: AppConnection) -> set[str]:
+        """Return the names of loops that have nothing to do now. Polling them would take most of the time."""
+        now_us = db.now_us()
+        idle = {
+            queue_of(effect.api_name)
+            for effect in self._landed._resources.effects.values()
+            for queue_of in (records.effect_queue, records.reconcile_queue)
+        }
+        if not completion.expired(db, limit=1):
+            idle.add(Housekeeper.name)
+        return idle.difference(
+            db.conn.scalars(select(task_rows.c.queue).where(task_rows.c.ready_at <= now_us))
+        )
+
     def _next_us(self, end_us: int, step_us: int, db: AppConnection) -> int:
         """Return the next time at which a job, retry or other scheduled work may become due."""
         now_us = self._clock.us
         ready = select(func.min(task_rows.c.ready_at)).where(task_rows.c.queue != ALERT_QUEUE)
-        times = [end_us, db.conn.scalar(ready.where(task_rows.c.ready_at > now_us)) or end_us]
+        # Without a lookup, a check of an effect that waits for an operator cannot learn anything.
+        with_lookup = [
+            effect.name for effect in self._landed._resources.effects.values() if effect.has_lookup
+        ]
+        undecidable = select(effects.c.effect_id).where(
+            effects.c.state == "unknown",
+            effects.c.awaits_operator,
+            ~effects.c.is_cancel_requested,
+            effects.c.function.not_in(with_lookup),
+        )
+        ready = ready.where(task_rows.c.task_id.not_in(undecidable))
+        deadline = select(func.min(effects.c.not_after)).where(
+            effects.c.not_after > now_us,
+            effects.c.state.not_in([state.value for state in TERMINAL]),
+        )
+        times = [
+            end_us,
+            db.conn.scalar(deadline) or end_us,
+            db.conn.scalar(ready.where(task_rows.c.ready_at > now_us)) or end_us,
+        ]
         if db.conn.scalar(ready.where(task_rows.c.ready_at <= now_us)) is not None:
             times.append(now_us + step_us)  # held back in memory, as by a circuit breaker
         for cron in self._registry.schedules.values():
@@ -333,13 +383,43 @@ class Harness:
         self._errors.append(error)  # the SDK may swallow the exception
         raise error
 
-    def _respond(self, request: httpx.Request) -> httpx.Response:
+    def _admit(self, request: httpx.Request) -> bool:
+        """Record a request, and return whether it is really sent."""
         self.requests.append(request)
+        return request.url.host in self._allowed and _running_effect.get() not in self._responses
+
+    def _respond(self, request: httpx.Request) -> httpx.Response:
         default = httpx.Response(200, json={"id": "offline"})
         response = self._responses.get(_running_effect.get() or "", default)
         if isinstance(response, Exception):
             raise response
         return response if isinstance(response, httpx.Response) else response(request)
+
+
+class _Transport(httpx.MockTransport):
+    """An API's transport in a test. It sends the requests that ``admit`` accepts, and fakes the others."""
+
+    def __init__(
+        self,
+        api: Api,
+        admit: Callable[[httpx.Request], bool],
+        respond: Callable[[httpx.Request], httpx.Response],
+    ) -> None:
+        super().__init__(respond)
+        self._admit = admit
+        self._network = BufferingTransport(
+            api.pools, reuse=False, max_response_bytes=api.max_response_bytes
+        )
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        if self._admit(request):
+            return self._network.handle_request(request)
+        return super().handle_request(request)
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        if self._admit(request):
+            return await self._network.handle_async_request(request)
+        return await super().handle_async_request(request)
 
 
 class _RecordingSink:

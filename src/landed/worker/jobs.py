@@ -96,7 +96,7 @@ class CallOptions(NamedTuple):
     """The arguments of ``options``. A job has only ``after``."""
 
     after: timedelta | None = None
-    deadline: datetime | None = None
+    deadline: datetime | timedelta | None = None
     replaces: str | None = None
     wait: float | None = None
 

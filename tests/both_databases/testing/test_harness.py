@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import socket
 import urllib.request
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from select import select as wait_readable
 
 import httpx
 import pytest
-from sqlalchemy import create_engine, inspect, select
+from sqlalchemy import create_engine, event, inspect, select
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Key, Landed, ReceivedEvent
+from landed import Api, Key, Landed, ReceivedEvent, Result
 from landed.aggregates import AggregateEvent, Store
+from landed.providers import Stripe
 from landed.testing import harness
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 from tests.both_databases.conftest import AppDb, on_sqlite
+from tests.both_databases.effects.sdk_clients import serve
 from tests.both_databases.sample_app import SampleApp, note, notes
 
 DATABASES = ["postgres"]
@@ -141,3 +143,87 @@ async def test_the_harness_does_not_handle_aggregate_events_left_by_an_earlier_t
         assert len(seen) == count
     await landed.close()
     engine.dispose()
+
+
+@asynccontextmanager
+async def open_world(app, **options):
+    engine = app.sessions.kw["bind"]
+    with engine.connect() as conn, conn.begin():
+        async with harness(app.landed, conn, **options) as world:
+            yield world
+    engine.dispose()
+
+
+@on_sqlite
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_api_reaches_only_an_allowed_host_and_only_without_a_set_response(
+    app_db, monkeypatch, is_async
+):
+    def post(api, order: int):
+        return api.post("/v1/refunds")
+
+    async def post_async(api, order: int):
+        return await api.post("/v1/refunds")
+
+    app = SampleApp(app_db)
+    function = post_async if is_async else post
+    apis = {
+        "local": Stripe.api(),
+        "overridden": Stripe.api(),
+        "remote": Api("crm", "https://crm.example"),
+    }
+    effects = [
+        app.landed.effect(api, name=name, key="{order}")(function) for name, api in apis.items()
+    ]
+    with serve(lambda _: 402) as (url, received):
+        monkeypatch.setenv("STRIPE_API_URL", url)
+        async with open_world(app, allow_hosts=["localhost"]) as world:
+            world.respond(effects[1], httpx.Response(200, json={}))
+            with app.sessions.begin() as db:
+                for effect in effects:
+                    effect.later(db, 1)
+            await world.settle()
+            assert [(await effect.get(1)).succeeded for effect in effects] == [False, True, True]
+    assert (len(received), len(world.requests)) == (1, 3)
+
+
+async def test_a_relative_deadline_follows_the_simulated_clock(app_db):
+    app = SampleApp(app_db)
+    ends = []
+
+    @app.landed.effect(Api("crm", "https://crm.example"), key="{order}")
+    async def notify(api, order: int):
+        await api.post("/")
+
+    @notify.done
+    def notified(result: Result, db: Session) -> None:
+        ends.append((result.state, f"{world.now:%F %R}"))
+
+    async with open_world(app, now=datetime(2040, 1, 1, tzinfo=UTC)) as world:
+        with app.sessions.begin() as db:
+            for hours in (1, 3):
+                notify.options(after=timedelta(hours=hours), deadline=timedelta(hours=2)).later(
+                    db, hours
+                )
+        await world.settle(after=timedelta(days=1))
+    assert ends == [("confirmed", "2040-01-01 01:00"), ("cancelled", "2040-01-01 02:00")]
+
+
+async def test_a_simulated_week_does_not_poll_an_effect_that_waits_for_an_operator(app_db):
+    app = SampleApp(app_db)
+    statements = []
+
+    @app.landed.effect(Api("crm", "https://crm.example"), key="{order}")
+    async def notify(api, order: int):
+        await api.post("/")
+
+    async with open_world(app) as world:
+        world.respond(notify, httpx.ReadError("lost"))
+        with app.sessions.begin() as db:
+            notify.later(db, 1)
+        event.listen(
+            app.sessions.kw["bind"], "after_cursor_execute", lambda *_: statements.append(1)
+        )
+        await world.settle(after=timedelta(days=7))
+        assert (await notify.get(1)).state == "unknown"
+    assert len(statements) < 7 * 24 * 4, "fewer than one statement for each of a worker's checks"
