@@ -48,9 +48,14 @@ def pause(
     from landed.ops import pauses
 
     result = db.act(pauses.pause, action, db.registry, kind.value, name)
-    return done(
-        result, f"The {kind} {name} is paused. Its work stays queued.", kind=kind, name=name
-    )
+    text = f"The {kind} {name} is paused. Its work stays queued."
+    held_up = pauses.find_held_up(db.registry, kind.value, name)
+    if held_up:
+        text += (
+            " Each of its events also holds up later events about the same object, or with the same "
+            f"order key, for: {', '.join(held_up)}."
+        )
+    return done(result, text, kind=kind, name=name, holds_up=held_up)
 
 
 @with_options

@@ -67,6 +67,10 @@ class SourceConfig:
     """Types or shell-style patterns that are stored without an incident. A declared type overrides a pattern."""
     order_by: Callable[[DeliveredEvent], str | None] | None = None
     """Returns an event's order key. Events with the same key are handled one at a time, in order of receipt."""
+    object_id: Callable[[DeliveredEvent], str | None] | None = None
+    """Returns the id of an event's object. It orders the first attempts of events without an order key."""
+    batch_handlers: frozenset[str] = frozenset()
+    """The names of the handlers with ``batch=``, to which ``object_id`` does not apply."""
     tenant: Callable[[DeliveredEvent], str] | None = None
     """Returns an event's tenant, or raises."""
     stored_headers: frozenset[str] = frozenset()

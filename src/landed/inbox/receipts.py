@@ -60,6 +60,8 @@ LISTED: Final = "event-list"
 
 _CONFLICT: Final = "receipt_conflict"
 _FIELDS_SHOWN: Final = 8
+_OBJECT_KEY_BYTES: Final = 8
+"""Enough, because a collision only makes the events of two objects wait for each other."""
 _NO_HANDLER: Final = (
     QuarantineReason.UNSUPPORTED_TYPE,
     QuarantineReason.UNSUPPORTED_SCHEMA_VERSION,
@@ -88,6 +90,10 @@ class NewReceipt:
     origin: str = "live"
     order_key: str | None = None
     """Events of one source with the same key are handled one at a time, in order of receipt."""
+    object_id: str | None = None
+    """Events of one source with the same object get their first attempts in order of receipt."""
+    batch_handlers: frozenset[str] = frozenset()
+    """The handlers that take no part in the order of first attempts."""
     tenant: str | None = None
     routing_error: str | None = None
     """Why the tenant or the order key could not be computed. It matters only if the event has a handler."""
@@ -131,7 +137,7 @@ def new_receipt(
             disposition = IgnoredEvent(storable(why))
         case AcceptedEvent():
             pass
-    order_key = routing_error = None
+    order_key = object_id = routing_error = None
     if event.parse_error is None:
         option = "tenant"
         try:
@@ -143,6 +149,8 @@ def new_receipt(
         except Exception as e:  # noqa: BLE001  # the application's function, on a payload it did not expect
             problem = prepare_error(str(e) if isinstance(e, Invalid) else e)
             routing_error = f"{option} failed: {problem}"[:500]
+        if order_key is None and source_config.object_id is not None:
+            object_id = source_config.object_id(event)
 
     def fingerprint_under(form: str) -> Fingerprint | None:
         if form == RAW:
@@ -162,6 +170,8 @@ def new_receipt(
         owner=source_config.owner,
         excluded_paths=source_config.excluded_paths,
         order_key=order_key,
+        object_id=object_id,
+        batch_handlers=source_config.batch_handlers,
         tenant=tenant,
         routing_error=routing_error,
         lacks_tenant=source_config.tenant is not None and tenant is None,
@@ -257,7 +267,7 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     deleted = markers.find_all(db.conn, [digest for digest in repeated if digest not in known])
     positions = take_positions(db, fresh)
     _quarantine(db, fresh, positions)
-    enqueue(db, fresh, positions)
+    enqueue(db, fresh, positions | first_attempt_positions(db, fresh))
     taken: list[ReceiptResult] = []
     for index, arrival in enumerate(arrivals):
         if ids[index] in inserted:
@@ -476,6 +486,29 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
     return positions
 
 
+def first_attempt_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
+    """Return the positions of events in the default order, by their row ids.
+
+    They are relative. ``tasks.add`` puts them behind the unfinished events about the same objects.
+    """
+    positions = {}
+    counts: Counter[str] = Counter()
+    for receipt_id, arrival in stored:
+        if arrival.object_id is not None:
+            parts = arrival.verified.source, arrival.tenant or "", storable(arrival.object_id)
+            key = db.context.identity_digest("object", *parts)[:_OBJECT_KEY_BYTES].hex()
+            positions[receipt_id] = Position(tasks.FIRST_ATTEMPTS, key, counts[key])
+            counts[key] += 1
+    return positions
+
+
+def position_for(handler: str, arrival: NewReceipt, position: Position | None) -> Position | None:
+    """Return the position of one handler's task, given that of its event."""
+    if position is not None and position.domain == tasks.FIRST_ATTEMPTS:
+        return None if handler in arrival.batch_handlers else position
+    return position
+
+
 def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Position]) -> None:
     quarantined = [
         (receipt_id, a, a.disposition, positions.get(receipt_id))
@@ -524,7 +557,7 @@ def enqueue(db: AppConnection, stored: _Stored, positions: Mapping[UUID, Positio
                 handler,
                 event_type=a.event.type,
                 origin=a.origin,
-                position=positions.get(id),
+                position=position_for(handler, a, positions.get(id)),
                 tenant=a.tenant,
                 traceparent=a.traceparent,
             )
@@ -629,7 +662,8 @@ def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> boo
             return True
     elif known.reason in _REVERSIBLE and accept_ignored(db.conn, id):
         store_payload(db.conn, id, arrival)
-        enqueue(db, [(id, arrival)], take_positions(db, [(id, arrival)]))
+        stored = [(id, arrival)]
+        enqueue(db, stored, take_positions(db, stored) | first_attempt_positions(db, stored))
         return True
     return False
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from datetime import timedelta
 from functools import partial
 from threading import Lock
-from types import NoneType
+from types import EllipsisType, NoneType
 from typing import Any, Final, Protocol, TypedDict, TypeVar, Unpack
 from uuid import UUID
 
@@ -205,13 +205,15 @@ class WebhookOptions(TypedDict, total=False):
     Attributes:
         ignore: Event types that need no handler, or patterns such as ``"invoice.*"``.
             A registered handler still runs if its type matches a pattern.
-        order_by: The ordering key. Events with the same key are handled one at a time,
-            in order of receipt, across all handlers. Pass a template over
+        order_by: By default, events with the same ``event.object["id"]`` get their first attempts
+            in order of receipt, and one that fails no longer holds up the others. ``None`` allows
+            any order, except for change notices. An ordering key is strict: an event waits until all
+            handlers have finished the earlier events with its key. Pass a template over
             ``event.object``, such as ``"{customer}"``, or a function that takes the
             event and returns a ``str``, an ``int`` or a ``UUID``. A key of ``None``
             or JSON null means no ordering. The function runs before the event is
             stored, so ``event.receipt_id`` and ``event.received_us`` are not set.
-            For ``CloudEvents``, it defaults to the ``partitionkey``.
+            For ``CloudEvents``, a ``partitionkey`` is the default key.
         tenant: The event's tenant, given like ``order_by``. Required if the application has
             tenants. It sees only what the provider signs. An event without a valid tenant is quarantined.
         owner: The team or person named in this source's incidents and alerts.
@@ -251,7 +253,7 @@ class Source:
         provider: Provider,
         *,
         ignore: Iterable[str] = (),
-        order_by: OrderBy | None = None,
+        order_by: OrderBy | EllipsisType | None = ...,
         tenant: OrderBy | None = None,
         owner: str | None = None,
         max_body_bytes: int | None = None,
@@ -271,8 +273,10 @@ class Source:
         self._handlers: list[_Handler] = []
         self._has_logged_mode = False
         self._ignore = frozenset(check_strings(name, "ignore", ignore))
-        if order_by is None and provider.order_member:
-            order_by = lambda event: event.body.get(provider.order_member)  # noqa: E731
+        self._has_default_order = order_by is ...
+        if isinstance(order_by, EllipsisType):
+            member = provider.order_member
+            order_by = (lambda event: event.body.get(member)) if member else None
         self._order_by = _order_function(name, self._order_option, order_by)
         self._tenant = _order_function(name, "tenant", tenant)
         if tenant is not None and intake.runtime.tenants is None:
@@ -479,6 +483,12 @@ class Source:
             owner=self._owner,
             excluded_paths=self._volatile,
             order_by=self._order_key if self._order_by or provider.sends_notices else None,
+            object_id=self._object_id if self._has_default_order else None,
+            batch_handlers=frozenset(
+                handler.name_as(self.name, handler.function.name)
+                for handler in self._handlers
+                if handler.function.limits.batch is not None
+            ),
             tenant=None if self._tenant is None else self._tenant_of,
             stored_headers=frozenset(provider.stored_headers),
             secret_parameter=provider.secret_parameter,
@@ -585,6 +595,13 @@ class Source:
                 f"{type(key).__name__}."
             )
         return None if key is None else str(key)
+
+    def _object_id(self, event: DeliveredEvent) -> str | None:
+        try:
+            object_id = self.provider.object_of(self.provider.document(event.data))["id"]
+        except Exception:  # noqa: BLE001  # nobody asked for this order, so it never quarantines an event
+            return None
+        return str(object_id) if type(object_id) in (str, int) and object_id != "" else None
 
     def _tenant_of(self, event: DeliveredEvent) -> str:
         assert self._tenant is not None, "declared only with tenant"

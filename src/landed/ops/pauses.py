@@ -10,6 +10,7 @@ from sqlalchemy import Connection
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
 from landed.effects.registry import effects_of
+from landed.inbox.registry import sources_of
 from landed.ops.audit import Action, ActionResult, Details, perform
 from landed.worker import incidents, pauses
 from landed.worker.pauses import KINDS, Pause, parse_scope, scope_of
@@ -69,6 +70,25 @@ def pause(
         return {"is_paused": False}, {"is_paused": True}
 
     return perform(db, action, "queue.pause", f"{kind}/{name}", work)
+
+
+def find_held_up(registry: Registry, kind: str, name: str) -> list[str]:
+    """Return the other handlers whose events can wait behind those of a paused handler."""
+    scope = scope_of(kind, name)
+    held_up: set[str] = set()
+    for source in sources_of(registry).values():
+        ordered = [
+            handler
+            for handler in registry.all_handlers()
+            if handler.source == source.name
+            and (
+                source.order_by or (source.object_id and handler.name not in source.batch_handlers)
+            )
+        ]
+        running = [handler for handler in ordered if scope not in handler.scopes]
+        if len(running) < len(ordered):
+            held_up.update(handler.function_names[-1] for handler in running)
+    return sorted(held_up)
 
 
 def resume(

@@ -301,7 +301,7 @@ class FailureRecorder:
         """Retry a task without counting an attempt, because the handler did not cause the failure."""
 
         def write(db: AppConnection) -> None:
-            tasks.record_failure(db.conn, task.row.task_id, error, attempts=0)
+            tasks.record_failure(db.conn, task.row.task_id, error, attempts=0, keeps_place=True)
             queue.requeue(db, task.claim, delay_us=self._backoff_us(0), ends_any_lease=True)
 
         await self._store(task, write)

@@ -410,7 +410,7 @@ def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Cla
     of a released task would count it again.
     """
     expired = lock_held(db.conn, [claim for claim in claims if claim.expired_leases])
-    counted = {id for id in expired if record_failure(db.conn, id, WORKER_DIED)}
+    counted = {id for id in expired if record_failure(db.conn, id, WORKER_DIED, keeps_place=True)}
     for id in counted:
         now_ms = db.context.clock.monotonic_ms()
         lost = history.FailedAttempt(WORKER_DIED, now_ms, now_ms, outcome=history.INTERRUPTED)

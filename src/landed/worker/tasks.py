@@ -61,6 +61,8 @@ TASK: Final = "task"
 """The subject kind of a task, in incidents and in the audit log."""
 HANDLE_QUEUE: Final = "handle"
 """The queue of handlers, jobs and ``done`` functions."""
+FIRST_ATTEMPTS: Final = "first attempts"
+"""The order domain of webhooks without ``order_by=``. Its tasks give up their place when they fail."""
 NO_LEASE: Final = {"lease_owner": None, "lease_token": None, "lease_until": None}
 IS_TASK: Final = tasks.c.kind.not_in(sql_literals("effect", "placeholder"))
 """Excludes the rows that only take a place in a queue."""
@@ -87,6 +89,7 @@ class NewTask:
     order_domain: str | None = None
     order_key: str | None = None
     order_seq: int | None = None
+    """In the domain ``FIRST_ATTEMPTS``, it counts from 0 in each call of ``add``."""
     origin: str = "live"
     tenant: str | None = None
     traceparent: str | None = field(default_factory=current_traceparent)
@@ -145,7 +148,8 @@ def add(db: AppConnection, new: Sequence[NewTask], *others: Step) -> list[UUID]:
     ``others`` are further writes to execute with them, all in one statement on PostgreSQL.
     """
     rows = [_values_of(db.new_id(), task) for task in new]
-    run_steps(db, *others, Step(_ADD, rows))
+    needs_numbers = any(task.order_domain == FIRST_ATTEMPTS for task in new)
+    run_steps(db, *others, Step(_ADD_NUMBERED if needs_numbers else _ADD, rows))
     return [row["task_id"] for row in rows]
 
 
@@ -256,7 +260,7 @@ def has_key(table: Any, other: Any) -> ColumnElement[bool]:
     return and_(*(table.c[name] == other[name] for name in _KEY_COLUMNS))
 
 
-def _build_add(parts: StatementParts, *conditions: ColumnElement[bool]) -> Any:
+def _build_add(parts: StatementParts, *conditions: ColumnElement[bool], **values: Any) -> Any:
     return parts.insert(
         tasks,
         *conditions,
@@ -264,7 +268,27 @@ def _build_add(parts: StatementParts, *conditions: ColumnElement[bool]) -> Any:
         created_at=parts.at,
         not_before=parts.at + parts["delay_us"],
         ready_at=parts.at + func.coalesce(parts["delay_us"], literal_column("0")),
+        **values,
     )
+
+
+def _build_add_numbered(parts: StatementParts) -> Any:
+    """Build an insert that puts first attempts behind the stored ones, without a counter row or a lock."""
+    (domain,) = sql_literals(FIRST_ATTEMPTS)
+    if parts.is_postgres:
+        # A subquery reads the clock once, so that the handlers of one event get the same number.
+        first = select(parts.at)
+    else:
+        # SQLite's clock counts milliseconds. Its only writer sees all earlier tasks.
+        earlier = tasks.alias("earlier")
+        first = select(func.coalesce(func.max(earlier.c.order_seq), 0) + 1).where(
+            earlier.c.order_key == parts["order_key"],
+            earlier.c.order_domain == domain,
+            earlier.c.queue == HANDLE_QUEUE,
+        )
+        first = first.correlate_except(earlier)
+    offset = case((parts["order_domain"] == domain, first.scalar_subquery()), else_=0)
+    return _build_add(parts, order_seq=parts["order_seq"] + offset)
 
 
 def _build_add_once(parts: StatementParts) -> Any:
@@ -292,6 +316,7 @@ _NEW_COLUMNS: Final[Mapping[str, Any]] = {
     "traceparent": TEXT,
 }
 _ADD: Final = Each(_build_add, task_id=ID, queue=TEXT, **_NEW_COLUMNS)
+_ADD_NUMBERED: Final = Each(_build_add_numbered, task_id=ID, queue=TEXT, **_NEW_COLUMNS)
 _ADD_ONCE: Final = Each(_build_add_once, task_id=ID, queue=TEXT, marker=BYTES, **_NEW_COLUMNS)
 _FIND: Final = Prepared(
     lambda parts: select(*all_tasks.c[TaskRow.__struct_fields__]).where(has_key(all_tasks, parts)),
@@ -410,6 +435,17 @@ def _build_followers(parts: StatementParts) -> Select[Any]:
 _FOLLOWERS: Final = Prepared(_build_followers)
 
 
+def step_aside(conn: Connection, task_id: UUID) -> None:
+    """Let the later webhooks about a task's object start. A task in a strict order keeps its place.
+
+    This does not wait for the task to end.
+    """
+    is_loosely_ordered = tasks.c.order_domain == FIRST_ATTEMPTS
+    conn.execute(
+        update(tasks).where(tasks.c.task_id == task_id, is_loosely_ordered).values(order_key=None)
+    )
+
+
 # --- Finishing ------------------------------------------------------------------------------------
 
 # The concatenation hides the state from the planner. With outdated statistics it would otherwise scan a
@@ -519,14 +555,25 @@ def backdate(db: AppConnection, function: str, key: str, since_us: int) -> None:
 
 
 def record_failure(
-    conn: Connection, task_id: UUID, error: str, *, where: str | None = None, attempts: int = 1
+    conn: Connection,
+    task_id: UUID,
+    error: str,
+    *,
+    where: str | None = None,
+    attempts: int = 1,
+    keeps_place: bool = False,
 ) -> bool:
     """Store a task's error, and add ``attempts`` to its count of failed attempts.
 
     ``where`` is the error's location in the application's code. Pass ``attempts=0`` if the task did
     not run. Return whether the task is still queued.
+
+    The task steps aside (see ``step_aside``). Pass ``keeps_place`` if it was only interrupted, and runs
+    again at once.
     """
     values = {"attempts": tasks.c.attempts + attempts, **_error_values(error, where)}
+    if keeps_place:
+        del values["order_key"]
     return _change(conn, tasks.c.task_id == task_id, _IS_QUEUED, **values) == 1
 
 
@@ -540,7 +587,7 @@ def park(
 ) -> bool:
     """Stop retrying a task, and return whether it was still queued. The caller opens the incident.
 
-    The task keeps blocking later tasks that have the same order key. With ``is_skipping``, the
+    In a strict order, the task keeps blocking later tasks with its key. With ``is_skipping``, the
     task is cancelled instead, and the later tasks continue.
     """
     values = {"ready_at": None, "expired_leases": 0, **NO_LEASE, **_error_values(error, where)}
@@ -550,7 +597,13 @@ def park(
 
 
 def _error_values(error: str, where: str | None) -> dict[str, Any]:
-    return {"last_error": prepare_error(error)[:1000], "error_location": where}
+    return {
+        "last_error": prepare_error(error)[:1000],
+        "error_location": where,
+        "order_key": case(
+            (tasks.c.order_domain == FIRST_ATTEMPTS, null()), else_=tasks.c.order_key
+        ),
+    }
 
 
 def retry(db: AppConnection, task_ids: Collection[UUID]) -> int:

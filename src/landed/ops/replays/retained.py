@@ -20,7 +20,13 @@ from landed.db.tables import receipts
 from landed.inbox.classification import TYPE_IGNORED
 from landed.inbox.compacted import deleted_until
 from landed.inbox.quarantine import PARSED, reclassify, stored_event
-from landed.inbox.receipts import accept_ignored, handling, take_positions
+from landed.inbox.receipts import (
+    accept_ignored,
+    first_attempt_positions,
+    handling,
+    position_for,
+    take_positions,
+)
 from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.tasks import StoredEvent, stored_rows
 from landed.ops.audit import Action, Details, perform
@@ -211,25 +217,32 @@ def _enqueue(
     row = db.conn.execute(query).mappings().one()
     source = row["source"]
     accept_ignored(db.conn, receipt_id)  # otherwise a resend would handle it a second time
-    source_config, position = sources_of(registry)[source], None
-    if source_config.order_by is not None and isinstance(row["body"], bytes):
+    source_config = sources_of(registry)[source]
+    positions = {}
+    if (source_config.order_by or source_config.object_id) and isinstance(row["body"], bytes):
         arrival = reclassify(
             row, stored_event(row, row["body"]), source_config, routes_of(registry, source)
         )
-        if arrival.routing_error is not None:
+        if source_config.order_by is not None and arrival.routing_error is not None:
             # Without the error's text, which may quote the payload.
             raise ActionRejectedError(
                 f"The order key of event {receipt_id} cannot be computed. Check the order_by=, key=, "
                 f"tenant= and decode= options of {source}, and any service that they call."
             )
-        position = take_positions(db, [(receipt_id, arrival)]).get(receipt_id)
+        stored = [(receipt_id, arrival)]
+        position = (take_positions(db, stored) | first_attempt_positions(db, stored)).get(
+            receipt_id
+        )
+        positions = {
+            handler.name: position_for(handler.name, arrival, position) for handler in handlers
+        }
     new = [
         handling(
             receipt_id,
             handler.name,
             event_type=row["type"],
             origin=origin,
-            position=position,
+            position=positions.get(handler.name),
             tenant=row["tenant"],
         )
         for handler in handlers
