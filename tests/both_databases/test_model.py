@@ -142,3 +142,20 @@ def test_after_a_restore_the_worker_does_not_keep_polling_an_effect_blocked_by_a
     None
 ):
     check("sqlite", 1198, 1)
+
+
+@pytest.mark.parametrize("days", [0, 30], ids=["retained", "deleted"])
+def test_a_changed_redelivery_of_an_erased_event_stores_none_of_its_data(days: int) -> None:
+    steps = (
+        Deliver(101),
+        Erase(101),
+        Wait(1 + days * 86_400, 2),
+        Deliver(101, flaw="altered"),
+        Wait(1),
+    )
+    with open_database("sqlite") as database:
+        history = run(Scenario(App((Function("h1"),)), steps), database)
+        dump = database.dump()
+    assert history.violations == []
+    assert "receipt_conflict" in "".join(dump.values())
+    assert [table for table, rows in dump.items() if "i101" in rows] == []

@@ -72,5 +72,8 @@ def _marker_of(row: Row[Any]) -> Marker:
         bytes(row.identity_digest),
         UNHANDLED if is_unhandled else row.disposition,
         bytes(row.fingerprint),
-        details={"form": None if row.fingerprint_form == JCS else row.fingerprint_form},
+        details={
+            "form": None if row.fingerprint_form == JCS else row.fingerprint_form,
+            "erased": row.erased_level or None,
+        },
     )

@@ -58,6 +58,11 @@ Routes = Callable[[DeliveredEvent], tuple[str, ...]]
 LISTED: Final = "event-list"
 """The ``auth_method`` of an event that was fetched from its provider's list."""
 
+ERASED_NAMES: Final = dict.fromkeys(
+    ("event_source", "event_id", "subject", "sequence", "transport_ref")
+)
+"""The values of a receipt whose names are erased."""
+
 _CONFLICT: Final = "receipt_conflict"
 _FIELDS_SHOWN: Final = 8
 _OBJECT_KEY_BYTES: Final = 8
@@ -396,7 +401,7 @@ _RECEIVE: Final = Each(
     lambda each: _receiving(each, markers.is_new(each, "receipt", each["identity_digest"])),
     **_COLUMNS,
 )
-_RESTORE: Final = Each(_receiving, **_COLUMNS)
+_RESTORE: Final = Each(_receiving, erased_level=NUMBER, **_COLUMNS)
 
 
 def _known(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _Known]:
@@ -700,7 +705,8 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
 
     Returns:
         A ``DuplicateReceipt`` if the payloads match. A ``ConflictingReceipt`` if they differ; the
-        new payload is then stored for review. A ``StoredReceipt`` if they match and the event,
+        new payload is then stored for review, unless the event was erased.
+        A ``StoredReceipt`` if they match and the event,
         which could not be handled before, has now been enqueued.
     """
     form, fingerprint = _fingerprint_in(db, arrival, known.form)
@@ -722,6 +728,8 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
         return DuplicateReceipt(known.receipt_id, known.disposition)
     if markers.find(db.conn, compacted.conflict_digest(known.identity, fingerprint)):
         return ConflictingReceipt(known.receipt_id, is_new=False)
+    is_erased = _is_erased(db.conn, known.receipt_id)
+    body = None if is_erased else arrival.event.data
     recorded = db.conn.execute(
         insert_into(db.conn, receipt_conflicts)
         .values(
@@ -729,7 +737,7 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
             receipt_id=known.receipt_id,
             fingerprint_form=form,
             fingerprint=fingerprint,
-            body=bind_to_row(receipt_conflicts.c.body, conflict_id, arrival.event.data),
+            body=bind_to_row(receipt_conflicts.c.body, conflict_id, body),
             schema_version=arrival.event.schema_version,
             auth_key_id=arrival.verified.key_id,
             received_at=db.now,
@@ -738,14 +746,23 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
         .returning(receipt_conflicts.c.conflict_id)
     ).first()
     if recorded is not None:
-        fields = _find_differences(db.conn, arrival, known)
+        fields = [] if is_erased else _find_differences(db.conn, arrival, known)
         # A decision or an approval about an earlier payload must not apply to this one.
         replaced = incidents.close_subjects(
             db, [known.receipt_id], only=_CONFLICT, note="another payload has arrived"
         )
         incident = _conflict_incident(arrival, known, fields)
+        if is_erased:  # a group of its own, because it offers other actions
+            cause = incidents.cause_digest(_CONFLICT, "erased", arrival.verified.source)
+            incident = replace(incident, severity="warning", cause=cause)
         incidents.open_incident(db, replace(incident, is_known=bool(replaced)))
     return ConflictingReceipt(known.receipt_id, is_new=recorded is not None)
+
+
+def _is_erased(conn: Connection, receipt_id: UUID) -> bool:
+    """Return whether an event was erased. A concurrent erasure ends first, or waits for the commit."""
+    level = select(receipts.c.erased_level).where(receipts.c.receipt_id == receipt_id)
+    return bool(conn.scalar(level.with_for_update(key_share=True)))
 
 
 def _classify_deleted(
@@ -772,7 +789,10 @@ def _classify_deleted(
         "headers": None,
         "body": None,
         "is_over": True,
+        "erased_level": marker.details.get("erased", 0),
     }
+    if row["erased_level"] > 1:
+        row |= ERASED_NAMES
     _RESTORE.returned(db, [row])
     return _classify_redelivery(db, arrival, _known(db.conn, [identity])[identity])
 

@@ -74,10 +74,12 @@ _STORED: Final = Prepared(
 )
 
 
-def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> ReceivedEvent[Any]:
+def event_of(
+    row: StoredEvent, registry: Registry, handler: Handler, origin: str
+) -> ReceivedEvent[Any]:
     """Build the event that a handler receives, and convert its payload to the handler's model.
 
-    ``data`` is ``None`` if the payload was erased.
+    ``data`` is ``None`` if the payload was erased. ``origin`` is that of this call, such as a replay.
 
     Raises:
         PayloadUnreadableError: The payload's encryption key is missing.
@@ -101,7 +103,7 @@ def event_of(row: StoredEvent, registry: Registry, handler: Handler) -> Received
         receipt_id=row.receipt_id,
         received_us=row.received_at,
         occurred_us=row.occurred_at,
-        origin=row.origin,
+        origin=origin,
         transport_ref=None if row.transport_ref is None else TransportRef(row.transport_ref),
         tenant=row.tenant or _late_tenant(row, sources_of(registry)[row.source]),
         headers=headers,
@@ -178,7 +180,7 @@ def load_events(
 
     def build(row: tasks.TaskRow, handler: Handler) -> Call:
         assert row.cause_id is not None, "a handler's task refers to its receipt"
-        event = event_of(events[row.cause_id], registry, handler)
+        event = event_of(events[row.cause_id], registry, handler, row.origin)
         return Call(
             argument=event,
             event=event,

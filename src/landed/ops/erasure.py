@@ -41,7 +41,7 @@ from landed.db.types import Payload, PayloadText, hashed
 from landed.effects import compacted
 from landed.effects.models import TERMINAL
 from landed.effects.records import EFFECT
-from landed.inbox.receipts import RECEIPT
+from landed.inbox.receipts import ERASED_NAMES, RECEIPT
 from landed.ops.audit import Action, ActionResult, Details, details_of, perform
 from landed.ops.incident_text import Subjects
 from landed.ops.incidents import VERB
@@ -305,14 +305,7 @@ def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
     conn.execute(
         update(receipts)
         .where(receipts.c.receipt_id.in_(ids))
-        .values(
-            event_source=None,
-            event_id=None,
-            subject=None,
-            sequence=None,
-            transport_ref=None,
-            erased_level=2,
-        )
+        .values(erased_level=2, **ERASED_NAMES)
     )
     is_decided = quarantine.c.receipt_id.in_(ids), quarantine.c.decision != "open"
     conn.execute(update(quarantine).where(*is_decided).values(order_key=None, decision_reason=""))

@@ -354,6 +354,12 @@ KINDS: Final[Mapping[str, IncidentText]] = {
             ),
         ),
     ),
+    "erased_conflict": IncidentText(
+        "arrived twice with different payloads",
+        "The event was erased, so neither payload is stored. The second one has not been handled. "
+        "If the change matters, look it up at the sender.",
+        (ActionOption("keep-first", "Acknowledge", "Acknowledge all {count}", prompt=_WHY),),
+    ),
     # Queues, workers and devices
     "stopped": IncidentText(
         "is paused",
@@ -655,6 +661,8 @@ class Subjects:
 
     def _receipt(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
         about = row.subject or row.event_id or str(row.receipt_id)
+        if kind == "conflict" and row.erased_level:
+            return SubjectInfo("erased_conflict", about, {}, None, _known_as(row))
         if kind == "conflict":
             details = [*self._differences(row.receipt_id), *_known_as(row)]
             return SubjectInfo(kind, about, {"detail": incident["description"]}, None, details)

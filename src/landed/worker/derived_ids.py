@@ -8,13 +8,14 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from datetime import timedelta
 from typing import NamedTuple, Protocol, TypeVar
 from uuid import UUID
 
 from sqlalchemy import select
 
 from landed._internal.task_errors import KeyEndedError, PayloadMismatchError
-from landed._internal.tenants import unscoped
+from landed._internal.tenants import format_subject, split_scoped, unscoped
 from landed.db import markers
 from landed.db.connection import AppConnection
 from landed.db.tables import functions
@@ -117,6 +118,13 @@ class DerivedIds:
             )
         self.cancelled.append(call)
         self._mark(db, call, "cancelled")
+        self.report.append(f"would cancel {_describe(call.function, *split_scoped(call.key))}")
+
+    def record_rescheduled(
+        self, function: str, key: str, tenant: str | None, after: timedelta
+    ) -> None:
+        """Report that this run has rescheduled a waiting job or effect."""
+        self.report.append(f"would reschedule {_describe(function, key, tenant)} to run in {after}")
 
     def check_not_lost(self, db: AppConnection, function: str, key: str) -> None:
         """Raise ``KeyEndedError`` if a replay has cancelled the work of a repeated call.
@@ -163,6 +171,10 @@ class DerivedIds:
             query = select(*functions.c["function", "lineage"]).where(functions.c.topic != "")
             known.update(db.conn.execute(query).all())
         return known.get(self._handler) or self._handler.partition("/")[0]
+
+
+def _describe(function: str, key: str, tenant: str | None) -> str:
+    return format_subject(f"{function}/{key}", tenant)
 
 
 def _marker_digest(db: AppConnection, function: str, key: str) -> bytes:

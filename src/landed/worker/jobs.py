@@ -181,7 +181,14 @@ class Task(ABC, Generic[S]):
         db, args = self._runtime.split_session(f"{self.name}.reschedule", args)
         stored, wait = self._stored_key(*args), check_delay(after) or timedelta(0)
         tenant = self._tenant("reschedule", db)
-        return self._runtime.within(db, lambda tx: self._reschedule(tx, stored, tenant, wait))
+
+        def reschedule(tx: Tx) -> bool:
+            is_rescheduled = self._reschedule(tx, stored, tenant, wait)
+            if is_rescheduled and tx.cause.ids is not None:
+                tx.cause.ids.record_rescheduled(self.name, stored, tenant, wait)
+            return is_rescheduled
+
+        return self._runtime.within(db, reschedule)
 
     async def get(self, key: object, /) -> S | None:
         """Return the status of the job or effect with this key, or ``None`` if there is none.

@@ -129,7 +129,7 @@ class ReceivedEvent(Generic[T]):
         receipt_id: Landed's id of the event, as shown in the dashboard and by ``landed explain``.
         received_us: The time at which the event was stored.
         occurred_us: The sender's time of the event, or ``None``. It is too coarse to order events by.
-        origin: ``live``, ``backfill:<id>`` or ``replay:<id>``.
+        origin: ``live``, ``backfill:<id>`` or ``replay:<id>``. In a dry run, the id is ``dry-run``.
         transport_ref: The event's position in a transport other than HTTP.
         tenant: The event's tenant, from the source's ``tenant=`` option, or ``None``.
     """

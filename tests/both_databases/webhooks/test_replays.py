@@ -18,6 +18,7 @@ from sqlalchemy.orm import Session
 
 from landed import Batch, Key, ReceivedEvent
 from landed.aggregates import Store
+from landed.db.tables import receipt_conflicts
 from landed.ops.replays.retained import Replay, Selection
 from landed.providers import Stripe, Webhook
 from tests.both_databases.aggregates.shop import Card, Issued, evolve_card
@@ -440,3 +441,66 @@ async def test_a_dry_run_does_not_call_a_handler_whose_commits_would_be_real(sho
         await shop.handle(1)
         _, output = await shop.text("replay", "stripe", *SINCE, "--dry-run")
     assert (calls, "has atomic=False, so a dry run does not call it" in output) == (["evt_1"], True)
+
+
+@sync_and_async
+async def test_a_replay_shows_its_origin_and_its_dry_run_lists_changes_to_waiting_work(
+    shop: Shop, driver
+):
+    origins = []
+
+    def remind(order: int) -> None: ...
+
+    async def remind_async(order: int) -> None: ...
+
+    job = shop.landed.job(key="{order}", name="remind", atomic=False)(
+        remind_async if driver else remind
+    )
+
+    @shop.landed.effect(shop.api, key="{order}")
+    async def dun(api: Any, order: int) -> None:
+        await api.post("/dun")
+
+    def changed(event: ReceivedEvent, db: Session) -> None:
+        origins.append(event.origin)
+        for timer in (job, dun):
+            if event.origin == "live":
+                for order in (1, 2):
+                    timer.options(after=timedelta(days=3)).later(db, order)
+            else:
+                timer.cancel(db, 1)
+                timer.reschedule(db, 2, after=timedelta(hours=1))
+                timer.reschedule(db, 3, after=timedelta(hours=1))
+
+    async def changed_async(event: ReceivedEvent, db: AsyncSession) -> None:
+        await db.run_sync(lambda session: changed(event, session))
+
+    shop.stripe.on("changed")(changed_async if driver else changed)
+    async with shop:
+        await shop.deliver("changed", {})
+        await shop.work()
+        _, foreseen = await shop.json("replay", "stripe", *SINCE, "--dry-run")
+        assert (await job.get(1)).state == "pending"
+        _, report = await shop.json("replay", "stripe", *SINCE, *APPROVED)
+        await shop.work()
+        assert (await job.get(1)).state == "cancelled"
+    assert origins == ["live", "replay:dry-run", report["origin"]]
+    assert foreseen["tasks"] == [
+        "would cancel remind/1",
+        "would reschedule remind/2 to run in 1:00:00",
+        "would cancel dun/1",
+        "would reschedule dun/2 to run in 1:00:00",
+    ]
+
+
+@sync_and_async
+async def test_a_changed_redelivery_of_an_erased_event_is_reported_without_its_payload(shop: Shop):
+    async with shop:
+        await shop.handle(1)
+        assert (await shop.text("erase", "evt_1", "--yes"))[0] == 0
+        await shop.deliver("paid", {"order": 1, "email": "ann@example.org"})
+        (incident,) = await shop.incidents()
+        assert shop.rows(receipt_conflicts.c.body) == shop.rows(receipts.c.body) == [(None,)]
+        assert [option["action"] for option in incident["actions"]] == ["keep-first"]
+        assert await shop.resolve(incident, "keep-first") == 200
+        assert await shop.incidents() == []

@@ -227,6 +227,7 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     # The dashboard's tests cover device queues, and test_inbox.py covers broker outages.
     elsewhere = {"device", "broker_unavailable", "database_restored", "lost_events"}
     elsewhere |= {"projection_stopped", "projection_stalled"}  # in test_projections.py
+    elsewhere |= {"erased_conflict"}  # in test_replays.py
     elsewhere |= {"catch_up_failed"}  # in test_catch_up.py
     elsewhere |= {"unknown_request"}  # in idempotency/test_operator.py
     assert {kind for kind, _ in MADE.values()} == set(KINDS) - elsewhere

@@ -42,7 +42,7 @@ _PREFERRED: Final = (
     *("acknowledge", "discard", "reject"),
 )
 FINAL_STATES: Final = ("succeeded", "cancelled", "rejected", "given_up", "ignored")
-_NO_TASK: Final = ("quarantined", "conflict", "lost_events", "stopped")
+_NO_TASK: Final = ("quarantined", "conflict", "erased_conflict", "lost_events", "stopped")
 _NEED_A_HANDLER: Final = ("release", "accept-both")
 _FUNCTION: Final = re.compile(r"\b([edjht]\d+)(?:_\d+)?\b")
 _ITEM: Final = re.compile(r"\bi(\d+)\b")

@@ -25,6 +25,7 @@ from landed.inbox.tasks import StoredEvent, event_of, stored_rows
 from landed.ops.audit import Action, perform
 from landed.ops.replays.backfill import Backfill, Line, store
 from landed.ops.replays.retained import Replay, choose_handlers, load_single, result_of
+from landed.ops.replays.runs import BACKFILL, REPLAY
 from landed.worker.derived_ids import DerivedIds
 from landed.worker.failures import Call, merge_calls
 from landed.worker.handlers import run_discarded
@@ -44,7 +45,8 @@ class DryRun:
 
     Attributes:
         effects: The effects that would be enqueued, such as ``refund/77``.
-        tasks: What would happen to jobs and outbox messages, such as ``new job expire``.
+        tasks: What would happen to jobs and outbox messages, such as ``new job expire``, and
+            the jobs and effects that would be cancelled or rescheduled.
         failures: The exceptions that handlers raised, each with its event id and handler name.
     """
 
@@ -77,7 +79,7 @@ class DryRun:
                     self._fingerprints[identity] = digest
                     if result.disposition == "accepted":
                         row = stored_rows(db.conn, [result.receipt_id])[result.receipt_id]
-                        self._handle(db, call, row, arrival.handlers)
+                        self._handle(db, call, row, arrival.handlers, BACKFILL)
                 backfill.count(line, [result])
 
         with backfill.rejecting_unstorable(line):
@@ -90,7 +92,7 @@ class DryRun:
             event = stored_rows(db.conn, [receipt_id]).get(receipt_id)
             handlers = choose_handlers(db.conn, self._registry, event, replay.selection.handler)
             if event is not None:
-                self._handle(db, call, event, [handler.name for handler in handlers])
+                self._handle(db, call, event, [handler.name for handler in handlers], REPLAY)
             replay.report.counts[result_of(event, handlers)] += 1
 
         await self._run_and_roll_back(work)
@@ -111,7 +113,7 @@ class DryRun:
             return event, [handler.name for handler in handlers]
 
         event, names = await self._database.transact(audit)
-        await self._run_and_roll_back(lambda db, call: self._handle(db, call, event, names))
+        await self._run_and_roll_back(lambda db, call: self._handle(db, call, event, names, REPLAY))
 
     async def _run_and_roll_back(self, work: Callable[[AppConnection, _CallHandler], None]) -> None:
         """Run ``work`` in a transaction that is always rolled back.
@@ -133,7 +135,12 @@ class DryRun:
             await self._database.with_patience().transact(run)
 
     def _handle(
-        self, db: AppConnection, call: _CallHandler, row: StoredEvent, handlers: Iterable[str]
+        self,
+        db: AppConnection,
+        call: _CallHandler,
+        row: StoredEvent,
+        handlers: Iterable[str],
+        kind: str,
     ) -> None:
         registry, receipt_id = self._registry, str(row.receipt_id)
         existing = _effects_caused_only_by(db.conn, receipt_id)
@@ -145,7 +152,7 @@ class DryRun:
                 continue
             savepoint = db.conn.begin_nested()
             try:
-                event = event_of(row, registry, handler)
+                event = event_of(row, registry, handler, f"{kind}:dry-run")
                 ids = DerivedIds(row.identity_digest, name, is_replay=True)
                 cause = Cause(
                     kind="receipt", id=receipt_id, handler=name, tenant=event.tenant, ids=ids
