@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from landed._internal.errors import ConfigurationError, LandedError, Outcome, RetryAction
 
@@ -21,10 +21,11 @@ class PayloadMismatchError(HandlingError):
     """A job, message or effect was enqueued again with the same identity but other arguments or another time."""
 
     @classmethod
-    def of_key(cls, name: str, key: str) -> PayloadMismatchError:
-        """Build the error for a key of the job or effect ``name``."""
+    def of_key(cls, name: str, key: str, changed: Sequence[str] = ()) -> PayloadMismatchError:
+        """Build the error for a key of the job or effect ``name``. ``changed`` names the differing arguments."""
+        names = f" (changed: {', '.join(changed)})" if changed else ""
         return cls(
-            f"{name} {key!r} was already enqueued with other arguments. Each key is executed "
+            f"{name} {key!r} was already enqueued with other arguments{names}. Each key is executed "
             "once, so use a new key for a new operation."
         )
 

@@ -28,6 +28,7 @@ from landed._internal.errors import (
     StorageError,
     is_final,
 )
+from landed._internal.rejections import as_subclass, subclass_name
 from landed.aggregates.model import (
     ERASING,
     EVENT,
@@ -256,7 +257,7 @@ def _encode_receipt(
     call: Call, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
 ) -> tuple[loop.NewEvent]:
     stored = None if rejection is None else (f"{rejection.code}", int(rejection.status))
-    receipt = Receipt(call.fingerprint, versions, stored)
+    receipt = Receipt(call.fingerprint, versions, stored, subclass_name(rejection))
     return (loop.NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
 
 
@@ -387,7 +388,8 @@ class Executor:
             ):
                 return error
         is_erased = (code, status) == (erased().code, erased().status)
-        return erased() if is_erased else Rejected(code, status=status)
+        plain = erased() if is_erased else Rejected(code, status=status)
+        return as_subclass(plain, receipt.rejection_subclass, {})
 
     async def _read_at(
         self, keys: Sequence[AggregateKey], receipt: Receipt, when: int

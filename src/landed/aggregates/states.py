@@ -56,6 +56,7 @@ class Receipt(msgspec.Struct, frozen=True, array_like=True):
     """The version of each aggregate before and after the decision, by the id of its key in the log."""
     rejection: tuple[str, int] | None
     """The code and the status."""
+    rejection_subclass: str | None = None
 
 
 _decode_receipt: Final = msgspec.msgpack.Decoder(Receipt).decode

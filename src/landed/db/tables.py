@@ -618,6 +618,9 @@ functions: Final = Table(
     string("lineage", nullable=True),
     # The prefix with which the keys of a job or an effect are shown, such as "order".
     string("about", nullable=True),
+    # All names of a job or an effect, as a JSON array, and the template of its keys.
+    string("names", nullable=True),
+    string("key_template", nullable=True),
     PrimaryKeyConstraint("topic", "function"),
 )
 """The functions of every release that has started on this database."""

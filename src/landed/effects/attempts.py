@@ -111,6 +111,8 @@ def sanitize(outcome: A) -> A:
 
 
 def _sanitize_field(name: str, value: Any) -> Any:
+    if name == "is_mistake":
+        return bool(value)
     if name == "result":
         if not isinstance(value, bytes | bytearray | memoryview | None):
             raise TypeError(f"The result must be bytes, not {type(value).__name__}.")

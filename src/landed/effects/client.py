@@ -45,7 +45,7 @@ from landed.effects.models import (
     Success,
 )
 from landed.effects.outcomes import EXECUTED, NOT_EXECUTED, UNKNOWN, Attempt, Send, classify_attempt
-from landed.effects.recording import BlockedWriteError, Observer
+from landed.effects.recording import BlockedWriteError, Observer, is_generated_key
 from landed.effects.records import EffectView
 from landed.effects.transitions import may_have_forgotten_key
 from landed.effects.transport import (
@@ -236,9 +236,8 @@ class Recorder:
                 return exchange
             write = _identify(request)
             self._check_write(request, is_repeat=write == self._write, is_sdk=is_sdk)
+            self._check_key(request, headers, exchange)
             self._check_endpoint(request)
-            if not is_sdk:  # an SDK may have generated its key
-                self._check_key(request)
             self._write = write
             self.writes.append(exchange)
             self.last_read, self.other_host = None, ""
@@ -324,18 +323,27 @@ class Recorder:
             )
             raise BlockedWriteError(self.blocked)
 
-    def _check_key(self, request: httpx.Request) -> None:
+    def _check_key(
+        self, request: httpx.Request, headers: Mapping[str, str | bytes], exchange: Exchange
+    ) -> None:
         """Raise ``BlockedWriteError`` instead of replacing a key that the provider may already know."""
         key = self.contract.key
         if key is None or not self.contract.is_same_key_safe:
             return
-        if self.key not in request.headers.get(key.header, self.key):
-            self.blocked = (
-                f"{request.method} to {request.url.host} was not sent, because it has its own "
-                f"{key.header}. Remove that header to use Landed's key. To keep your key, declare "
-                'the Api without idempotency_ttl, and pass on_unknown="retry" to the effect.'
-            )
-            raise BlockedWriteError(self.blocked)
+        given = headers.get(key.header, self.key)
+        own_key = given.decode("latin-1") if isinstance(given, bytes) else given
+        if self.key in own_key or (exchange.is_sdk and is_generated_key(own_key)):
+            return
+        message = (
+            f"{request.method} to {request.url.host} was not sent, because it has its own "
+            f"{key.header}. Remove it, or pass api.key. To keep your key, call your own client under "
+            f'@landed.effect(Api("{self.api.name}"), key=..., on_unknown="retry").'
+        )
+        exchange.outcome = NotSent(message, is_mistake=True)
+        exchange.is_open = False
+        self._write = _identify(request)
+        self.writes.append(exchange)
+        raise BlockedWriteError(message)
 
     def _check_write(self, request: httpx.Request, *, is_repeat: bool, is_sdk: bool) -> None:
         """Raise ``BlockedWriteError`` for an unsafe write. Only a mistake in the function is an incident."""

@@ -27,6 +27,7 @@ from landed.effects.models import (
     Certainty,
     EffectReason,
     EffectState,
+    NotSent,
 )
 from landed.effects.records import (
     EFFECT,
@@ -281,10 +282,11 @@ def schedule(
         return
     effect, now_us = found
     step = step_of(db, effect, contract, now_us)
+    is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
     wait_us = int((getattr(outcome, "retry_after_s", None) or 0) * 1_000_000)
     if step is Step.CANCEL:
         cancel_unsent(db, effect, _stop_reason(effect), delays.done_handlers)
-    elif step is Step.PARK:
+    elif step is Step.PARK or (step is Step.SEND and is_mistake):
         _park(db, effect)
     elif step is Step.SEND:
         _requeue(db, effect, effect_queue(effect.api), max(delays.retry_us, wait_us), outcome)

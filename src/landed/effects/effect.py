@@ -78,7 +78,7 @@ from landed.worker.functions import (
     check_strings,
     comparable,
     inspect_function,
-    stored_name,
+    list_names,
 )
 from landed.worker.jobs import CallOptions, Enqueued, Task
 from landed.worker.registry import Handler, Registry
@@ -146,7 +146,8 @@ class Effect(Task[Result], Generic[P]):
         latest_wins: bool = False,
         **limits: Unpack[LimitOptions],
     ) -> None:
-        spec = inspect_function(function, name=stored_name(function, name, aliases), limits=limits)
+        self._names = list_names(function, name, aliases)
+        spec = inspect_function(function, name=self._names[0], limits=limits)
         if spec.session is not None:
             raise ConfigurationError(
                 f"effect {spec.name} takes a session, but no transaction may be open while another system "
@@ -566,6 +567,7 @@ class Effect(Task[Result], Generic[P]):
         self._check_order(effects_of(registry).definitions_of(self.api_name))
         add_definition(registry, self, warnings)
         self.done_handlers = {}
+        registry.names[self.name] = self._names
         registry.arguments[self.name] = self._arguments
         names = [name for function, former in self._done for name in (function.name, *former)]
         for twice in {name for name in names if names.count(name) > 1}:

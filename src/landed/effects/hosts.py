@@ -303,7 +303,8 @@ class Slot:
             self._limiter.release(host=self.host)
             return
         has_failed = isinstance(outcome, Ambiguous | NotSent)
-        is_neutral = has_failed and not self.is_api_at_fault
+        is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
+        is_neutral = is_mistake or (has_failed and not self.is_api_at_fault)
         self._limiter.record_outcome(
             None if is_neutral else outcome, host=self.host, is_costly=is_costly
         )

@@ -165,6 +165,8 @@ class NotSent(NamedTuple):
     """A failure that proves that the request was never sent."""
 
     detail: str = ""
+    is_mistake: bool = False
+    """Only another release can send it, so the effect is parked at once."""
 
 
 class InFlight(NamedTuple):

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import copy
 import io
+import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import aclosing, closing
@@ -82,6 +83,15 @@ _AWS_NOT_EXECUTED: Final = (
     "AuthorizationHeaderMalformed",
 )
 """Parts of the error codes that AWS sends with a status that means something else elsewhere."""
+# Stainless generates the SDKs of many providers.
+_GENERATED_KEY: Final = re.compile(
+    r"(stainless-python-retry-)?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE
+)
+
+
+def is_generated_key(key: str) -> bool:
+    """Return whether an idempotency key has the form that SDKs generate for each call."""
+    return _GENERATED_KEY.fullmatch(key.strip('"')) is not None
 
 
 class BlockedWriteError(LandedError):

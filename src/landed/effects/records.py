@@ -29,7 +29,7 @@ from sqlalchemy.types import TypeEngine
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Fingerprint
 from landed._internal.instrumentation import current_traceparent
-from landed._internal.keys import StoredPayload
+from landed._internal.keys import StoredPayload, if_readable
 from landed._internal.task_errors import (
     ActionRejectedError,
     KeyEndedError,
@@ -62,6 +62,7 @@ from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
 from landed.effects.registry import effects_of
 from landed.effects.transitions import AttemptHistory, OrderPolicy
 from landed.worker import queue
+from landed.worker.functions import changed_arguments
 from landed.worker.registry import Registry
 from landed.worker.transactions import Cause
 
@@ -676,7 +677,8 @@ def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> Effec
     if found.has_ended_unexecuted and not (intent.returns_result or _is_repeat(db, intent, found)):
         raise KeyEndedError.of_keys(intent.function, {intent.effect_key: found.state.value})
     if not found.has_arguments(_fingerprint(db, intent)):
-        raise PayloadMismatchError.of_key(intent.function, intent.effect_key)
+        changed = changed_arguments(if_readable(found.payload), if_readable(intent.payload))
+        raise PayloadMismatchError.of_key(intent.function, intent.effect_key, changed)
     _LATER_CAUSE.execute(db, **_cause_step(found.effect_id, intent.cause).rows[0])
     return EffectRef(
         found.effect_id,

@@ -159,9 +159,14 @@ _TYPES: Final = {
     **dict.fromkeys(("now", "lock", "own_token", "unknown_in"), BigInteger()),
 }
 _NO_DETAILS: Final[dict[str, Any]] = dict.fromkeys(
-    ("route", "path", "caller", "tenant", "error_type", "error_location", "cause")
+    ("route", "path", "caller", "tenant", "error_location", "cause")
 )
-_RESOLVED: Final[dict[str, Any]] = {**_NO_DETAILS, "token": None, "is_repeatable": None}
+_RESOLVED: Final[dict[str, Any]] = {
+    **_NO_DETAILS,
+    "token": None,
+    "is_repeatable": None,
+    "error_type": None,
+}
 
 
 @cache
@@ -218,6 +223,8 @@ class Outcome(NamedTuple):
     status: int | None
     content: bytes | None
     error: RouteError | None = None
+    subclass: str | None = None
+    """The name of a subclass of ``Rejected``. It outlasts the erasure of ``content``."""
 
     @property
     def is_unresolved(self) -> bool:
@@ -247,6 +254,7 @@ class Claim:
         """It may have, because the insert's result was lost."""
         self.found: tuple[State, StoredResponse] | None = None
         """The outcome of an earlier call."""
+        self.found_subclass: str | None = None
         self.is_running_elsewhere = False
         """Another request has committed the key, and has not ended yet."""
         self.has_standby = False
@@ -316,6 +324,7 @@ class Claim:
             if self.is_repeatable and row.is_unknown:
                 raise key_problem(Code.KEY_IN_USE)  # it has just failed, and the next retry runs
             if row.state in replayable:
+                self.found_subclass = row.error_type
                 self.found = State(row.state), decode_response(row.status, if_readable(row.outcome))
                 return 0
             if row.state != State.STARTED or row.is_unknown:
@@ -375,7 +384,7 @@ class Claim:
             "outcome": outcome.content,
         }
         if not outcome.is_unresolved:
-            return {**values, **_RESOLVED, "unknown_in": None}
+            return {**values, **_RESOLVED, "unknown_in": None, "error_type": outcome.subclass}
         values.update(token=None, unknown_in=0)
         route = self.operation.route
         if (error := outcome.error) is not None:
@@ -401,6 +410,7 @@ def _build_find(*, is_on_postgres: bool) -> Any:
         keys.c.status,
         keys.c.outcome,
         keys.c.is_repeatable,
+        keys.c.error_type,
         (keys.c.unknown_at <= now).label("is_unknown"),
         (standbys != "" if is_on_postgres else false()).label("has_standby"),
     ).where(keys.c.key_digest == bindparam("digest"))

@@ -18,12 +18,13 @@ import msgspec
 from sqlalchemy import Connection, Engine
 from sqlalchemy.exc import DBAPIError, InvalidRequestError
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
-from sqlalchemy.orm import Session, scoped_session
+from sqlalchemy.orm import Session, SessionTransactionOrigin, scoped_session
 from sqlalchemy.util import await_only
 
 from landed._internal.annotations import signature_of
 from landed._internal.config import prepare_error
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, KeyProblem, Rejected
+from landed._internal.rejections import as_subclass, subclass_name
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.commit_guard import CommitGuard, is_guarded
 from landed.db.deadlines import Deadline, deadline_for, end_stuck_sessions
@@ -44,7 +45,7 @@ _FIXES: Final = (
 )
 _REJECTION_FIELDS: Final = frozenset({"code", "detail", "status", "retryable", "extensions"})
 _EXTRA: Final = "landed-python"
-"""The stored header with what JSON lacks: a rejection's class, or the unset fields of a model."""
+"""The stored header with what JSON lacks: a rejection's attributes, or the unset fields of a model."""
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -159,7 +160,7 @@ class Call:
         self.store.count_replay(self.name)
         state, response = self.claim.found
         if state is State.REJECTED:
-            raise _decode_rejection(response)
+            raise _decode_rejection(response, self.claim.found_subclass)
         if not response.body:
             raise key_problem(Code.RESPONSE_EXPIRED)
         try:
@@ -185,7 +186,12 @@ class Call:
             return
         with reporting_outages():
             if claim.is_owned:
-                outcome = Outcome(State.REJECTED, error.status, _encode_rejection(error))
+                outcome = Outcome(
+                    State.REJECTED,
+                    error.status,
+                    _encode_rejection(error),
+                    subclass=subclass_name(error),
+                )
                 if not commit(lambda conn: claim.insert(conn, outcome)):
                     raise key_problem(Code.KEY_IN_USE) from error
             elif claim.has_standby:
@@ -236,25 +242,17 @@ def _encode_rejection(error: Rejected) -> bytes:
         for name in vars(error).keys() - _REJECTION_FIELDS:
             with suppress(TypeError):  # a value that JSON cannot hold is lost
                 attributes[name] = msgspec.to_builtins(getattr(error, name))
-        headers.append((_EXTRA, json.dumps([full_name(type(error)), attributes])))
+        headers.append((_EXTRA, json.dumps(attributes)))
     return records.encode_response(StoredResponse(error.status, error.document(), headers))
 
 
-def _decode_rejection(response: StoredResponse) -> Rejected:
+def _decode_rejection(response: StoredResponse, subclass: str | None) -> Rejected:
     """Rebuild a stored rejection, as its subclass if that is still defined."""
     if not response.body:
         detail = "The operation was rejected. The reason has been erased."
-        return Rejected("rejected", detail, status=response.status)
-    plain = Rejected.from_document(response.body)
-    name, attributes = json.loads(dict(response.headers).get(_EXTRA, '["", {}]'))
-    kinds = [Rejected]
-    for kind in kinds:  # grows while it is iterated
-        kinds += reversed(kind.__subclasses__())
-        if full_name(kind) == name:
-            error = kind.__new__(kind, *plain.args)  # its constructor may take other arguments
-            vars(error).update(attributes | vars(plain))
-            return error
-    return plain
+        return as_subclass(Rejected("rejected", detail, status=response.status), subclass, {})
+    attributes = json.loads(dict(response.headers).get(_EXTRA, "{}"))
+    return as_subclass(Rejected.from_document(response.body), subclass, attributes)
 
 
 # --- In a SQLAlchemy session
@@ -335,6 +333,7 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
             "transaction of a job or of another run. Call the function directly, or give the job "
             "atomic=False."
         )
+    _reject_begin_block(session, call.name)
     sleep = (lambda seconds: await_only(asyncio.sleep(seconds))) if is_async else time.sleep
     commit = functools.partial(_commit_beside, store, bind)
     if (runtime := store.unprepared()) is not None and bind.dialect.name == "sqlite":
@@ -369,6 +368,18 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
         remember_tables(bind)
     call.end(commit)
     return result
+
+
+def _reject_begin_block(session: Session, name: str) -> None:
+    """Raise in ``with sessions.begin():``, where any use of the session after the commit would fail."""
+    transaction = session.get_transaction()
+    # Without autobegin, every transaction is explicit, so its origin does not indicate a block.
+    if session.autobegin and transaction and transaction.origin is SessionTransactionOrigin.BEGIN:
+        raise ConfigurationError(
+            f"landed.run commits its session, so it cannot run {name} in a transaction that begin() has "
+            "opened. Write `with sessions() as db:` instead of `with sessions.begin() as db:`, and do not "
+            "call db.begin()."
+        )
 
 
 def _prepare(store: KeyStore, bind: Engine | Connection, conn: Connection) -> None:

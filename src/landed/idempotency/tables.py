@@ -54,7 +54,7 @@ keys: Final = Table(
     Column("path", PAYLOAD_TEXT),
     Column("caller", PAYLOAD_TEXT),
     Column("tenant", Text),
-    Column("error_type", Text),
+    Column("error_type", Text),  # except this one, which keeps a subclass of Rejected
     Column("error_location", Text),
     Column("cause", Text),  # requests with the same cause form one incident
     # In key order, so that new rows reuse the space of erased responses.

@@ -8,8 +8,10 @@ executed twice (rule H39).
 from __future__ import annotations
 
 import hashlib
+import json
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
@@ -22,6 +24,7 @@ from sqlalchemy import (
     update,
 )
 
+from landed._internal.keys import if_readable
 from landed._internal.tenants import format_subject, split_scoped
 from landed.db import markers
 from landed.db.connection import AppConnection
@@ -45,6 +48,7 @@ from landed.inbox.receipts import ERASED_NAMES, RECEIPT
 from landed.ops.audit import Action, ActionResult, Details, details_of, perform
 from landed.ops.incident_text import Subjects
 from landed.ops.incidents import VERB
+from landed.ops.key_parts import has_part
 from landed.ops.timeline import subjects_named, tenants_of
 from landed.worker import subscriptions
 from landed.worker.tasks import MARKER_COLUMNS, TASK, all_tasks, markers_of
@@ -84,7 +88,7 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     # An unfinished event that matches by itself still has its names. The others were only a cause.
     origins = _among(conn, receipts.c.receipt_id, postponed)
     found = (postponed - origins).union(
-        subjects_named(conn, reference, limit=None, is_certain=True), _find_jobs(conn, reference)
+        subjects_named(conn, reference, limit=None, is_certain=True), _find_by_key(conn, reference)
     )
     if tenant is not None:
         own = {id for id, owner in tenants_of(conn, found | origins).items() if owner == tenant}
@@ -105,14 +109,34 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     return matches
 
 
-def _find_jobs(conn: Connection, reference: str) -> Iterator[UUID]:
-    """Yield the jobs of all tenants whose key is ``reference``, with or without its prefix."""
-    abouts = subscriptions.abouts(conn)
-    jobs = select(*all_tasks.c["task_id", "function", "key"]).where(all_tasks.c.kind == "job")
-    for id, function, stored in conn.execute(jobs):
-        key, _ = split_scoped(stored)
-        if reference in (key, f"{function}/{key}", subscriptions.format_key(abouts, function, key)):
-            yield id
+def _find_by_key(conn: Connection, reference: str) -> Iterator[UUID]:
+    """Yield the jobs and effects whose key, or an argument in it, is ``reference``, with or without a prefix."""
+    namings = subscriptions.load_namings(conn)
+    jobs = select(*all_tasks.c["task_id", "function", "key", "tenant"]).where(
+        all_tasks.c.kind == "job"
+    )
+    calls = select(*effects.c["effect_id", "function", "effect_key", "tenant"])
+    for query, payload in ((jobs, all_tasks.c.body), (calls, effects.c.payload)):
+        id_column = query.selected_columns[0]
+        for id, function, stored, tenant in conn.execute(query):
+            key, _ = split_scoped(stored or "")
+            sought = reference if tenant is None else reference.removeprefix(f"{tenant}:")
+            if sought.rpartition("/")[2] not in key:
+                continue
+            naming = namings.get(function) or subscriptions.Naming(function)
+            prefixed = [f"{prefix}/{key}" for prefix in (naming.about, *naming.names)]
+            read_argument = partial(_read_argument, conn, select(payload).where(id_column == id))
+            is_whole_key = key in (reference, sought) or sought in prefixed
+            if is_whole_key or has_part(naming.key_template, key, sought, read_argument):
+                yield id
+
+
+def _read_argument(conn: Connection, payload: Select[Any], path: str) -> object:
+    """Return the stored argument at a path such as ``order.id``, or ``None`` if it is gone."""
+    value = json.loads(if_readable(conn.scalar(payload)) or b"{}")
+    for name in path.split("."):
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
 
 
 def _add_consequences(conn: Connection, matches: Matches) -> None:

@@ -119,5 +119,8 @@ def _find(
     for target, found in of_kind:
         if scope_of(kind, name) in target.scopes:
             return target, found
+    for target, found in of_kind:
+        if kind == "function" and name in registry.names.get(target.name, ()):
+            return target, found
     names = ", ".join(target.name for target, _ in of_kind) or "none"
     raise ActionRejectedError(f"There is no {kind} named {name!r}. Known names: {names}.")

@@ -124,7 +124,11 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
             is_same = meta.c.name == _RETIRED + name, meta.c.value == _encode(declaration)
             conn.execute(delete(meta).where(*is_same))
     subscriptions.register(conn, registry.subscriptions)
-    subscriptions.store_abouts(conn, {name: one.about for name, one in registry.arguments.items()})
+    namings = {
+        name: subscriptions.Naming(arguments.about, registry.names[name], arguments.key)
+        for name, arguments in registry.arguments.items()
+    }
+    subscriptions.store_namings(conn, namings)
     has_work = len(release) > 1
     if has_work and not runtime.has_secrets and migrations.read(conn, migrations.NEWEST) is None:
         _LOG.warning(

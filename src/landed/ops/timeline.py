@@ -116,21 +116,22 @@ def _named(
     # The part before the slash is a subject prefix ("order/77") or a function name ("charge/77").
     word, slash, key = text.partition("/")
     if slash:
-        abouts = subscriptions.abouts(conn)
+        namings = subscriptions.load_namings(conn)
+        named = [name for name, naming in namings.items() if word in (naming.about, *naming.names)]
         query = select(effects.c.effect_id, effects.c.function).where(
             effects.c.effect_key == key, *_in_tenant(effects, tenant)
         )
         for row in conn.execute(query.limit(limit)):
-            if word in (row.function, abouts.get(row.function)):
+            if row.function in (word, *named):
                 yield row.effect_id
-        jobs = [name for name, about in abouts.items() if word in (name, about)]
         done = select(all_tasks.c.task_id).where(
             all_tasks.c.kind == "job",
-            all_tasks.c.function.in_(jobs),
+            all_tasks.c.function.in_(named),
             all_tasks.c.key == scoped(key, tenant),
         )
         yield from conn.execute(done).scalars()
-        if word in abouts.values():  # an event's subject may be only the key
+        # An event's subject may be only the key.
+        if any(word == naming.about for naming in namings.values()):
             events = select(receipts.c.receipt_id).where(
                 receipts.c.subject == key, *_in_tenant(receipts, tenant)
             )

@@ -21,6 +21,7 @@ from landed.effects.contracts import (
     KeySupport,
     StatusMap,
 )
+from landed.effects.recording import is_generated_key
 from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 
 _URL: Final = "https://api.stripe.com"
@@ -184,6 +185,8 @@ def _define_adapter() -> Any:
 
     def without_key(headers: Mapping[str, str]) -> dict[str, str]:
         """Remove the key that the SDK generates for each call, so that Landed adds its own."""
+        if not is_generated_key(headers.get("Idempotency-Key", "")):
+            return dict(headers)  # `api` refuses the application's own key
         return {name: value for name, value in headers.items() if name != "Idempotency-Key"}
 
     class Adapter(stripe.HTTPClient):

@@ -524,13 +524,15 @@ def check_strings(owner: str, option: str, given: Iterable[str]) -> tuple[str, .
     return tuple(dict.fromkeys(map(str, values)))
 
 
-def stored_name(function: Callable[..., Any], name: str | None, aliases: Iterable[str]) -> str:
-    """Return the name under which a job's or effect's work and keys are stored.
+def list_names(
+    function: Callable[..., Any], name: str | None, aliases: Iterable[str]
+) -> tuple[str, ...]:
+    """Return all names of a job or an effect, oldest first.
 
-    That is its first name, so that releases from before and after a rename share their keys.
+    Its work is stored under the first, so that releases from before and after a rename share their keys.
     """
     current = name or function.__name__
-    return (*check_strings(current, "aliases", aliases), current)[0]
+    return (*check_strings(current, "aliases", aliases), current)
 
 
 def uses_parameter(function: Callable[..., Any], name: str) -> bool:
@@ -686,6 +688,16 @@ def comparable(stored: bytes) -> bytes:
     )
     document.pop(_UNSET, None)
     return canonical_json(document)
+
+
+def changed_arguments(stored: bytes | None, given: bytes | None) -> list[str]:
+    """Return the names of the arguments that differ. There are none if the stored ones have been erased."""
+    if not stored or not given:
+        return []
+    first = json.loads(comparable(stored))
+    second = json.loads(comparable(given))
+    names = sorted(first.keys() | second.keys())
+    return [name for name in names if json.dumps(first.get(name)) != json.dumps(second.get(name))]
 
 
 def check_delay(after: object) -> timedelta | None:

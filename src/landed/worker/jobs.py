@@ -30,6 +30,7 @@ from sqlalchemy.orm import Session
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import canonical_json
+from landed._internal.keys import if_readable
 from landed._internal.task_errors import KeyEndedError, PayloadMismatchError, ScheduleMismatchError
 from landed._internal.tenants import scoped, unscoped
 from landed.db.connection import AppConnection
@@ -42,10 +43,11 @@ from landed.worker.functions import (
     Arguments,
     FunctionSpec,
     TaskOptions,
+    changed_arguments,
     check_delay,
     comparable,
+    list_names,
     normalize_key,
-    stored_name,
 )
 from landed.worker.queue import WORKER_DIED, Claim, lock_held
 from landed.worker.registry import CronSchedule, Handler, Registry
@@ -299,7 +301,8 @@ class Job(Task[JobStatus], Generic[P]):
         catch_up: bool | None = None,
         **options: Unpack[TaskOptions],
     ) -> None:
-        spec = runtime.inspect_task(function, stored_name(function, name, aliases), options)
+        self._names = list_names(function, name, aliases)
+        spec = runtime.inspect_task(function, self._names[0], options)
         parameters = spec.parameters
         if cron is not None:
             timezone = runtime.default_timezone() if timezone is None else timezone
@@ -514,6 +517,7 @@ class Job(Task[JobStatus], Generic[P]):
         registry.jobs[self.name] = Handler(
             name=self.name, function=run, mismatch=self.mismatch, module=self.function.module
         )
+        registry.names[self.name] = self._names
         registry.arguments[self.name] = self._arguments
         if self.schedule is not None:
             registry.schedules[self.name] = self.schedule
@@ -649,7 +653,8 @@ class _NewJob:
         if found.state == "cancelled" and tx.cause.ids is not None:
             tx.cause.ids.check_not_lost(tx.db, self.name, found.key)
         if not found.has_arguments(digest):
-            raise PayloadMismatchError.of_key(self.name, key)
+            changed = changed_arguments(if_readable(found.body), self.arguments)
+            raise PayloadMismatchError.of_key(self.name, key, changed)
         if (found.delay_us or 0) != self.after_us and found.state == "queued":
             _reject_another_time(tx, found, self.after_us)
         if cause and found.state in ("queued", "parked"):

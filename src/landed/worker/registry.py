@@ -242,6 +242,8 @@ class Registry:
     """The handlers, in the form in which other releases learn of them."""
     arguments: dict[str, Arguments] = field(default_factory=dict)
     """The parameters and the key of each job and effect, by name."""
+    names: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """All names of each job and effect, oldest first, by the name under which its work is stored."""
     destinations: dict[str, Destination] = field(default_factory=dict)
     alert_sinks: list[object] = field(default_factory=list)
     """The sinks that receive alerts. Without any, alerts are logged."""

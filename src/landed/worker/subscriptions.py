@@ -7,6 +7,7 @@ handlers. Only an operator removes a subscription, because a rollback looks the 
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 
@@ -152,19 +153,36 @@ class Subscribers:
 # --- Display names
 
 
-def store_abouts(conn: Connection, abouts: Mapping[str, str]) -> None:
-    """Store the prefix with which each job's or effect's keys are shown to operators.
+class Naming(NamedTuple):
+    """How operators refer to the work of a job or an effect."""
 
-    ``abouts`` maps function names to prefixes. With the prefix ``order``, the key 77 is shown as
-    ``order/77``.
-    """
-    rows = [{"topic": "", "function": name, "about": abouts[name]} for name in sorted(abouts)]
+    about: str
+    """With the prefix ``order``, the key 77 is shown as ``order/77``."""
+    names: tuple[str, ...] = ()
+    key_template: str = ""
+
+
+def store_namings(conn: Connection, namings: Mapping[str, Naming]) -> None:
+    """Store the naming of each job and effect, for commands that do not import the application."""
+    rows = [
+        {"topic": "", "function": function, **naming._asdict(), "names": json.dumps(naming.names)}
+        for function, naming in sorted(namings.items())
+    ]
     if rows:
         statement = insert_into(conn, functions)
-        about = {"about": statement.excluded.about}
+        changes = {column: statement.excluded[column] for column in Naming._fields}
         conn.execute(
-            statement.on_conflict_do_update(index_elements=["topic", "function"], set_=about), rows
+            statement.on_conflict_do_update(index_elements=["topic", "function"], set_=changes),
+            rows,
         )
+
+
+def load_namings(conn: Connection) -> Mapping[str, Naming]:
+    """Return the naming of each job and effect, by the name under which its work is stored."""
+    return {
+        row.function: Naming(row.about, tuple(json.loads(row.names)), row.key_template)
+        for row in conn.execute(select(functions).where(functions.c.topic == ""))
+    }
 
 
 def abouts(conn: Connection) -> Mapping[str, str]:

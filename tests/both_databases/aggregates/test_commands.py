@@ -111,16 +111,20 @@ async def test_a_retryable_rejection_or_another_exception_leaves_the_key_unused(
         assert (await call(key=Key.shared("a"))).version == 1
 
 
+class Closed(Rejected):
+    pass
+
+
 async def test_a_stored_rejection_stays_after_a_release_removes_its_rule(log):
     async with started(log) as shop:
         call = functools.partial(shop.store.execute, shop.cards["c"], redeem_unless_failing, 1)
-        FAILURES.append(Rejected("closed", status=402))
+        FAILURES.append(Closed("closed", status=402))
         try:
             await problem_of(call(key=Key.shared("a")))
         finally:
             FAILURES.clear()
-        retry = await problem_of(call(key=Key.shared("a")), Rejected)
-        assert (retry.code, retry.status) == ("closed", 402)
+        retry = await problem_of(call(key=Key.shared("a")), Closed)
+        assert (type(retry), retry.code, retry.status) == (Closed, "closed", 402)
         assert (await shop.store.load(shop.cards["c"])).version == 0
 
 

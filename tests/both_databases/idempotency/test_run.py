@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from pydantic import BaseModel, Field, create_model
 from sqlalchemy import event, text
+from sqlalchemy.ext.asyncio import async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, Key, KeyProblem, Landed, Rejected
@@ -75,6 +76,43 @@ def test_a_retry_raises_the_same_subclass_of_rejected(shop):
         with pytest.raises(SoldOut) as raised:
             run(shop, place, "jam")
         assert (raised.value.item, raised.value.status, shop.notes()) == ("jam", 402, [])
+
+
+def test_a_rejection_keeps_its_subclass_after_a_move_and_after_its_erasure(
+    shop, monkeypatch, caplog
+):
+    def reject():
+        with pytest.raises(Rejected) as raised:
+            run(shop, place, "jam")
+        return type(raised.value), raised.value.status
+
+    reject()
+    monkeypatch.setattr(SoldOut, "__module__", "shop.errors")
+    assert reject() == (SoldOut, 402)
+    assert asyncio.run(shop.landed.purge_responses(older_than=timedelta(0))) == 1
+    assert reject() == (SoldOut, 402)
+    SoldOut.__qualname__ = "Renamed"
+    try:
+        assert reject() == (Rejected, 402)
+    finally:
+        SoldOut.__qualname__ = "SoldOut"
+    assert "SoldOut is replayed as a plain Rejected" in caplog.text
+
+
+@on_sqlite
+async def test_run_in_a_begin_block_raises_before_the_function_starts(shop):
+    refused = partial(pytest.raises, ConfigurationError, match=r"with sessions\(\) as db")
+    with shop.sessions.begin() as db, refused():
+        shop.landed.run_sync(place, KEY(), db)
+    engine = create_async_engine(shop.engine.url.set(drivername="sqlite+aiosqlite"))
+    async with async_sessionmaker(engine).begin() as db:
+        with refused():
+            await shop.landed.run(ship, KEY(), db)
+    assert shop.notes() == []
+    with shop.sessions(autobegin=False) as db:
+        db.begin()
+        shop.landed.run_sync(place, KEY(), db)
+    assert shop.notes() == ["tea"]
 
 
 @on_postgres

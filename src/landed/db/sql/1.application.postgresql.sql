@@ -592,6 +592,8 @@ CREATE TABLE landed.landed_functions (
     shared_name TEXT,
     lineage TEXT,
     about TEXT,
+    names TEXT,
+    key_template TEXT,
     PRIMARY KEY (topic, function)
 );
 

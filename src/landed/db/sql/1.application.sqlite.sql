@@ -336,6 +336,8 @@ CREATE TABLE main.landed_functions (
     shared_name TEXT,
     lineage TEXT,
     about TEXT,
+    names TEXT,
+    key_template TEXT,
     PRIMARY KEY (topic, function)
 );
 
