@@ -47,7 +47,7 @@ class Providers:
 @pytest.mark.parametrize(
     ("responses", "state", "executed"),
     [
-        ({"reservations": [422]}, "sold_out", []),
+        ({"reservations": [409]}, "sold_out", []),
         ({}, "paid", ["reservations", "charges"]),
         ({"charges": [LOST, 200]}, "paid", ["reservations", "charges"]),
         ({"charges": [402]}, "declined", ["reservations", "releases"]),
@@ -170,4 +170,4 @@ async def test_the_outgoing_webhooks_example_signs_requests_and_deactivates_an_e
     assert [name for name in active if not active[name]] == ["gone"]
     assert [received[name] for name in ("healthy", "flaky", "gone")] == [1, 4, 1]
     assert min(received["broken"], received["moved"], received["silent"]) > 3
-    assert (len(ids), incidents) == (1, ["unknown_outcome"])
+    assert (len(ids), incidents) == (1, [])

@@ -61,8 +61,11 @@ async def test_each_recipe_retries_a_lost_response_with_its_key_and_reports_a_de
         ([None, httpx.Response(409), httpx.Response(201, json=paid)], True),
         ([busy, httpx.Response(201, json=paid)], True),
         ([httpx.Response(201, json=declined)], False),
-        ([httpx.Response(422, json={})], False),
+        ([httpx.Response(422, json={})], None),  # a possible bug, so it waits for an operator
     ]
+    if provider == "PayPal":
+        decline = {"details": [{"issue": "INSTRUMENT_DECLINED"}]}
+        scripts.append(([httpx.Response(422, json=decline)], False))
 
     def respond(request):
         if request.url.path == "/v1/oauth2/token":

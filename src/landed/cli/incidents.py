@@ -50,6 +50,7 @@ class Resolution(StrEnum):
     RESPOND = "respond"
     RESUME = "resume"
     DISCARD = "discard"
+    ACCEPT = "accept"
     ACCEPT_BOTH = "accept-both"
     KEEP_FIRST = "keep-first"
     ACKNOWLEDGE = "acknowledge"
@@ -210,6 +211,8 @@ def resolve(
 
     Example: landed incidents resolve order/77 mark-succeeded --app shop:landed --reason "statement 12"
     --approver ann
+
+    For an unexpected 4xx, "retry" sends the effect again, and "accept" passes the rejection to `done`.
 
     For a request with an unknown outcome, first check that it has ended, and whether it took effect. If it
     did, "respond" stores the response that its retries receive. If not, "release" lets a retry run it.
@@ -447,10 +450,14 @@ def _format(incident: Json) -> list[str]:
     if incident["error"]:
         where = incident["error"].get("where")
         lines.append(f"  {incident['error']['text']}" + (f"  ({where})" if where else ""))
+        lines += [f"    {line}" for line in incident["error"].get("traceback", "").splitlines()]
     lines += [f"  {name}: {value}" for name, value in incident["details"]]
     lines += [f"  {incident['note']['text']}"] if incident["note"] else []
     if progress := incident.get("progress"):
         lines.append(f"  Retrying: {progress['done']} of {progress['of']} are done")
+    lines += [
+        f"  {option['confirmation']}" for option in incident["actions"] if "confirmation" in option
+    ]
     target = "".join(incident["command"].partition(" --queue ")[1:]) + TARGET.get()
     name = incident["name" if incident["name"].isprintable() else "id"]
     commands = [

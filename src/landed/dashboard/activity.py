@@ -63,6 +63,7 @@ _SERIES: Final = {
     "succeeded": "succeeded",
     "accepted": "accepted",
     "rejected": "failed",
+    "tolerated": "unknown",
     "failed": "failed",
     "unknown": "unknown",
 }

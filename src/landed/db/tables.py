@@ -434,6 +434,8 @@ effects: Final = Table(
     payload("result"),
     blob("result_digest", nullable=True),
     string("api_ref", nullable=True),
+    # The HTTP status of the response that ended the effect.
+    number("status_code", nullable=True),
     number("lookup_count", default=0),
     number("retry_budget_start", default=0),
     uuid("supersedes", nullable=True),

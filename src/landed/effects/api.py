@@ -45,6 +45,7 @@ class Api:
 
     By default a 2xx response means succeeded; 401, 403, 407, 425 and 429 mean not executed; any other 4xx
     means rejected, except 408 and a 409 with ``Retry-After``; and everything else is an unknown outcome.
+    A rejection that you do not expect opens an incident. See ``fail_on`` in :class:`EffectOptions`.
 
     Args:
         name: Identifies the API. It is part of every idempotency key, so it must not change
@@ -118,6 +119,11 @@ class Api:
         self.public_only = public_only
         self.max_response_bytes = max_response_bytes
         self.contract = _adjust_contract(contract or Contract())
+        self.expected_statuses = frozenset(contract.statuses.rejections if contract else ())
+        """The rejections that the application listed, without those of a preset or the default.
+
+        :meta private:
+        """
         if idempotency_ttl is not None:
             self.contract = _add_idempotency(name, self.contract, idempotency_ttl)
         self.contract = apply_limits(name, self.contract, rate_limit, concurrency)

@@ -117,8 +117,8 @@ def _sanitize_field(name: str, value: Any) -> Any:
         if not isinstance(value, bytes | bytearray | memoryview | None):
             raise TypeError(f"The result must be bytes, not {type(value).__name__}.")
         return bytes(value or b"")
-    if value is None:
-        return None
+    if value is None or isinstance(value, bool):
+        return value
     if name == "retry_after_s":
         seconds = float(value)
         return None if math.isnan(seconds) else min(max(0.0, seconds), RETRY_AFTER_S_MAX)
@@ -453,6 +453,8 @@ def _apply(
     if step is LateMove.CONFIRM and effect.reason == EffectReason.MARKED_FAILED.value:
         # An operator marked the effect as failed, but it succeeded. That requires an incident.
         step = LateMove.CONTRADICT
+    if effect.is_given_up_automatically:
+        step = LateMove.RECORD
     match step:
         case LateMove.CONFIRM:
             values = {
@@ -726,6 +728,7 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
             "reason": target.reason,
             "is_proven_unsent": target.is_proven_unsent,
             "api_ref": target.api_ref,
+            "status_code": _final_status(one.outcome, target.to),
             "certainty": None if target.certainty is None else target.certainty.value,
             "result": bind_to_row(effects.c.result, one.effect.effect_id, target.result),
             "result_digest": None
@@ -780,6 +783,7 @@ def _moving(each: StatementParts) -> Update:
             reason=each["reason"],
             key_known_since=case((each["is_proven_unsent"], None), else_=effects.c.key_known_since),
             api_ref=func.coalesce(each["api_ref"], effects.c.api_ref),
+            status_code=each["status_code"],
             certainty=func.coalesce(each["certainty"], effects.c.certainty),
             result=func.coalesce(each["result"], effects.c.result),
             result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
@@ -803,10 +807,19 @@ _MOVE: Final = Each(
     reason=TEXT,
     is_proven_unsent=FLAG,
     api_ref=TEXT,
+    status_code=NUMBER,
     certainty=TEXT,
     result=PAYLOAD,
     result_digest=BYTES,
 )
+
+
+def _final_status(outcome: AttemptOutcome, to: EffectState) -> int | None:
+    """Return the HTTP status of an outcome, if that outcome is what ends the effect."""
+    if to not in TERMINAL or (to is EffectState.CONFIRMED and not isinstance(outcome, Success)):
+        return None
+    code = getattr(outcome, "code", "")
+    return int(code) if len(code) == 3 and code.isdecimal() else None
 
 
 def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
@@ -823,9 +836,11 @@ def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
 def _reason(
     outcome: AttemptOutcome, to: EffectState, first_unknown_attempt: int | None
 ) -> str | None:
+    if completion.is_unexpected_rejection(outcome, to):
+        return EffectReason.UNEXPECTED_STATUS.value
     if to is not EffectState.UNKNOWN:
         return None
     reason = reason_of(outcome)
     if reason is not None:
         return reason.value
-    return EffectReason.NO_RESPONSE.value if first_unknown_attempt is not None else None
+    return EffectReason.INCONCLUSIVE.value if first_unknown_attempt is not None else None

@@ -77,7 +77,7 @@ class Exchange:
     Its outcome is unknown until the response has been read completely.
     """
 
-    outcome: AttemptOutcome = Ambiguous("no response")  # noqa: RUF009  # immutable
+    outcome: AttemptOutcome = Ambiguous("TimeoutError: no response before the attempt ended")  # noqa: RUF009  # immutable
     is_write: bool = False
     is_sdk: bool = False
     is_replay: bool = False
@@ -284,7 +284,10 @@ class Recorder:
 
     def fail(self, exchange: Exchange, error: BaseException, *, is_unsent: bool) -> None:
         """Record that a request got no response. ``is_unsent`` means that it certainly did not leave."""
-        outcome = (NotSent if is_unsent else Ambiguous)(format_error(error))
+        detail = format_error(error)
+        if isinstance(error, asyncio.CancelledError):  # how asyncio delivers a timeout
+            detail = "TimeoutError: the request was cut off before its response arrived"
+        outcome = (NotSent if is_unsent else Ambiguous)(detail)
         with self._lock:
             exchange.outcome, exchange.is_open, exchange.error = outcome, False, error
 
@@ -590,6 +593,8 @@ def conclude_attempt(
     effect: EffectView,
     *,
     is_declared: bool,
+    is_observed: bool,
+    expected_statuses: frozenset[str],
     declared: NotSent | RejectedByApi | None = None,
     returned: Any,
     error: BaseException | None,
@@ -602,6 +607,8 @@ def conclude_attempt(
         recorder: The HTTP requests that the function made.
         effect: The effect's row from when the attempt began.
         is_declared: Whether the application set ``on_unknown``.
+        is_observed: Whether the function writes through ``api`` or a recorded client.
+        expected_statuses: The status codes that the application treats as business refusals.
         declared: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
         returned: The function's return value.
         error: The exception that the function raised, or the timeout error.
@@ -641,6 +648,8 @@ def conclude_attempt(
             is_claim_chained=is_chained and isinstance(error, Rejected),
             has_later_read=recorder.last_read is not None,
             declared=declared,
+            expected_statuses=expected_statuses,
+            is_observed=is_observed,
             is_lost=has_lost_response(error),
             is_network_error=is_network_error(error),
             doubt="" if sends else find_doubt(returned),

@@ -23,11 +23,13 @@ from landed.effects.models import (
     DEFERRED,
     TERMINAL,
     Abandoned,
+    Ambiguous,
     AttemptOutcome,
     Certainty,
     EffectReason,
     EffectState,
     NotSent,
+    RejectedByApi,
 )
 from landed.effects.records import (
     EFFECT,
@@ -39,8 +41,23 @@ from landed.effects.records import (
     view_by_key,
     views,
 )
-from landed.effects.restores import UNKNOWN_OUTCOME, recheck, shared_cause, suspicion_of
-from landed.effects.steps import UNRESOLVED, Step, can_look_up, next_step
+from landed.effects.restores import (
+    UNKNOWN_OUTCOME,
+    may_have_lost_retry,
+    recheck,
+    shared_cause,
+    suspicion_of,
+)
+from landed.effects.steps import (
+    LOOKUPS_BEFORE_INCIDENT,
+    UNRESOLVED,
+    Step,
+    can_look_up,
+    is_past_deadline,
+    is_routinely_unknown,
+    is_stopped,
+    next_step,
+)
 from landed.effects.transitions import (
     EffectSituation,
     OrderPolicy,
@@ -118,6 +135,20 @@ class Moved(Struct, frozen=True, gc=False):
         """Whether it is known that no other release has further ``done`` functions."""
         return self.subscribers is not None and {*self.subscribers} <= {*self.delays.done_handlers}
 
+    @property
+    def is_held(self) -> bool:
+        """Whether the effect's ``done`` functions must wait for an operator."""
+        return is_unexpected_rejection(self.outcome, self.to)
+
+
+def is_unexpected_rejection(outcome: AttemptOutcome | None, to: EffectState) -> bool:
+    """Return whether an outcome ends an effect with a rejection that the application does not expect."""
+    return (
+        to is EffectState.REJECTED
+        and isinstance(outcome, RejectedByApi)
+        and not outcome.is_expected
+    )
+
 
 def after_move(
     db: AppConnection,
@@ -146,11 +177,17 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
     ended = [move for move in moves if move.to in TERMINAL]
     notified = _finish(
         db,
-        [(move.effect, move.to, move.delays.done_handlers) for move in ended],
+        [
+            (move.effect, move.to, None if move.is_held else move.delays.done_handlers)
+            for move in ended
+        ],
         is_done_local=all(move.is_done_local for move in ended),
     )
     for move in ended:
-        if move.to is EffectState.REJECTED:
+        if move.is_held:
+            assert isinstance(move.outcome, RejectedByApi)
+            _hold(db, move.effect, move.outcome.code)
+        elif move.to is EffectState.REJECTED:
             _after_rejection(db, move.effect, has_done=move.effect.effect_id in notified)
         if (
             move.to is EffectState.CONFIRMED
@@ -208,6 +245,35 @@ def _done_task(effect: EffectView, handler: str) -> tasks.NewTask:
         tenant=effect.tenant,
         traceparent=effect.traceparent,
     )
+
+
+def _hold(db: AppConnection, effect: EffectView, status: str) -> None:
+    """Open the incident for an unexpected rejection, which also keeps it from retention."""
+    ordering.hold_later_done_tasks(db, effect)
+    kind = EffectState.REJECTED.value
+    note = f"{effect.api} rejected the effect with the unexpected status {status}"
+    cause = incidents.cause_digest(kind, effect.api, effect.function, status)
+    open_incident(db, effect, kind, note, severity="warning", cause=cause)
+
+
+def end_hold(
+    db: AppConnection,
+    effect: EffectView,
+    reason: EffectReason,
+    done_handlers: tuple[str, ...] | None,
+) -> bool:
+    """Make a held rejection final. Return ``False`` if it is no longer held.
+
+    Its ``done`` functions are called, unless ``done_handlers`` is ``None``.
+    """
+    release = update(effects).where(
+        effects.c.effect_id == effect.effect_id,
+        effects.c.reason == EffectReason.UNEXPECTED_STATUS.value,
+    )
+    if not db.conn.execute(release.values(reason=reason.value)).rowcount:
+        return False
+    _finish(db, [(effect, effect.state, done_handlers)])
+    return True
 
 
 def _after_rejection(db: AppConnection, effect: EffectView, *, has_done: bool) -> None:
@@ -294,6 +360,12 @@ def schedule(
             incidents.close_subjects(db, [effect_id], only=kind, note="it was not executed")
     elif effect.state is EffectState.PARKED:
         task_queue.drop(db.conn, effect_id)
+    elif (
+        step is not Step.TOMBSTONE
+        and delays.done_handlers
+        and _can_give_up(effect, contract, outcome, now_us)
+    ):
+        _give_up(db, effect, contract, delays)
     elif step not in (Step.NOTHING, Step.AWAIT_ATTEMPT):
         is_idle = not can_look_up(effect, contract) and (
             step in (Step.REVIEW, Step.RESOLVE)
@@ -301,11 +373,48 @@ def schedule(
             or (step is Step.RESEND and ordering.waits_for_older(db.conn, effect))
         )
         delay_us = RECHECK_US if is_idle else max(delays.lookup_us, wait_us)
+        if step is Step.RESEND and contract.tolerates_duplicates and effect.not_after is not None:
+            delay_us = min(delay_us, effect.not_after - now_us)
         _requeue(db, effect, reconcile_queue(effect.api), delay_us, outcome)
         if is_key_expired(effect, contract, now_us=now_us):
             report_expired_key(db, effect, contract)
         if step is Step.REVIEW:
             request_review(db, effect)
+        elif step is not Step.RESEND and _have_retries_ended(effect, contract, now_us):
+            report_unknown(db, effect_id, why="it is no longer retried")
+
+
+def _can_give_up(
+    effect: EffectView, contract: Contract, outcome: AttemptOutcome | None, now_us: int
+) -> bool:
+    """Return whether an unknown outcome goes to ``done`` instead of an operator.
+
+    With ``on_unknown="retry"`` and a deadline, the application has accepted that end. It comes early
+    if a cancellation or an expected rejection leaves nothing to retry.
+    """
+    if effect.not_after is None or not contract.tolerates_duplicates:
+        return False
+    if isinstance(outcome, Ambiguous) and outcome.is_expected_rejection:
+        return True
+    return is_routinely_unknown(effect, contract) and is_stopped(effect, now_us)
+
+
+def _give_up(db: AppConnection, effect: EffectView, contract: Contract, delays: Delays) -> None:
+    to = decide(Trigger.GIVEN_UP, situation_of(effect.history, contract)).to
+    values = terminal_values(db, None, Certainty.CONTRACTUAL)
+    if moved(db.conn, effect, to, {**values, "reason": EffectReason.GIVEN_UP.value}):
+        _finish(db, [(effect, to, delays.done_handlers)])
+
+
+def _have_retries_ended(effect: EffectView, contract: Contract, now_us: int) -> bool:
+    """Return whether the incident is due that ``on_unknown="retry"`` has put off, although checks go on."""
+    if not contract.tolerates_duplicates or effect.state is not EffectState.UNKNOWN:
+        return False
+    return (
+        effect.reason == EffectReason.UNKNOWN_AFTER_RETRIES
+        or is_past_deadline(effect, now_us)
+        or effect.lookup_count >= LOOKUPS_BEFORE_INCIDENT
+    )
 
 
 def request_review(
@@ -447,9 +556,13 @@ def cancel(
     effect = _locked(db, api, function, key, tenant)
     if effect is None:
         return False
-    if effect.state is EffectState.CANCELLED:
+    if effect.state is EffectState.CANCELLED or effect.reason == EffectReason.APPLICATION:
         return not effect.is_given_up and not effect.is_contradicted
     if cancel_unsent(db, effect, EffectReason.APPLICATION, None):
+        return True
+    if effect.is_held and not may_have_lost_retry(effect, read_restores(db.conn)):
+        end_hold(db, effect, EffectReason.APPLICATION, None)
+        incidents.close_subject(db, subject_id=effect.effect_id, note="cancelled")
         return True
     if not effect.is_cancel_requested:
         moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
@@ -465,6 +578,8 @@ def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
     unchanged.
     """
     _set_contradicted(db, effect)
+    if effect.is_held:  # neither Retry nor Accept is right now, so `done` receives None
+        end_hold(db, effect, EffectReason.GIVEN_UP, ())
     note = f"the stored state is {effect.state.value}, but {what}"
     open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
 
@@ -595,7 +710,8 @@ def replace_effect(
             f"{prefix} it already has a replacement. Pass the replacement's key as replaces= "
             "instead."
         )
-    if old.state is EffectState.CONFIRMED or old.is_contradicted or old.is_given_up:
+    is_suspect = old.is_held and may_have_lost_retry(old, read_restores(db.conn))
+    if old.state is EffectState.CONFIRMED or old.is_contradicted or old.is_given_up or is_suspect:
         raise NotReplaceableError(
             f"{prefix} it was, or may have been, executed. To execute another one, omit replaces=."
         )
@@ -622,6 +738,8 @@ def _locked(
     is_it = effects.c.effect_id == found.effect_id
     db.conn.execute(update(effects).where(is_it).values(reason=effects.c.reason))
     locked = view(db.conn, found.effect_id) or view_by_key(db, api, name, key, tenant)
+    if locked is not None and locked.superseded_by != found.superseded_by:
+        return _locked(db, api, name, key, tenant)  # an operator's retry may now have the key
     return locked and recheck(db, locked)
 
 

@@ -175,6 +175,7 @@ class StatusMap:
             ``accepted`` until a status lookup confirms it.
         accepted: Codes that mean the API has stored the request and will execute it later.
         rejections: Codes that mean the effect was not executed, and a retry would not help.
+            Those that you list are expected, so they reach ``done`` without an incident.
         not_executed: Codes that mean the effect was not executed, and can be retried.
         in_flight: Codes that mean an earlier request with this idempotency key is still in
             progress.
@@ -355,6 +356,14 @@ class Contract:
         return self.key is not None and self.key.same_key != "unsafe"
 
     @property
+    def tolerates_duplicates(self) -> bool:
+        """Whether an unknown outcome is retried in any case, as with ``on_unknown="retry"``.
+
+        :meta private:
+        """
+        return self.ambiguity == "duplicates_tolerated"
+
+    @property
     def is_response_final_for_all(self) -> bool:
         """Whether the API replays its first result for a repeated idempotency key.
 
@@ -399,7 +408,8 @@ class Contract:
             return KeyConflict(code)
         if code in statuses.not_executed:
             return NotExecuted(retry_after_s, code)
-        return Ambiguous(f"the contract does not define status {code}", code, retry_after_s)
+        detail = f"the API responded with status {code}, which does not show what it did"
+        return Ambiguous(detail, code, retry_after_s)
 
 
 @lru_cache(maxsize=256)
@@ -484,7 +494,7 @@ def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
 
 
 def _stricter_lookup(stored: Lookup, current: Lookup | None) -> Lookup:
-    if current is None or current.absence is not stored.absence:
+    if current is None or current.absence != stored.absence:
         return Lookup(lag_s=None)  # "not found" proves nothing
     lag_s = (
         None if stored.lag_s is None or current.lag_s is None else max(stored.lag_s, current.lag_s)

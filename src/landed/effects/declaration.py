@@ -7,6 +7,7 @@ import inspect
 import logging
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any, Final, Literal
 
 import httpx
@@ -14,6 +15,7 @@ import msgspec
 
 from landed._internal.errors import ConfigurationError, NotSentError, Rejected
 from landed.effects.api import Api, Smtp, format_error
+from landed.effects.contracts import StatusMap
 from landed.effects.exceptions import (
     includes_lost_responses,
     is_smtp_rejection,
@@ -22,11 +24,13 @@ from landed.effects.exceptions import (
     status_of_error,
     wrapped_by,
 )
-from landed.effects.models import NotSent, RejectedByApi
+from landed.effects.models import Ambiguous, NotExecuted, NotSent, RejectedByApi
 from landed.worker.functions import FunctionSpec, LimitOptions, uses_parameter
 
 ErrorTest = type[BaseException] | tuple[type[BaseException], ...] | Callable[[Any], object]
 """Exception classes, or a function that takes an exception and returns whether it matches."""
+RejectionTest = ErrorTest | int | tuple[type[BaseException] | int, ...]
+"""An ``ErrorTest`` that may also have HTTP status codes."""
 
 _LOG: Final = logging.getLogger("landed")
 _CAUSES_MAX: Final = 32
@@ -51,7 +55,9 @@ class EffectOptions(LimitOptions, total=False):
         on_unknown: What to do if Landed cannot find out whether the write happened, as
             after a timeout. ``"incident"`` (at most once) leaves the decision to an
             operator. ``"retry"`` (at least once) runs the function again, for up to
-            20 attempts. Required if the function uses neither its first argument nor
+            20 attempts, and alerts nobody meanwhile. At the call's ``deadline``, ``done``
+            receives ``succeeded=None``. Without ``done``, or after the last attempt, an incident
+            opens. Required if the function uses neither its first argument nor
             ``via``. Otherwise the default is ``"incident"``.
         retry_on: Exception classes, or a function of the exception, that prove that
             nothing was executed. The effect is retried. A class matches neither its subclasses
@@ -60,6 +66,9 @@ class EffectOptions(LimitOptions, total=False):
         fail_on: The same, for a permanent rejection. The effect fails, unless a class matches
             an exception with a status that the API retries, such as 401 or 429. Neither option
             overrides a lost response, or a recorded write that succeeded or may have.
+            It also takes 4xx status codes, as in ``fail_on=(404, 410)``. A rejection reaches ``done``
+            only if it matches ``fail_on``, is a 402, is in the ``rejections`` of your own contract, or
+            the function raises ``Rejected``. Any other opens an incident, and ``done`` waits.
         stable_key: Declare that the effect's key would be the same if the operation were repeated
             after a database restore, and is never reused for another operation. That is true of
             a provider's or client's id, but not of an id that your database or code generates.
@@ -80,7 +89,7 @@ class EffectOptions(LimitOptions, total=False):
     via: object
     on_unknown: Literal["incident", "retry"] | None
     retry_on: ErrorTest | None
-    fail_on: ErrorTest | None
+    fail_on: RejectionTest | None
     stable_key: bool
     order_by: str | None
     version: str | None
@@ -103,7 +112,7 @@ class Declaration:
         via: object,
         on_unknown: str | None,
         retry_on: ErrorTest | None,
-        fail_on: ErrorTest | None,
+        fail_on: RejectionTest | None,
     ) -> None:
         self._name = name = function.name
         if on_unknown not in (None, "incident", "retry"):
@@ -114,6 +123,9 @@ class Declaration:
         clients = via if isinstance(via, tuple) else () if via is None else (via,)
         self.via = tuple(api.observer_of(client, f"effect {name}") for client in clients)
         self._temporary = api.contract.statuses.not_executed
+        self._fail_statuses, fail_on = _split_statuses(fail_on)
+        self._check_statuses(api)
+        self.expected_statuses = api.expected_statuses | self._fail_statuses
         self._is_fail_on_class = isinstance(fail_on, type | tuple)
         self._retry_on = [self._compile("retry_on", retry_on, may_be_lost=on_unknown == "retry")]
         self._fail_on = [self._compile("fail_on", fail_on, may_be_lost=False)]
@@ -121,6 +133,38 @@ class Declaration:
             self._retry_on.append(lambda error, _: is_smtp_unsent(error))
             self._fail_on.append(lambda error, _: is_smtp_rejection(error))
         self._check(function, api, is_ordered=is_ordered)
+
+    def _check_statuses(self, api: Api) -> None:
+        where = f"effect {self._name}, fail_on"
+        for code in sorted(self._fail_statuses):
+            if isinstance(api, Smtp):
+                raise ConfigurationError(
+                    f"{where}: SMTP has no HTTP status, and its refusals already reach done. "
+                    f"Remove {code}."
+                )
+            if not 400 <= int(code) < 500 or code == "408":
+                raise ConfigurationError(
+                    f"{where}: status {code} does not prove that the write was refused. Pass a 4xx "
+                    f"other than 408. If {api.name} does guarantee it, declare "
+                    f"Api(..., contract=Contract(statuses=StatusMap(rejections=({code},))))."
+                )
+            meaning = api.contract.classify_status(code)
+            if not isinstance(meaning, RejectedByApi | NotExecuted | Ambiguous):
+                raise ConfigurationError(
+                    f"{where}: the contract of {api.name} gives status {code} another meaning "
+                    f"({type(meaning).__name__}). Remove {code}."
+                )
+
+    def add_rejections(self, statuses: StatusMap) -> StatusMap:
+        """Return a status map in which the status codes of ``fail_on`` are rejections."""
+        added = [code for code in sorted(self._fail_statuses) if code not in statuses.rejections]
+        if not added:
+            return statuses
+        return replace(
+            statuses,
+            rejections=(*statuses.rejections, *added),
+            not_executed=tuple(code for code in statuses.not_executed if code not in added),
+        )
 
     def _check(self, function: FunctionSpec, api: Api, *, is_ordered: bool) -> None:
         name, client, contract = self._name, function.parameters[0].name, api.contract
@@ -217,13 +261,28 @@ class Declaration:
                 continue
             if any(matches(one, is_unknown) for matches in self._retry_on):
                 return NotSent(format_error(one))
+            code = str(status_of_error(one))
+            if code in self._fail_statuses and not is_unknown:
+                return RejectedByApi(_encode_error(one), code)
             if any(matches(one, is_unknown) for matches in self._fail_on):
                 if is_temporary:
                     return NotSent(format_error(one))
-                result = msgspec.json.encode(format_error(one).encode(errors="replace").decode())
-                return RejectedByApi(result, type(one).__name__[:32])
+                return RejectedByApi(_encode_error(one), type(one).__name__[:32])
             one = wrapped_by(one)
         return None
+
+
+def _split_statuses(fail_on: RejectionTest | None) -> tuple[frozenset[str], ErrorTest | None]:
+    """Separate the status codes in ``fail_on`` from its test of exceptions."""
+    if not isinstance(fail_on, int | tuple):
+        return frozenset(), fail_on
+    entries = fail_on if isinstance(fail_on, tuple) else (fail_on,)
+    statuses = frozenset(str(int(entry)) for entry in entries if isinstance(entry, int))
+    return statuses, tuple(entry for entry in entries if not isinstance(entry, int))
+
+
+def _encode_error(error: BaseException) -> bytes:
+    return msgspec.json.encode(format_error(error).encode(errors="replace").decode())
 
 
 def _only_reads(function: Callable[..., Any], name: str, api: Api) -> bool:

@@ -49,14 +49,13 @@ from landed.effects.contracts import (
     check_contract,
     withdrawn_guarantees,
 )
-from landed.effects.declaration import Declaration, ErrorTest
+from landed.effects.declaration import Declaration, ErrorTest, RejectionTest
 from landed.effects.endpoints import EndpointGuard
 from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
 from landed.effects.hosts import CONCURRENCY, Slot
 from landed.effects.models import (
     TERMINAL,
     AttemptOutcome,
-    EffectReason,
     EffectState,
     Inconclusive,
     LookupOutcome,
@@ -105,14 +104,17 @@ class Result:
     Attributes:
         key: The effect's key as a string, such as ``"7"``. With ``key=None``, the id in ``Enqueued.key``.
         succeeded: ``True`` if the effect succeeded. ``False`` if it was not executed and never will be.
-            ``None`` if the outcome is not known, so do not enqueue it under a new key. ``done``
-            receives ``None`` only if an operator gave up on an unknown outcome.
+            ``None`` if the outcome is not known, or an operator may still retry an unexpected
+            rejection, so do not enqueue it under a new key. ``done`` receives ``None`` only if an
+            unknown outcome was given up: by an operator, or under ``on_unknown="retry"`` with a deadline.
         value: The function's return value. If the function returned ``None`` or an HTTP response,
             this is the JSON body of the API's response. ``None`` after the retention period.
         arguments: The arguments by name, as their annotated types. Empty after the retention period.
         state: For a finished effect, ``confirmed``, ``rejected``, ``cancelled`` or ``fenced``
             (superseded by a newer version). Otherwise ``pending``, ``sending``, ``retry``,
             ``accepted``, ``unknown`` or ``parked``.
+        status_code: The HTTP status of the response that ended the effect, such as 402. ``None`` if
+            Landed saw no such response, and after the retention period.
     """
 
     key: str
@@ -120,6 +122,7 @@ class Result:
     value: Any
     arguments: Mapping[str, Any]
     state: str
+    status_code: int | None = None
 
 
 class Effect(Task[Result], Generic[P]):
@@ -139,7 +142,7 @@ class Effect(Task[Result], Generic[P]):
         via: object = None,
         on_unknown: str | None = None,
         retry_on: ErrorTest | None = None,
-        fail_on: ErrorTest | None = None,
+        fail_on: RejectionTest | None = None,
         stable_key: bool = False,
         order_by: str | None = None,
         version: str | None = None,
@@ -226,7 +229,8 @@ class Effect(Task[Result], Generic[P]):
             after: For ``later``, the time to wait before the first attempt.
             deadline: For ``later``, a ``timedelta`` from that call, or a time with a time zone.
                 No attempt begins after it, and an
-                effect that is known not to have been executed is cancelled.
+                effect that is known not to have been executed is cancelled. Under ``on_unknown="retry"``,
+                an unknown outcome then reaches ``done`` with ``succeeded=None``.
             replaces: For ``later``, the key of an earlier call to cancel in favor of this one.
             wait: For ``now``, the seconds to wait for the result. Defaults to 10.
 
@@ -339,6 +343,7 @@ class Effect(Task[Result], Generic[P]):
         Returns:
             The result. If the wait timed out, ``succeeded`` is ``None`` and the effect is still in progress.
             A later rejection then goes to ``done``, or opens an incident.
+            An unexpected 4xx returns at once, with ``succeeded=None`` and its ``status_code``.
 
         Raises:
             ConfigurationError: A transaction is open, and would be held during the call. Use ``later``.
@@ -381,7 +386,8 @@ class Effect(Task[Result], Generic[P]):
         """Wait until a committed effect and its ``done`` functions have finished, and return the result.
 
         The wait holds no database connection. After ``timeout`` seconds, ``succeeded`` is ``None``
-        and the work continues. See docs/guides/payments.md.
+        and the work continues. An unexpected 4xx returns at once, with ``succeeded=None`` and its
+        ``status_code``, because an operator may still retry it. See docs/guides/payments.md.
 
         Raises:
             ConfigurationError: A transaction is open, and would be held during the wait.
@@ -690,6 +696,9 @@ class Effect(Task[Result], Generic[P]):
             fields["tombstone"] = self.contract.tombstone
         if contract is not self.contract:
             fields |= withdrawn_guarantees(contract, self.contract)
+        statuses = self._declaration.add_rejections(fields.get("statuses", contract.statuses))
+        if statuses is not contract.statuses:
+            fields["statuses"] = statuses
         return replace(contract, **fields) if fields else contract
 
     def result(self, ended: EffectView) -> Result:
@@ -697,13 +706,14 @@ class Effect(Task[Result], Generic[P]):
 
         :meta private:
         """
-        is_over = ended.state in TERMINAL and ended.reason != EffectReason.GIVEN_UP.value
+        is_over = ended.state in TERMINAL and not ended.is_given_up and not ended.is_held
         return Result(
             key=ended.effect_key or "",
             succeeded=ended.state is EffectState.CONFIRMED if is_over else None,
             value=_read(readable(ended.result)),
             arguments=self.arguments(readable(ended.payload) or b"{}"),
             state=ended.state.value,
+            status_code=ended.status_code,
         )
 
     def arguments(self, stored: bytes) -> dict[str, Any]:
@@ -756,16 +766,24 @@ class Effect(Task[Result], Generic[P]):
             slot.is_api_at_fault = False
             return NotSent(format_error(e))
         is_declared = self._declaration.on_unknown is not None
-        conclude = partial(conclude_attempt, recorder, effect, is_declared=is_declared)
+        conclude = partial(
+            conclude_attempt,
+            recorder,
+            effect,
+            is_declared=is_declared,
+            is_observed=self._declaration.writes_through_api or bool(self._declaration.via),
+            expected_statuses=self._declaration.expected_statuses,
+        )
 
         def return_late(value: Any) -> None:
             if not inspect.isawaitable(value):
                 on_late(conclude(returned=value, error=None))
 
+        timeout = asyncio.timeout(deadline.left_s * _TIMEOUT_SHARE)
         error: BaseException | None = None
         returned = declared = None
         try:
-            async with asyncio.timeout(deadline.left_s * _TIMEOUT_SHARE):
+            async with timeout:
                 with running_effect(effect.first_started_at), recording(recorder):
                     returned = await invoke(
                         self._runtime, self.function, client, arguments, effect.tenant, return_late
@@ -779,6 +797,8 @@ class Effect(Task[Result], Generic[P]):
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 recorder.close()
                 raise
+            if timeout.expired() and isinstance(e, TimeoutError) and not e.args:
+                e.args = (f"the attempt reached its timeout of {contract.timeout_s:g} s",)
             error, declared = e, self._declaration.classify(e)
             log_error(effect, e, is_expected=declared is not None)
             on_error(e)
@@ -792,7 +812,15 @@ class Effect(Task[Result], Generic[P]):
         slot.is_api_at_fault = has_api_failed(
             recorder, error, is_declared=is_declared, uses_api=uses_api
         )
-        return conclude(returned=returned, error=error, declared=declared)
+        outcome = conclude(returned=returned, error=error, declared=declared)
+        if isinstance(outcome, models.RejectedByApi) and not outcome.is_expected:
+            _LOG.error(
+                "%s %s was rejected with the unexpected status %s",
+                self.name,
+                effect.effect_key,
+                outcome.code,
+            )
+        return outcome
 
     async def run_lookup(self, effect: EffectView, contract: Contract) -> LookupOutcome:
         """Call the ``@effect.lookup`` function to ask the API if the effect was executed.

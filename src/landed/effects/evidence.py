@@ -33,12 +33,11 @@ from landed.effects.models import (
     TombstoneWritten,
 )
 from landed.effects.records import EffectView, moved, view
+from landed.effects.steps import LOOKUPS_BEFORE_INCIDENT, is_routinely_unknown
 from landed.effects.transitions import LateMove, TransitionKind, Trigger, decide, late, situation_of
 
 REPEATS_KEPT: Final = 10
 """Identical inconclusive results that get their own row. Later ones only increment a counter."""
-LOOKUPS_BEFORE_INCIDENT: Final = 10
-"""Inconclusive checks before an incident is opened."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -174,6 +173,8 @@ def _late(
 
     Open an incident if the report contradicts the effect's stored result.
     """
+    if effect.is_given_up_automatically:
+        return
     is_same = True
     if isinstance(outcome, Present) and effect.result_digest is not None:
         same = db.context.content_digest(outcome.result) == effect.result_digest
@@ -187,14 +188,17 @@ def _schedule_next_check(
 ) -> None:
     """Schedule another status check for an effect whose result is still not known.
 
-    The delay grows, but the checks never stop. The tenth check also opens an incident.
+    The delay grows, but the checks never stop. The tenth check also opens an incident, unless
+    ``on_unknown="retry"`` covers the outcome.
     """
     if effect.state in TERMINAL:
         return
     moved(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
     if delays is not None:
         completion.schedule(db, effect.effect_id, contract, delays)
-    if effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT:
+    if effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT and not is_routinely_unknown(
+        effect, contract
+    ):
         why = f"still {effect.state.value} after {LOOKUPS_BEFORE_INCIDENT} checks"
         completion.report_unknown(db, effect.effect_id, why=why)
 

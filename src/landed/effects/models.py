@@ -51,7 +51,8 @@ class Certainty(StrEnum):
 class EffectReason(StrEnum):
     """The reason why an effect has an unknown outcome, was cancelled, or is no longer retried."""
 
-    NO_RESPONSE = "no_response"
+    INCONCLUSIVE = "inconclusive"
+    """No attempt proves an outcome. The attempts have the errors, such as a timeout."""
     ABANDONED = "abandoned"
     IN_FLIGHT = "in_flight"
     AMBIGUOUS_RESPONSE = "ambiguous_response"
@@ -64,7 +65,11 @@ class EffectReason(StrEnum):
     OPERATOR = "operator"
     APPLICATION = "application"
     GIVEN_UP = "given_up"
-    """An operator ended the effect while its outcome was unknown. It may have been executed."""
+    """An operator or a deadline ended the effect while its outcome was unknown. It may have been executed."""
+    UNEXPECTED_STATUS = "unexpected_status"
+    """The application does not expect this rejection, so it is held: ``done`` waits for an operator."""
+    RAISED_BEFORE_WRITE = "raised_before_write"
+    """The function raised its own error before its write, and ``on_unknown="retry"`` runs it again."""
     RETRIES_EXHAUSTED = "retries_exhausted"
     MARKED_FAILED = "marked_failed"
     BLOCKED_WRITE = "blocked_write"
@@ -139,6 +144,8 @@ class RejectedByApi(NamedTuple):
 
     result: bytes = b""
     code: str = ""
+    is_expected: bool = True
+    """Whether the application treats it as a business refusal. Otherwise it may be a bug."""
 
 
 class Fenced(NamedTuple):
@@ -193,6 +200,10 @@ class Ambiguous(NamedTuple):
     retry_after_s: float | None = None
     halt: EffectReason | None = None
     """Why the effect must not be retried automatically, whatever the contract allows."""
+    is_own_error: bool = False
+    """The function failed before its write, and nothing points to the API or the network."""
+    is_expected_rejection: bool = False
+    """A retry was refused in a way that the application expects. An earlier attempt is still unknown."""
 
 
 class Abandoned(NamedTuple):

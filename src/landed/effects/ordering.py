@@ -75,6 +75,15 @@ def hold_done_tasks(db: AppConnection, effect: EffectView) -> None:
         queue.put(db, [queue.placeholder(id, domain, effect.order_key, seq) for id, seq in older])
 
 
+def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
+    """Make the ``done`` tasks of newer effects wait until ``wake_successors`` is called for this one."""
+    if effect.order_key is not None and effect.version is not None:
+        domain = done_domain(effect)
+        queue.put(
+            db, [queue.placeholder(effect.effect_id, domain, effect.order_key, effect.version)]
+        )
+
+
 def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
     """Let the effects and ``done`` tasks continue that waited for these finished effects."""
     ordered = [effect for effect in finished if effect.order_key is not None]

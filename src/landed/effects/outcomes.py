@@ -58,6 +58,8 @@ class Attempt:
         is_claim_chained: ``Rejected`` was raised while handling another exception.
         has_later_read: The last request was a read, so a claim may not describe the write.
         declared: The meaning of the exception according to ``retry_on`` and ``fail_on``.
+        expected_statuses: The status codes that the application treats as business refusals.
+        is_observed: The function writes through ``api`` or a recorded client.
         is_lost: The exception or one of its causes reports a lost response.
         is_network_error: It reports any failed connection or error response.
         doubt: Why returning does not show that an unrecorded write succeeded, or ``""``.
@@ -80,6 +82,8 @@ class Attempt:
     is_claim_chained: bool = False
     has_later_read: bool = False
     declared: NotSent | RejectedByApi | None = None
+    expected_statuses: frozenset[str] = frozenset()
+    is_observed: bool = False
     is_lost: bool = False
     is_network_error: bool = False
     doubt: str = ""
@@ -89,6 +93,15 @@ class Attempt:
     def is_keyed(self) -> bool:
         """Whether the effect's request had an idempotency key, and the API ignores duplicates."""
         return self.contract.is_same_key_safe and (bool(self.sends) or self.is_key_read)
+
+    @property
+    def names_rejection(self) -> bool:
+        """Whether the function raised ``Rejected``, or an exception that matches ``fail_on``."""
+        return isinstance(self.declared, RejectedByApi) or isinstance(self.claim, RejectedByApi)
+
+    def expects_rejection(self, code: str) -> bool:
+        """Return whether a rejection with this status is a business refusal, and not a possible bug."""
+        return code == "402" or code in self.expected_statuses or self.names_rejection
 
 
 def classify_attempt(attempt: Attempt) -> AttemptOutcome:
@@ -126,7 +139,7 @@ def _classify_recorded(attempt: Attempt) -> Send:
     The response takes precedence over what the function returned or raised.
     """
     send = attempt.sends[-1]
-    is_named = any(isinstance(one, RejectedByApi) for one in (attempt.declared, attempt.claim))
+    is_named = attempt.names_rejection
     if send.is_ambiguous_4xx and isinstance(send.outcome, RejectedByApi) and not is_named:  # row 2
         return Send(NotExecuted(code=send.outcome.code))
     if not attempt.error or not isinstance(send.outcome, EXECUTED):  # rows 1 to 4
@@ -185,7 +198,12 @@ def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
         if attempt.is_keyed and code == "409":
             return InFlight(code="409")
     detail = f"the repeat was rejected ({code}), but an earlier send may have been executed"
-    return Ambiguous(detail, code, halt=EffectReason.REJECTED_REPEAT)
+    return Ambiguous(
+        detail,
+        code,
+        halt=EffectReason.REJECTED_REPEAT,
+        is_expected_rejection=attempt.expects_rejection(code),
+    )
 
 
 def _refine_rejection(outcome: RejectedByApi, attempt: Attempt) -> AttemptOutcome:
@@ -197,7 +215,9 @@ def _refine_rejection(outcome: RejectedByApi, attempt: Attempt) -> AttemptOutcom
         return NotExecuted(code=outcome.code)
     if isinstance(claim := attempt.claim, RejectedByApi):
         return outcome._replace(result=claim.result)
-    return claim if isinstance(claim, NotExecuted) else outcome
+    if isinstance(claim, NotExecuted):
+        return claim
+    return outcome._replace(is_expected=attempt.expects_rejection(outcome.code))
 
 
 def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
@@ -219,12 +239,14 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
         is_explained = attempt.sends or is_outage
         is_own_error = not is_explained or outcome is attempt.claim
         limit = contract.failed_attempts_max if is_own_error else contract.sends_max
+        if limit is None and contract.tolerates_duplicates:  # no expiring key ends these retries
+            limit = contract.failed_attempts_max
         if limit is None or attempt.number < limit:
             return outcome
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if contract.ambiguity == "duplicates_tolerated":
         if attempt.number < contract.failed_attempts_max:
-            return outcome
+            return _mark_own_error(attempt, outcome)
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if attempt.sends or stays_unknown:
         return outcome  # the contract allows no retry
@@ -233,3 +255,12 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
     is_own = not (may_be_sent or attempt.follows_unknown)
     halt = EffectReason.FUNCTION_ERROR if is_own else EffectReason.UNRECORDED_ERROR
     return Ambiguous(detail, code, halt=halt)
+
+
+def _mark_own_error(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
+    """Tell a bug in the function from a failing recipient, which alerts nobody while it is retried."""
+    is_before_write = attempt.is_observed and not attempt.sends
+    is_outage = attempt.is_network_error or attempt.is_read_outage
+    if isinstance(outcome, Ambiguous) and attempt.error and is_before_write and not is_outage:
+        return outcome._replace(is_own_error=True)
+    return outcome

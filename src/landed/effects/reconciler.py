@@ -13,13 +13,14 @@ from dataclasses import dataclass, replace
 from typing import Any, Final, TypeVar
 from uuid import UUID
 
-from sqlalchemy import ColumnElement, exists
+from sqlalchemy import ColumnElement, exists, select
 
 from landed._internal.config import prepare_error
 from landed._internal.instrumentation import continue_trace
 from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
+from landed.db.tables import effects, reconciliations, tasks
 from landed.effects import attempts, completion, evidence, ordering, restores
 from landed.effects.attempts import sanitize
 from landed.effects.contracts import Contract
@@ -40,7 +41,8 @@ from landed.effects.models import (
     TombstoneOutcome,
 )
 from landed.effects.records import EffectView, bound_contract, effect_queue, reconcile_queue, view
-from landed.effects.steps import Step, can_look_up
+from landed.effects.registry import EffectRegistry
+from landed.effects.steps import BEYOND_EVIDENCE, Step, can_look_up
 from landed.effects.transitions import certainty_of, final_absence
 from landed.worker import queue
 from landed.worker.context import WorkerContext
@@ -53,6 +55,7 @@ from landed.worker.loops import shielded
 A = TypeVar("A", bound=tuple[Any, ...])
 
 _LATER_US: Final = 5_000_000
+_ADDED_LOOKUPS_MAX: Final = 1_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -338,6 +341,37 @@ class Reconciler(ApiLoop[queue.Claim]):
                 "is_terminal": checked.is_terminal,
             },
         )
+
+
+def schedule_added_lookups(db: AppConnection, registry: EffectRegistry) -> int:
+    """Make the unresolved effects due that have never had the lookup that a later release added.
+
+    Return their number. Call it repeatedly: in a rolling deploy, an old worker may postpone them again.
+    """
+    names = [effect.name for effect in registry.definitions.values() if effect.contract.lookup]
+    digests = [
+        digest for digest, contract in list(registry.contracts.items()) if not contract.lookup
+    ]
+    if not names:
+        return 0
+    was_looked_up = exists().where(
+        reconciliations.c.effect_id == effects.c.effect_id,
+        reconciliations.c.method == Method.LOOKUP.value,
+    )
+    ready_at = select(tasks.c.ready_at).where(
+        tasks.c.task_id == effects.c.effect_id, tasks.c.lease_token.is_(None)
+    )
+    query = select(effects.c.effect_id).where(
+        completion.IS_UNRESOLVED,
+        effects.c.function.in_(names),
+        effects.c.contract_digest.in_(digests),
+        *(effects.c.reason.is_distinct_from(reason.value) for reason in BEYOND_EVIDENCE),
+        ready_at.scalar_subquery() > db.now,
+        ~was_looked_up,
+    )
+    effect_ids = db.conn.scalars(query.limit(_ADDED_LOOKUPS_MAX)).all()
+    queue.make_due(db, effect_ids)
+    return len(effect_ids)
 
 
 # --- Recovery of abandoned attempts

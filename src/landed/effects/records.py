@@ -58,7 +58,7 @@ from landed.db.tables import contracts, effect_causes, effects, lineage, order_h
 from landed.db.types import PAYLOAD, bind_to_row, check_row
 from landed.effects import compacted
 from landed.effects.contracts import Contract, contract_of, idempotency_key, key_after
-from landed.effects.models import HALTING, TERMINAL, EffectReason, EffectState
+from landed.effects.models import HALTING, TERMINAL, Certainty, EffectReason, EffectState
 from landed.effects.registry import effects_of
 from landed.effects.transitions import AttemptHistory, OrderPolicy
 from landed.worker import queue
@@ -106,6 +106,7 @@ class EffectView(Struct, frozen=True, gc=False):
     result: StoredPayload | None
     result_digest: bytes | None
     api_ref: str | None
+    status_code: int | None
     lookup_count: int
     supersedes: UUID | None
     superseded_by: UUID | None
@@ -138,8 +139,18 @@ class EffectView(Struct, frozen=True, gc=False):
 
     @property
     def is_given_up(self) -> bool:
-        """Whether an operator abandoned the effect while its outcome was unknown."""
+        """Whether the effect was ended while its outcome was unknown."""
         return self.reason == EffectReason.GIVEN_UP.value
+
+    @property
+    def is_given_up_automatically(self) -> bool:
+        """Whether ``on_unknown="retry"`` gave the effect up. A late success then contradicts nobody."""
+        return self.is_given_up and self.certainty == Certainty.CONTRACTUAL
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the effect was rejected unexpectedly, and waits for Retry or Accept."""
+        return self.reason == EffectReason.UNEXPECTED_STATUS
 
     def has_arguments(self, digest: bytes) -> bool:
         """Return whether this is the digest of the effect's arguments. A marker has only a prefix."""
@@ -149,7 +160,7 @@ class EffectView(Struct, frozen=True, gc=False):
     def has_ended_unexecuted(self) -> bool:
         """Whether it is certain that the effect was not executed and never will be."""
         has_failed = self.state in TERMINAL and self.state is not EffectState.CONFIRMED
-        return has_failed and not self.is_given_up and not self.is_contradicted
+        return has_failed and not (self.is_given_up or self.is_contradicted or self.is_held)
 
     @property
     def history(self) -> AttemptHistory:
@@ -589,7 +600,9 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
         after=rejected,
     )
     requested = request(db, intent)
-    db.conn.execute(update(effects).where(mine).values(superseded_by=requested.effect_id))
+    db.conn.execute(
+        update(effects).where(mine).values(superseded_by=requested.effect_id, reason=None)
+    )
     return requested
 
 

@@ -44,6 +44,11 @@ class EffectRegistry:
         """Return the ``@landed.effect`` definitions that write to the named API."""
         return [kind for kind in self.definitions.values() if kind.api_name == api]
 
+    def find_tolerant(self) -> set[str]:
+        """Return the names of the effects that retry unknown outcomes, as with ``on_unknown="retry"``."""
+        definitions = self.definitions.values()
+        return {effect.name for effect in definitions if effect.contract.tolerates_duplicates}
+
     def freeze(self) -> None:
         """Finish registration at startup, and index the APIs' contracts by digest."""
         for effect in self.definitions.values():

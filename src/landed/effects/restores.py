@@ -71,6 +71,13 @@ def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion |
     return Suspicion(min(since), max(until), all(is_known))
 
 
+def may_have_lost_retry(effect: EffectView, restores: Sequence[Restore]) -> bool:
+    """Return whether an operator may have retried an effect in transactions that a restore has lost."""
+    is_copyable = effect.state is EffectState.REJECTED and effect.order_key is None
+    is_retryable = is_copyable or effect.state is EffectState.PARKED
+    return is_retryable and suspicion_of(effect, restores) is not None
+
+
 def pinned_key_of(effect: EffectView, restores: Sequence[Restore]) -> UUID | None:
     """Return the value for an effect's ``pinned_key`` column when its first attempt starts."""
     if effect.pinned_key is not None or effect.attempt_no > 0:

@@ -512,7 +512,7 @@ class Attempts:
             async with asyncio.timeout(left_s):
                 outcome = await call(headers=headers, deadline=deadline)
         except TimeoutError:
-            return Ambiguous("no response in time")
+            return Ambiguous("TimeoutError: no response in time")
         except asyncio.CancelledError:
             if _is_being_cancelled():
                 raise

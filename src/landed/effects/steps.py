@@ -17,7 +17,9 @@ from landed.effects.transitions import may_resend
 
 UNRESOLVED: Final = (EffectState.UNKNOWN, EffectState.ACCEPTED)
 """The states of an effect that may have been executed, and has no attempt in progress."""
-_BEYOND_EVIDENCE: Final = (EffectReason.BLOCKED_WRITE, EffectReason.ENQUEUED_AGAIN)
+LOOKUPS_BEFORE_INCIDENT: Final = 10
+"""Inconclusive checks before an incident is opened."""
+BEYOND_EVIDENCE: Final = (EffectReason.BLOCKED_WRITE, EffectReason.ENQUEUED_AGAIN)
 """A lookup or a tombstone could be about another write than the one in question."""
 
 
@@ -83,7 +85,7 @@ def next_step(
 def _resolving_step(
     effect: EffectView, contract: Contract | None, now_us: int, *, is_newer_waiting: bool
 ) -> Step:
-    if effect.reason in _BEYOND_EVIDENCE:
+    if effect.reason in BEYOND_EVIDENCE:
         return Step.REVIEW
     # An operator who was told that nothing is sent may have repeated the operation by hand. After a
     # key conflict, the API has seen the key with another payload, so a retry proves nothing.
@@ -102,14 +104,26 @@ def _resolving_step(
 
 def is_stopped(effect: EffectView, now_us: int) -> bool:
     """Return whether a cancellation or the deadline forbids any further attempt."""
-    is_late = effect.not_after is not None and effect.not_after <= now_us
-    return effect.is_cancel_requested or is_late
+    return effect.is_cancel_requested or is_past_deadline(effect, now_us)
+
+
+def is_past_deadline(effect: EffectView, now_us: int) -> bool:
+    """Return whether the effect has a deadline that has passed."""
+    return effect.not_after is not None and effect.not_after <= now_us
+
+
+def is_routinely_unknown(effect: EffectView, contract: Contract) -> bool:
+    """Return whether ``on_unknown="retry"`` covers an unknown outcome, so that it is no reason to alert."""
+    is_bug = effect.reason in (EffectReason.KEY_CONFLICT, EffectReason.RAISED_BEFORE_WRITE)
+    needs_operator = is_bug or effect.awaits_operator or effect.history.is_halted
+    is_unknown = effect.state is EffectState.UNKNOWN
+    return contract.tolerates_duplicates and is_unknown and not needs_operator
 
 
 def can_look_up(effect: EffectView, contract: Contract) -> bool:
     """Return whether the API can be asked about an effect that may have been executed."""
     may_have_run = effect.state in UNRESOLVED or effect.is_contradicted
-    return may_have_run and contract.lookup is not None and effect.reason not in _BEYOND_EVIDENCE
+    return may_have_run and contract.lookup is not None and effect.reason not in BEYOND_EVIDENCE
 
 
 def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
@@ -118,6 +132,8 @@ def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
     if effect.is_contradicted:
         return ("acknowledge",) if step is Step.NOTHING else ("mark-succeeded",)
     if effect.state in UNRESOLVED:
+        if may_send and effect.reason == EffectReason.FUNCTION_ERROR:
+            return "retry", "mark-succeeded", "mark-failed", "discard"
         return "mark-succeeded", "mark-failed" if may_send else "mark-failed-only", "discard"
     if effect.state is EffectState.REJECTED:
         # A copy of an ordered effect would overwrite its successors.
@@ -127,4 +143,5 @@ def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
         return ()
     else:
         may_retry = may_send and effect.state is not EffectState.PENDING
-    return ("retry", "discard") if may_retry else ("discard",)
+    ending = "accept" if effect.is_held else "discard"
+    return ("retry", ending) if may_retry else (ending,)

@@ -51,6 +51,7 @@ groups:
             The workers are overloaded, none serves the queue {{ $labels.queue }}, the queue is paused,
             or an earlier task with the same order key is blocked.
 
+      # Effects with on_unknown="retry", such as webhooks to customers, count as "tolerated" instead.
       - alert: LandedAttemptsFailing
         expr: |
           sum by (application, kind, function) (

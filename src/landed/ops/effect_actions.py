@@ -87,6 +87,10 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
     """Enqueue a rejected effect (outgoing API call) again, as a copy with a new idempotency key."""
 
     def work(effect: EffectView) -> tuple[Details, Details]:
+        locked = records.locked_view(db, effect.effect_id)
+        effect = effect if locked is None else locked[0]
+        if effect.is_cancel_requested or not (effect.is_held or effect.reason is None):
+            raise _rejection(effect, "retry", "It was cancelled, or its rejection was accepted.")
         cause = Cause(kind="operator", id=str(action.action_id), since_us=effect.finished_at)
         made = records.repeat(db, effect, cause)
         incidents.transfer(db.conn, effect.effect_id, made.effect_id, action.action_id)
@@ -94,6 +98,18 @@ def repeat(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
         return before, {**after, "repeated_as": str(made.effect_id)}
 
     return _act(db, action, "effect.repeat", target, work)
+
+
+def accept(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:
+    """Make an unexpected rejection final, so that the effect's ``done`` functions receive it."""
+
+    def work(effect: EffectView) -> tuple[Details, Details]:
+        if not completion.end_hold(db, effect, EffectReason.OPERATOR, target.delays.done_handlers):
+            raise _rejection(effect, "accept", "It no longer waits for a decision.")
+        _close(db, action, effect)
+        return _states(effect, effect.state)
+
+    return _act(db, action, "effect.accept", target, work)
 
 
 def give_up(db: AppConnection, action: Action, target: EffectToChange) -> ActionResult:

@@ -42,7 +42,7 @@ from landed.db.tables import (
 )
 from landed.db.types import Payload, PayloadText, hashed
 from landed.effects import compacted
-from landed.effects.models import TERMINAL
+from landed.effects.models import TERMINAL, EffectReason
 from landed.effects.records import EFFECT
 from landed.inbox.receipts import ERASED_NAMES, RECEIPT
 from landed.ops.audit import Action, ActionResult, Details, details_of, perform
@@ -255,7 +255,8 @@ def _needed(conn: Connection, matches: Matches) -> Iterator[UUID]:
         if row.decision == "open":
             yield row.receipt_id
     for row in _rows(conn, effects.c.effect_id, matches.effects):
-        if row.state not in TERMINAL or row.is_contradicted:
+        is_held = row.reason == EffectReason.UNEXPECTED_STATUS
+        if row.state not in TERMINAL or row.is_contradicted or is_held:
             yield row.effect_id
     for row in _rows(conn, all_tasks.c.task_id, matches.messages):
         if row.state not in ("done", "cancelled"):

@@ -17,9 +17,13 @@ from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
 from landed.effects import completion
 from landed.effects.delays import delays_of
+from landed.effects.effect import find_effect
+from landed.effects.executor import mismatch_of
 from landed.effects.models import EffectState
+from landed.effects.reconciler import schedule_added_lookups
 from landed.effects.records import EffectView, bound_contract, view, views
 from landed.effects.registry import effects_of
+from landed.effects.steps import is_routinely_unknown
 from landed.ops import releases, retention, unknown_requests
 from landed.ops.retention import policy_of
 from landed.worker.context import WorkerContext
@@ -109,7 +113,8 @@ class Housekeeper(ConditionalLoop):
     async def _check_unknown_outcomes(self) -> int:
         """Open incidents for effects whose outcome has been unknown for too long.
 
-        Each call checks one batch, and returns the number of effects that it reported.
+        Each call checks one batch, and returns the number of effects that it reported, or that it
+        made due for a newly added lookup.
         """
         worker_context = self._worker_context
         ids = await worker_context.database.read(
@@ -121,7 +126,8 @@ class Housekeeper(ConditionalLoop):
 
         def _work(db: AppConnection) -> int:
             now_us = db.now_us()
-            return sum(self._check_age(db, effect, now_us) for effect in views(db.conn, ids))
+            reported = sum(self._check_age(db, effect, now_us) for effect in views(db.conn, ids))
+            return reported + schedule_added_lookups(db, effects_of(worker_context.registry))
 
         return await worker_context.database.transact(_work)
 
@@ -135,6 +141,10 @@ class Housekeeper(ConditionalLoop):
             return True
         since_us = effect.key_known_since or effect.created_at
         if now_us - since_us < int(contract.retry_window_s * 1_000_000):
+            return False
+        definition = find_effect(worker_context.registry, effect)
+        can_run = definition is not None and mismatch_of(effect, definition) is None
+        if can_run and is_routinely_unknown(effect, contract):
             return False
         hours = (now_us - since_us) / 3_600_000_000
         return completion.report_unknown(db, effect.effect_id, why=f"unresolved for {hours:.1f} h")

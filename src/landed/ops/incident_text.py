@@ -19,13 +19,15 @@ from sqlalchemy import Connection, Row, RowMapping, select
 
 from landed._internal.keys import if_readable
 from landed._internal.tenants import format_subject, unscoped
+from landed.db.lineage import Restore, read_restores
 from landed.db.tables import (
     attempts,
     quarantine,
     receipts,
 )
-from landed.effects.models import TERMINAL, EffectReason, EffectState
+from landed.effects.models import DEFERRED, TERMINAL, EffectReason, EffectState
 from landed.effects.records import EFFECT, EffectView, views
+from landed.effects.restores import may_have_lost_retry
 from landed.effects.steps import UNRESOLVED, Step, actions_of, is_stopped, next_step
 from landed.inbox.classification import QuarantineReason
 from landed.inbox.quarantine import newest_conflict
@@ -53,6 +55,8 @@ class ActionOption(NamedTuple):
     """Whether this is the primary button. It is set only for actions that are safe to repeat."""
     is_quiet: bool = False
     """Whether the action discards work. Such a button is placed away from the primary one."""
+    confirmation: str = ""
+    """The risk that the operator accepts. It is audited, and takes the place of a second approver."""
 
 
 class IncidentText(NamedTuple):
@@ -70,6 +74,7 @@ _PLURALS: Final = {"has": "have", "is": "are", "was": "were", "it": "they", "its
 
 PAST_TENSE: Final[Mapping[str, str]] = {
     "retry": "retried it",
+    "accept": "accepted it as rejected",
     "accept-both": "accepted both payloads",
     "discard": "discarded it",
     "mark-succeeded": "marked it as succeeded",
@@ -94,6 +99,7 @@ def past_tense(action: str, count: int) -> str:
 
 RESOLUTIONS: Final[Mapping[str, str]] = {
     "retry": "retry",
+    "accept": "accept",
     "accept-both": "accept-both",
     "discard": "discard",
     "mark-succeeded": "mark-succeeded",
@@ -129,11 +135,26 @@ _MARK_FAILED: Final = ActionOption(
     prompt=_HOW,
 )
 _RESOLVE: Final = (_MARK_SUCCEEDED, _MARK_FAILED, _MARK_FAILED_ONLY, _DISCARD)
-_RELEASE: Final = (_MARK_FAILED, _MARK_FAILED_ONLY, _MARK_SUCCEEDED, _DISCARD)
+_ACCEPT: Final = ActionOption("accept", "Accept", "Accept all {count}", prompt=_WHY)
+_CONFIRMED_RETRY: Final = ActionOption(
+    "retry",
+    "Retry",
+    "Retry all {count}",
+    prompt=_WHY,
+    confirmation="A write through another client may have happened, and a retry would repeat it.",
+)
 _FUNCTION_ERROR: Final = (
-    "No write went through `api`, but Landed cannot see other clients. If the failing line runs "
-    "before the write, deploy a fix and retry. If the error comes from another client, check at "
-    "{api} first; see via= and retry_on= in the guide to vendor SDKs."
+    "Nothing was sent through `api`, apart from any reads. Landed cannot see other clients, so if "
+    "the function writes through one, check at {api} first. Otherwise deploy a fix and retry."
+)
+_HELD: Final = (
+    " Your code does not expect status {status}, so this may be a bug, and `done` has not run. "
+    "Accept reports the failure to your application. If this refusal is routine, add "
+    "fail_on={status} to the effect."
+)
+_LOST_RETRY: Final = (
+    "The database was restored from a backup. No attempt in the backup succeeded, but a retry after "
+    "the backup may have. Check at {api} before you decide."
 )
 _STOPPED: Final = "Automatic retries have stopped, but nothing is lost. Fix the error, then retry."
 _CONTINUING: Final = (
@@ -193,7 +214,13 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     "function_error": IncidentText(
         "raised an exception",
         _FUNCTION_ERROR,
-        _RELEASE,
+        (
+            _CONFIRMED_RETRY,
+            _MARK_FAILED_ONLY,
+            _MARK_SUCCEEDED,
+            _MARK_FAILED._replace(is_quiet=True),
+            _DISCARD,
+        ),
     ),
     "unrecorded_error": IncidentText(
         "has an unknown outcome",
@@ -230,8 +257,13 @@ KINDS: Final[Mapping[str, IncidentText]] = {
     "rejected": IncidentText(
         "was rejected",
         "{api} rejected the request, so nothing was executed.",
-        _RETRY_OR_DISCARD,
+        (_RETRY, _ACCEPT, _DISCARD),
         description_many="{api} rejected the requests, so nothing was executed.",
+    ),
+    "lost_retry": IncidentText(
+        "may have been executed before a restore",
+        _LOST_RETRY,
+        (_RETRY, _ACCEPT._replace(prompt=_HOW), _DISCARD),
     ),
     "arguments_mismatch": IncidentText(
         "cannot be called by this release",
@@ -441,7 +473,7 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
     words = {"count": f"{count:,}", **words}
     offered = words.get("actions")
     actions = tuple(one for one in found.actions if offered is None or one.action in offered)
-    if is_many and actions and actions[0].action == "retry":
+    if is_many and actions and actions[0].action == "retry" and not actions[0].confirmation:
         actions = (RETRY_FIRST, actions[0]._replace(is_main=False), *actions[1:])
     if is_many:  # each request needs its own response
         actions = tuple(one for one in actions if one.action != "respond")
@@ -460,7 +492,9 @@ def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, A
         ).format(**words)
         + words.get("next_many" if is_many and "next_many" in words else "next", ""),
         "actions": [
-            _format_action(option, words, is_many=is_many) | approval for option in actions
+            _format_action(option, words, is_many=is_many)
+            | ({} if option.confirmation else approval)
+            for option in actions
         ],
     }
 
@@ -474,6 +508,8 @@ def _format_action(
         document["prompt"] = option.prompt
     if option.action == "mark-succeeded" and not is_many:
         document["takes_result"] = True
+    if option.confirmation:
+        document["confirmation"] = option.confirmation
     if option.is_main:
         document["main"] = True
     if option.is_quiet:
@@ -564,7 +600,9 @@ class Subjects:
         self._effects = {one.effect_id: one for one in views(conn, [*ids[EFFECT], *finished])}
         self._receipts = {row.receipt_id: row for row in _receipt_rows(conn, ids[RECEIPT])}
         tried = _attempts(conn, ids[EFFECT])
-        self._errors = {row.task_id: row.error for row in tried if row.error is not None}
+        self._errors = {
+            row.task_id: failure for row in tried if (failure := _describe_failure(row))
+        }
         self._attempts = {(row.task_id, row.attempt_no): row for row in tried}
         requests = [row["subject_id"] for row in rows if row["subject_kind"] == REQUEST]
         self._requests = unknown_requests.load(conn, requests)
@@ -572,6 +610,10 @@ class Subjects:
     @cached_property
     def _abouts(self) -> Mapping[str, str]:
         return subscriptions.abouts(self._conn)
+
+    @cached_property
+    def _restores(self) -> Sequence[Restore]:
+        return read_restores(self._conn)
 
     def describe(self, incident: IncidentRow) -> SubjectInfo:
         """Return the display data for the event, effect or job that an incident row is about."""
@@ -621,7 +663,22 @@ class Subjects:
         sought = self._identify_request(effect) if is_sent else []
         if kind == "unknown_outcome" and effect.history.is_halted:
             kind = str(effect.reason)
+        if kind == "function_error" and error is not None:
+            error = {**error, "traceback": self._read_traceback(effect)}
+        if kind in ("absent", "not_executed", "rejected") and may_have_lost_retry(
+            effect, self._restores
+        ):
+            kind = "lost_retry"
+            words["next"] = " Retry treats the outcome as unknown, and sends only if that is safe."
+        elif effect.is_held:
+            words["next"] = _HELD.format(status=effect.status_code) + words.get("next", "")
         return SubjectInfo(kind, self.about(effect), words, error, [*values, *sought])
+
+    def _read_traceback(self, effect: EffectView) -> str:
+        query = select(attempts.c.traceback).where(
+            attempts.c.task_id == effect.effect_id, attempts.c.attempt_no == effect.attempt_no
+        )
+        return self._conn.scalar(query) or ""
 
     def _identify_request(self, effect: EffectView) -> list[tuple[str, str]]:
         """Return the display rows by which an operator finds an unknown write at the provider."""
@@ -813,9 +870,23 @@ def _leaves(body: bytes | None) -> dict[str, object]:
 
 def _attempts(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
     """Return the attempts of these effects, oldest first."""
-    columns = attempts.c["task_id", "attempt_no", "started_at", "request", "error"]
+    columns = attempts.c[
+        "task_id", "attempt_no", "started_at", "request", "error", "outcome", "response_code"
+    ]
     query = select(*columns).where(attempts.c.task_id.in_(ids)).order_by(attempts.c.attempt_no)
     return conn.execute(query).all() if ids else ()
+
+
+def _describe_failure(attempt: Row[Any]) -> str | None:
+    """Return why an attempt did not succeed, or ``None`` if its row does not show that."""
+    code = attempt.response_code
+    if attempt.error is not None:
+        return str(attempt.error)
+    if attempt.outcome == "abandoned":
+        return "the worker stopped or lost its database connection during the attempt"
+    if code in (None, DEFERRED) or attempt.outcome == "success":
+        return None
+    return f"the API responded with status {code}" if code.isdecimal() else f"refused: {code}"
 
 
 def describe_backlog(conn: Connection, scope: str) -> Sequence[tuple[str, str]]:

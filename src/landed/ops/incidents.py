@@ -191,7 +191,7 @@ def retrying(conn: Connection) -> list[dict[str, Any]]:
             {
                 "subject": subject.about,
                 "function": subject.words.get("function"),
-                "error": error or "no response",
+                "error": error or "postponed",
                 "next_at": moment(next_us.get(id)),
             }
         )

@@ -77,7 +77,8 @@ QUEUE_AGE: Final = _gauge(
 )
 ATTEMPTS: Final = _counter(
     "landed_attempts_total",
-    "Finished attempts of handlers, jobs, effects and publications.",
+    "Finished attempts of handlers, jobs, effects and publications. "
+    'Under on_unknown="retry", failed and unknown attempts have the outcome tolerated.',
     "kind",
     "function",
     "outcome",
@@ -97,7 +98,8 @@ UNKNOWN: Final = _gauge(
 )
 UNKNOWN_AGE: Final = _gauge(
     "landed_unknown_effect_oldest_seconds",
-    "The time since the oldest effect with an unknown outcome may first have been executed, or 0.",
+    "The time since the oldest effect with an unknown outcome may first have been executed, or 0. "
+    'It leaves out effects that on_unknown="retry" is still retrying.',
     "api",
 )
 REPLAYS: Final = _counter(
@@ -146,12 +148,19 @@ _POSSIBLE_OUTCOMES: Final = {
 }
 
 
+class _UnknownEffects(NamedTuple):
+    api: str
+    function: str
+    awaits_operator: bool
+    size: int
+    oldest_us: int
+
+
 class _Snapshot(NamedTuple):
     workers: int
     queues: list[stats.QueueStats]
     totals: counters.Counts
-    unknown: dict[str, tuple[int, float]]
-    """The count and the oldest age in seconds, by API."""
+    unknown: list[_UnknownEffects]
     incidents: int
     is_restored: bool
     alert_age_s: float
@@ -173,7 +182,8 @@ def _read(db: AppConnection) -> _Snapshot:
     )
 
 
-def _read_unknown(db: AppConnection) -> dict[str, tuple[int, float]]:
+def _read_unknown(db: AppConnection) -> list[_UnknownEffects]:
+    group = ("api", "function", "awaits_operator")
     since = func.coalesce(effects.c.key_known_since, effects.c.created_at).label("since")
     # The first conditions are those of the partial indexes.
     is_unknown = completion.IS_UNRESOLVED, effects.c.state.in_(sql_literals("unknown"))
@@ -181,11 +191,11 @@ def _read_unknown(db: AppConnection) -> dict[str, tuple[int, float]]:
         effects.c.state == sql_literals("sending")[0],
         effects.c.first_unknown_attempt.is_not(None),
     )
-    both = (select(effects.c.api, since).where(*one) for one in (is_unknown, is_resending))
+    both = (select(*effects.c[group], since).where(*one) for one in (is_unknown, is_resending))
     found = union_all(*both).limit(stats.DEPTH_MAX).subquery()
-    query = select(found.c.api, func.count(), db.now - func.min(found.c.since))
-    rows = db.conn.execute(query.group_by(found.c.api))
-    return {api: (count, max(0, age_us) / _US) for api, count, age_us in rows}
+    query = select(*found.c[group], func.count(), db.now - func.min(found.c.since))
+    rows = db.conn.execute(query.group_by(*found.c[group]))
+    return [_UnknownEffects._make(row) for row in rows]
 
 
 _SNAPSHOT: Final = SharedRead(_read, unknown_requests.sweep_sync)
@@ -225,10 +235,7 @@ def _gauges(snapshot: _Snapshot, registry: Registry) -> Iterator[_Sample]:
     for labels, values in sorted(queues.items()):
         for metric, value in zip((QUEUE_DEPTH, QUEUE_SCHEDULED, QUEUE_AGE), values, strict=True):
             yield _Sample(metric, labels, value)
-    for api in sorted({*effects_of(registry).apis, *snapshot.unknown}):
-        count, age_s = snapshot.unknown.get(api, (0, 0))
-        yield _Sample(UNKNOWN, (api,), count)
-        yield _Sample(UNKNOWN_AGE, (api,), age_s)
+    yield from _unknown_gauges(snapshot.unknown, registry)
     for queue in sorted(registry.inbox_queues - {broker.queue for broker in snapshot.brokers}):
         yield _Sample(BROKER_DOWN, (queue,), 1)  # it was never read, or not in the last day
     for cursor in snapshot.cursors:
@@ -239,6 +246,19 @@ def _gauges(snapshot: _Snapshot, registry: Registry) -> Iterator[_Sample]:
             yield _Sample(INBOX_LAG, (broker.queue,), broker.lag)
 
 
+def _unknown_gauges(unknown: Sequence[_UnknownEffects], registry: Registry) -> Iterator[_Sample]:
+    tolerant = effects_of(registry).find_tolerant()
+    for api in sorted({*effects_of(registry).apis, *(group.api for group in unknown)}):
+        groups = [group for group in unknown if group.api == api]
+        ages_us = [
+            group.oldest_us
+            for group in groups
+            if group.awaits_operator or group.function not in tolerant
+        ]
+        yield _Sample(UNKNOWN, (api,), sum(group.size for group in groups))
+        yield _Sample(UNKNOWN_AGE, (api,), max([0, *ages_us]) / _US)
+
+
 def _counters(totals: counters.Counts, registry: Registry) -> Iterator[_Sample]:
     attempts: Counter[tuple[str, str, str]] = Counter()
     buckets: defaultdict[tuple[str, str], Counter[int]] = defaultdict(Counter)
@@ -246,6 +266,8 @@ def _counters(totals: counters.Counts, registry: Registry) -> Iterator[_Sample]:
     for kind, name, _ in _declared(registry):
         attempts.update({(kind, name, outcome): 0 for outcome in _POSSIBLE_OUTCOMES[kind]})
         buckets[kind, name] = Counter()
+    for name in effects_of(registry).find_tolerant():
+        attempts["effect", name, "tolerated"] = 0
     for (kind, name, outcome, bucket_ms, _), (count, duration_us) in sorted(totals.items()):
         if kind == counters.REPLAY:
             yield _Sample(REPLAYS, (name,), count)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import inspect
 import json
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Final
 from uuid import NAMESPACE_URL, UUID, uuid5
@@ -67,7 +67,7 @@ WHY_CHARS_MIN: Final = 3
 REASON_MISSING: Final = "Enter a short reason. It is stored in the audit log with your name."
 _NEED_REVIEW: Final = (
     *("discard", "reject", "mark-failed", "mark-failed-only", "mark-succeeded"),
-    *("accept-both", "keep-first", "release-key", "respond"),
+    *("accept", "accept-both", "keep-first", "release-key", "respond"),
 )
 
 
@@ -143,14 +143,16 @@ def decide(
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
     option = next(option for option in entry["actions"] if option["action"] == request.action)
     if option.get("prompt") and len(request.reason) < WHY_CHARS_MIN:
-        raise ReasonMissingError(REASON_MISSING)
+        raise ReasonMissingError(f"{option.get('confirmation', '')} {REASON_MISSING}".lstrip())
     _check_approval(request, is_needed=bool(option.get("needs_approver")))
     if request.expected_count not in (None, entry["count"]):
         raise ActionRejectedError(
             f"The incident now affects {entry['count']} items, not {request.expected_count}. "
             "Review it again."
         )
-    chosen = _chosen(_allowing(db, _of_subject(db.conn, rows, request.subject), request), request)
+    # A confirmed retry of an unknown outcome is the decision that it failed, and a new attempt.
+    decision = replace(request, action="mark-failed") if "confirmation" in option else request
+    chosen = _chosen(_allowing(db, _of_subject(db.conn, rows, request.subject), request), decision)
     if rows and not chosen:  # all subjects are already being retried
         raise ActionRejectedError(_conflict_message(incident_list, id, request))
     value = _parse_result(request, len({row["subject_id"] for row in chosen}))
@@ -170,7 +172,7 @@ def decide(
             after["status"] = response and response.status
         else:
             _Resolver(db, registry, action, request.approver, value).apply(
-                id, chosen, request.action
+                id, chosen, decision.action
             )
         now = _afterwards(IncidentList(db, external), id, entry, request)
         # Errors and details may quote a payload, and the audit log is not encrypted.
@@ -178,6 +180,8 @@ def decide(
         info = {name: entry[name] for name in ("subject", "summary", "count")}
         if option.get("needs_approver"):
             after["approved_by"] = request.approver
+        if "confirmation" in option:
+            after["confirmed"] = option["confirmation"]
         return {**info, "of": max(1, len(chosen))}, after
 
     perform(db, action, VERB + request.action, VERB + id, work)
@@ -466,6 +470,8 @@ class _Resolver:
         if is_unknown and do == "discard":
             effect_actions.give_up(self._db, self._part(f"{effect.effect_id}/{do}"), target)
             return
+        if is_unknown and do in ("retry", "retry-first"):
+            raise ActionRejectedError("Its outcome has become unknown. Review the incident again.")
         if is_unknown or do == "mark-succeeded":
             effect_actions.resolve_manually(
                 self._db,
@@ -479,7 +485,9 @@ class _Resolver:
         if do == "mark-succeeded":
             return
         part = self._part(f"{effect.effect_id}/{do}")
-        if do not in ("discard", "mark-failed-only"):
+        if do == "accept":
+            effect_actions.accept(self._db, part, target)
+        elif do not in ("discard", "mark-failed-only"):
             effect_actions.retry(self._db, part, target)
         elif effect.state is EffectState.REJECTED:  # there is nothing to cancel
             self._close([effect.effect_id])

@@ -20,6 +20,7 @@ from landed.db import tables
 from landed.db.connection import AppConnection, insert_into, is_postgres
 from landed.db.statements import Prepared, StatementParts, distinct_pairs
 from landed.db.tables import stats
+from landed.effects.registry import effects_of
 from landed.worker import counters
 from landed.worker.counters import ALL_FUNCTIONS, HOUR_S, MINUTE_S, TOTAL
 from landed.worker.runtime import Runtime
@@ -56,7 +57,13 @@ def count_attempts(runtime: Runtime) -> EventCallback:
     def on_event(name: str, fields: Mapping[str, Any]) -> None:
         if (attempt := classify_attempt(name, fields)) is not None:
             at_ms = int(runtime.clock.wall_ms())
-            runtime.counters.add_attempt(*attempt, seconds=fields.get("seconds"), at_ms=at_ms)
+            kind, function, outcome = attempt
+            is_failed_effect = kind == "effect" and outcome in ("failed", "unknown")
+            if is_failed_effect and function in effects_of(runtime.registry).find_tolerant():
+                outcome = "tolerated"
+            runtime.counters.add_attempt(
+                kind, function, outcome, seconds=fields.get("seconds"), at_ms=at_ms
+            )
         forward(name, fields)
 
     return on_event

@@ -492,6 +492,7 @@ _ACTION_TEXT: Final = {
     **dict.fromkeys(("effect.retry", "effect.requeue", "task.retry"), "An operator retried it"),
     **dict.fromkeys(("effect.cancel", "task.cancel"), "An operator cancelled it"),
     "effect.repeat": "An operator retried it with a new idempotency key",
+    "effect.accept": "An operator accepted the rejection",
     "effect.give_up": "An operator discarded it",
     "effect.reconcile": "An operator requested a lookup",
     "effect.decide": "An operator stated its outcome",
@@ -552,6 +553,8 @@ def _explain_effect(effect: EffectView) -> str:
             return f"it requires manual review{reason}"
         case EffectState.CONFIRMED:
             return f"it succeeded ({certainty})"
+        case EffectState.REJECTED if effect.is_held:
+            return f"the API rejected it with the unexpected status {effect.status_code}, and it waits for Retry or Accept"
         case EffectState.REJECTED:
             return f"the API rejected it, so it was not executed ({certainty})"
         case EffectState.FENCED:

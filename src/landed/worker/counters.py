@@ -26,7 +26,16 @@ K = TypeVar("K")
 
 KINDS: Final = ("handler", "job", "effect", "publication")
 """The kinds of attempt. ``handler`` includes the ``done`` functions of effects."""
-OUTCOMES: Final = ("succeeded", "accepted", "rejected", "failed", "unknown", "deferred")
+OUTCOMES: Final = (
+    "succeeded",
+    "accepted",
+    "rejected",
+    "failed",
+    "unknown",
+    "deferred",
+    "tolerated",
+)
+"""``tolerated`` replaces ``failed`` and ``unknown`` for an effect with ``on_unknown="retry"``."""
 REPLAY: Final = "replay"
 REJECTION: Final = "rejection"
 

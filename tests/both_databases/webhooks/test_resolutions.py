@@ -228,6 +228,7 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     elsewhere = {"device", "broker_unavailable", "database_restored", "lost_events"}
     elsewhere |= {"projection_stopped", "projection_stalled"}  # in test_projections.py
     elsewhere |= {"erased_conflict"}  # in test_replays.py
+    elsewhere |= {"lost_retry"}  # in restore/test_restore.py
     elsewhere |= {"catch_up_failed"}  # in test_catch_up.py
     elsewhere |= {"unknown_request"}  # in idempotency/test_operator.py
     assert {kind for kind, _ in MADE.values()} == set(KINDS) - elsewhere
@@ -281,7 +282,8 @@ class TakenBackError(Exception):
 
 def press(conn: Connection, db: AppDb, program: Any, entry: dict[str, Any], do: str) -> None:
     """Press one button. What it was about is over then, or a worker has something to do."""
-    approver = "bob" if entry["actions"][0].get("needs_approver") else None
+    option = next(option for option in entry["actions"] if option["action"] == do)
+    approver = "bob" if option.get("needs_approver") else None
     wish = ResolutionRequest(
         approver=approver,
         action=do,

@@ -60,6 +60,7 @@ function describe({ head, isMember }, incident, isDecided) {
     h("header", {}, h("h2", { id: `about-${incident.id}` }, h("b", {}, incident.subject), ` ${incident.summary}`, name), when(incident.since)),
     ...(isDecided || isMember ? [] : [h("p", { class: "now" }, incident.description)]),
     ...(incident.error && !isMember ? [failure(incident.error)] : []),
+    ...(incident.error?.traceback && !isMember ? [h("pre", { class: "traceback", tabindex: 0 }, incident.error.traceback)] : []),
     ...(incident.details.length ? [h("dl", { class: "details" }, incident.details.map(([name, value]) => [h("dt", {}, name), h("dd", {}, value)]))] : []),
     ...(incident.note ? [h("p", { class: `now ${incident.note.tone}` }, incident.note.text)] : []),
   );
@@ -121,12 +122,13 @@ function promptForReason(card, { action }, element) {
   const status = h("input", { name: "status", type: "number", min: 200, max: 499, placeholder: "201" });
   const response = [h("label", {}, "HTTP status", status), h("label", {}, "Body as JSON (optional)", result)];
   const value = action === "respond" ? response : option.takes_result ? [h("label", {}, "The provider's result as JSON (optional)", result)] : [];
+  const confirmation = option.confirmation ? [h("p", { class: "confirmation", role: "alert" }, option.confirmation)] : [];
   const send = button(option.label, () => resolve(card, option, field.value.trim(), { ...seen, approver: approver.value, no_approver: noApprover.checked, result: result.value, status: status.value }), { kind: option.main ? "main" : "" });
   row.replaceChildren(h("form", {
     class: "prompt",
     submit: (event) => { event.preventDefault(); send.focus(); },
     keydown: (event) => { if (event.key === "Escape") back(); },
-  }, h("label", {}, option.prompt, field), ...value, ...approval, send, button("Back", back, { kind: "quiet" })));
+  }, ...confirmation, h("label", {}, option.prompt, field), ...value, ...approval, send, button("Back", back, { kind: "quiet" })));
   field.focus();
 }
 

@@ -234,6 +234,7 @@ CREATE TABLE main.landed_effects (
     result BLOB,
     result_digest BLOB,
     api_ref TEXT,
+    status_code BIGINT,
     lookup_count BIGINT DEFAULT 0 NOT NULL,
     retry_budget_start BIGINT DEFAULT 0 NOT NULL,
     supersedes CHAR(32),
