@@ -272,7 +272,7 @@ class FailureRecorder:
 
         If a retry would fail in the same way, stop retrying the task.
         """
-        failure = describe_failure(error, task.handler.name)
+        failure = describe_failure(error, task.handler.function_name)
         failure = self._with_attempt(failure, started_ms, format_traceback(error))
         self._report(task, failure.error, error)
         match error:
@@ -381,7 +381,7 @@ class FailureRecorder:
 
     def _report_message(self, task: LoadedTask, error: str) -> Failure:
         self._report(task, error)
-        return Failure(error, None, incidents.cause_digest(task.handler.name, error))
+        return Failure(error, None, incidents.cause_digest(task.handler.function_name, error))
 
     def _report(self, task: LoadedTask, error: str, cause: BaseException | None = None) -> None:
         entry = FailureLogEntry(task.call.subject, error, cause)

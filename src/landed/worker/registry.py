@@ -196,6 +196,11 @@ class Handler:
         return [name.partition("/")[0] if self.source else name for name in names]
 
     @property
+    def function_name(self) -> str:
+        """The current name of its function, which the handlers of several event types can share."""
+        return self.function_names[-1]
+
+    @property
     def scopes(self) -> list[str]:
         """The scopes that its tasks belong to. The first is that of its function's oldest name."""
         own = [scope_of("function", name) for name in self.function_names]

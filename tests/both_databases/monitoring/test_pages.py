@@ -5,8 +5,9 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 from sqlalchemy.pool import NullPool
 
-from landed import Landed
+from landed import Landed, ReceivedEvent
 from tests.both_databases.conftest import APP_NAME
+from tests.both_databases.sample_app import SampleApp
 
 
 class BrokenShop:
@@ -60,3 +61,20 @@ async def test_a_page_is_sent_although_its_first_subject_has_recovered(shop):
     shop.cancel([1])
     assert await shop.deliver_pages() == [2]
     await shop.landed.close()
+
+
+async def test_a_broken_handler_pages_once_for_all_its_event_types(app_db):
+    app = SampleApp(app_db)
+    pages = []
+    app.landed.on_incident(pages.append)
+
+    @app.stripe.on("created", "updated", retries=0)
+    def changed(event: ReceivedEvent, db: Session) -> None:
+        raise KeyError(event.id)
+
+    async with app:
+        await app.deliver("created", {}, "e1")
+        await app.deliver("updated", {}, "e2")
+        await app.landed.worker(queues=["handle"]).run_until_idle()
+        await app.landed.worker(queues=["alert"]).run_until_idle()
+    assert [(page["function"], page["count"]) for page in pages] == [("stripe.changed", 2)]
