@@ -147,7 +147,7 @@ async def paid(event: ReceivedEvent, db: AsyncSession) -> None:
 # Tickets
 
 
-@landed.effect(ticket_api, key="{order_id}")
+@landed.effect(ticket_api, key="{order_id}", fail_on=409)  # a seat already has a ticket
 async def issue(api, order_id: int, concert: int, seats: list[int]):
     return await api.post("/tickets", json={"order": order_id, "concert": concert, "seats": seats})
 

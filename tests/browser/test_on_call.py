@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import httpx
 from playwright.sync_api import Locator, Page, expect
 
+from landed import Api
 from tests.browser.conftest import Visit, check_open_to_all
 from tests.browser.shop import Shop, served
 from tests.browser.test_dashboard import press
@@ -63,3 +65,39 @@ def test_operators_pause_an_effect_read_a_traceback_and_resolve_grouped_incident
         press(card(bob, "function/charge is paused"), "Resume")
         expect(bob.get_by_role("heading", level=1)).to_have_text("All incidents resolved")
     assert sorted(shop.charged) == [f"/charges/{order}" for order in (71, 72, 72, 73, 73)]
+
+
+def test_an_operator_repairs_the_effects_of_a_bad_release(tmp_path: Path, visit: Visit) -> None:
+    shop = Shop(tmp_path)
+    paths = {1: "/404", 2: "/404", 3: "/422"}
+    carrier = Api("carrier", "https://carrier.example")
+    carrier.transport = httpx.MockTransport(lambda sent: httpx.Response(int(sent.url.path[1:])))
+
+    @shop.landed.effect(carrier, key="{order}")
+    def ship(api, order: int):
+        api.post(paths[order])
+
+    orders = range(1, 6)
+    with served(shop) as url:
+        with shop.sessions.begin() as db:
+            for order in orders:
+                ship.later(db, order)
+        page = visit(url)
+        wrong_path = card(page, "2 effects were rejected")
+        refused = card(page, "order/3 was rejected")
+        typo = card(page, "2 effects raised an exception")
+        expect(wrong_path).to_contain_text("does not expect status 404")
+        expect(typo.locator(".traceback")).to_contain_text(", in ship")
+        press(typo, "Retry all 2")
+        expect(typo).to_contain_text("A write through another client may have happened")
+        check_open_to_all(page)
+
+        paths.update(dict.fromkeys(orders, "/200"))
+        typo.get_by_label("Reason").fill("the typo is fixed")
+        press(typo, "Retry all 2")
+        press(wrong_path, "Retry all 2")
+        press(refused, "Accept")
+        refused.get_by_label("Reason").fill("the address does not exist")
+        press(refused, "Accept")
+        expect(refused).to_contain_text("ann accepted it as rejected")
+        expect(page.get_by_role("heading", level=1)).to_have_text("All incidents resolved")

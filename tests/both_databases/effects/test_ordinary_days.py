@@ -1,19 +1,23 @@
 """Which outcomes of an effect reach an operator, and which reach only the application."""
 
 import asyncio
+import sys
+import threading
 from datetime import timedelta
+from types import SimpleNamespace
 
 import httpx
 import pytest
 from sqlalchemy import select, update
 
 from landed import ConfigurationError, Found, NotFound, Rejected
-from landed.db.tables import audit_log, incidents, tasks
+from landed.db.tables import attempts, audit_log, incidents, tasks
 from landed.effects import Contract, StatusMap
 from landed.providers import Smtp, Stripe
 from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.test_next_step import DAY, Shop
-from tests.both_databases.internals import effects
+from tests.both_databases.internals import effects, run
+from tests.both_databases.sample_app import until
 
 
 def respond(shop, status):
@@ -235,6 +239,29 @@ async def test_a_bug_before_the_write_opens_an_incident_despite_on_unknown_retry
     assert "KeyError" in app_db.incidents()[0]["error"]["text"]
 
 
+@on_sqlite
+async def test_a_success_after_the_deadline_calls_done_no_second_time_and_alerts_nobody(app_db):
+    shop = Shop(app_db)
+    may_return = threading.Event()
+
+    @shop.landed.effect(key="{order}", on_unknown="retry", timeout=1)
+    def send(api, order: int):
+        change_effects(app_db, not_after=1)
+        may_return.wait(60)
+
+    @send.done(atomic=False)
+    def record(result):
+        shop.results.append(result)
+        may_return.set()
+
+    async with shop:
+        shop.enqueue(tomorrow(send), 7)
+        await shop.work()
+        await until(lambda: app_db.count(attempts, attempts.c.late_outcome == "success"))
+        await shop.work()
+    assert (received(shop), app_db.count(incidents)) == ([("7", None, None)], 0)
+
+
 # --- What incidents say
 
 
@@ -285,6 +312,43 @@ async def test_the_error_of_an_effect_names_its_status_or_its_timeout(app_db):
         page = (await shop.http("GET", "/api/incidents")).json()
     assert "status 500" in page["retrying"][0]["error"]
     assert page["incidents"][0]["error"]["text"].startswith("TimeoutError")
+
+
+@on_sqlite
+async def test_the_command_line_accepts_a_rejection_and_confirms_a_retry(
+    app_db, monkeypatch, capsys
+):
+    paths = {1: "/missing"}
+
+    def release():
+        shop = Shop(app_db)
+        shop.statuses["/missing"] = 404
+
+        @shop.landed.effect(shop.api, key="{order}")
+        def charge(api, order: int):
+            api.post(paths[order])
+
+        return shop, charge
+
+    async def command(*words):
+        monkeypatch.setitem(sys.modules, "held_shop", SimpleNamespace(landed=release()[0].landed))
+        return await asyncio.to_thread(run, ["incidents", *words, "--app", "held_shop:landed"])
+
+    shop, charge = release()
+    async with shop:
+        shop.enqueue(charge, 1)
+        shop.enqueue(charge, 2)
+        await shop.work()
+        await command("list")
+        listed = capsys.readouterr().out
+        for text in ("order/1 accept", "order/2 retry", ", in charge", "would repeat it"):
+            assert text in listed
+        paths[2] = "/charges"
+        assert await command("resolve", "order/2", "retry") != 0
+        assert await command("resolve", "order/2", "retry", "--reason", "a typo") == 0
+        assert await command("resolve", "order/1", "accept", "--reason", "no account") == 0
+        await shop.work()
+        assert [(await charge.get(order)).succeeded for order in (1, 2)] == [False, True]
 
 
 # --- Later releases

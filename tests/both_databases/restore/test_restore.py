@@ -466,3 +466,36 @@ async def test_after_a_restore_effects_of_undated_webhooks_wait_until_an_operato
         assert run([*resolve, "--database", database.url]) == 0
         await deliver("c")
         assert provider.executed.total() == 3
+
+
+@ON_SQLITE
+@pytest.mark.parametrize("status", [404, 401], ids=["held", "parked"])
+async def test_after_a_restore_no_incident_claims_that_a_retryable_effect_was_not_executed(
+    database, provider, status
+):
+    def release():
+        shop = Shop(database.url, provider)
+        carrier = Api("carrier", "https://carrier.example")
+        carrier.transport = httpx.MockTransport(lambda _: httpx.Response(status))
+
+        @shop.landed.effect(carrier, key="{order}", retries=0)
+        async def send(api, order: int):
+            await api.post("/parcels")
+
+        return shop, send
+
+    shop, send = release()
+    async with shop:
+        await shop.transact(lambda db: send.later(db, 7))
+        await shop.work()
+        backup = database.back_up()
+    database.restore(backup)
+    command(database.url, "--yes")
+    kinds = {incident["kind"] for incident in listed_incidents(database.url)}
+    assert kinds - {"lost_events"} == {"lost_retry"}
+    shop, send = release()
+    async with shop:
+        with shop.sessions.begin() as db:
+            assert not send.cancel(db, 7)
+            with pytest.raises(NotReplaceableError):
+                send.options(replaces=7).later(db, 8)

@@ -33,6 +33,9 @@ class Case:
     declares_errors: bool = False
     """Whether the effect has ``retry_on`` and ``fail_on``."""
     retry_unknown: bool = False
+    expects_400: bool = False
+    """Whether the effect has ``fail_on=400``."""
+    has_deadline: bool = False
     before: str = ""
     """Empty, ``token``, ``token outage``, ``unmarked token`` or ``bug``."""
     call: str = ""
@@ -61,7 +64,31 @@ def generate(seed: int, count: int, *, kills: int = 0) -> list[Case]:
     rng = random.Random(seed)
     cases = [_draw(rng, f"case_{n}", is_killed=n < kills) for n in range(count)]
     # A listed limit: the endpoint of an attempt that stores no outcome is not known.
-    return cases if kills else [_vary_url(rng, case) for case in cases]
+    cases = cases if kills else [_vary_url(rng, case) for case in cases]
+    return [_add_expectations(rng, case) for case in cases]
+
+
+def _add_expectations(rng: random.Random, case: Case) -> Case:
+    # AWS also reports throttling with a 400.
+    can_expect = case.is_recorded and case.client != "via boto3"
+    return replace(
+        case, expects_400=can_expect and rng.random() < 0.4, has_deadline=rng.random() < 0.5
+    )
+
+
+RULE_CASES = (
+    Case(name="case_held", client="api", faults=("400",)),
+    Case(name="case_held_preset", client="api.stripe", deduplicates=True, faults=("400",)),
+    Case(name="case_expected", client="via requests", expects_400=True, faults=("400",)),
+    Case(
+        name="case_given_up",
+        client="api",
+        retry_unknown=True,
+        has_deadline=True,
+        faults=("lost", "402"),
+    ),
+)
+"""Combinations that a short run would rarely draw."""
 
 
 def _vary_url(rng: random.Random, case: Case) -> Case:
@@ -225,6 +252,8 @@ def write_function(case: Case, port: int, *, timeout_s: float) -> str:
         # With a key, a 409 may mean that the client's own earlier request is in progress.
         rejections = (400, 402) if case.deduplicates else (400, 402, 409)
         options += f", retry_on=is_unsent, fail_on=lambda e: status(e) in {rejections}"
+    if case.expects_400:
+        options += ", fail_on=400"
     if case.retry_unknown or not (case.is_recorded or case.deduplicates):
         options += f", on_unknown={'retry' if case.retry_unknown else 'incident'!r}"
     return (

@@ -34,7 +34,9 @@ SHORT_TIMEOUT_S = 2.0
 WORKER = "from tests.both_databases.effects.generated.worker import main; main()"
 
 
-def find_violations(provider: Provider, state: str, *, has_kills: bool) -> Iterator[str]:
+def find_violations(
+    provider: Provider, state: str, done: list[bool | None], *, has_kills: bool
+) -> Iterator[str]:
     """Compare the state that Landed reports with what the provider did."""
     case, executed = provider.case, provider.executed
     if executed > 1 and not case.retry_unknown:
@@ -43,7 +45,7 @@ def find_violations(provider: Provider, state: str, *, has_kills: bool) -> Itera
         yield "succeeded, but was not executed"
     if state == "confirmed" and case.after == "second write" and not provider.second_executed:
         yield "succeeded without its second write"
-    if state in ("rejected", "cancelled", "parked") and executed:
+    if state in ("rejected", "held", "cancelled", "parked") and executed:
         yield "reported as not executed, but was executed"
     may_write_twice = case.client in grammar.OBSERVED and case.retry_unknown
     if case.is_recorded and provider.second_executed and not may_write_twice:
@@ -51,8 +53,24 @@ def find_violations(provider: Provider, state: str, *, has_kills: bool) -> Itera
     if state == "confirmed" and case.after == "bug":
         yield "succeeded, but the function raised"
     expected = expect_state(provider, has_kills=has_kills)
-    if expected and state != expected:
+    if expected and expected != ("rejected" if state == "held" else state):
         yield f"should be {expected}"
+    if expected == "rejected" and (state == "held") == is_rejection_expected(provider):
+        yield "a rejection must be held exactly if it is unexpected"
+    if state == "given up" and not (case.retry_unknown and case.has_deadline):
+        yield "was given up without the application's consent"
+    calls = {"confirmed": [True], "rejected": [False], "cancelled": [False], "given up": [None]}
+    is_withdrawn = case.is_cancelled and state in ("cancelled", "rejected") and not done
+    if done != calls.get(state, []) and not is_withdrawn:
+        yield f"done received {done}"
+
+
+def is_rejection_expected(provider: Provider) -> bool:
+    """Return whether the function declares the provider's last response as a business refusal."""
+    case = provider.case
+    if case.declares_errors or case.errors == "refuse":
+        return True
+    return provider.history[-1] != "400" or case.expects_400
 
 
 def expect_state(provider: Provider, *, has_kills: bool) -> str | None:
@@ -130,6 +148,7 @@ async def run_cases(
     server = await asyncio.start_server(control, "127.0.0.1", 0, backlog=1000)
     arguments = [str(application), str(server.sockets[0].getsockname()[1]), database_url]
     arguments += [" ".join(case.name for case in cases if case.is_cancelled)]
+    arguments += [" ".join(case.name for case in cases if case.has_deadline)]
     counts: Counter[str] = Counter()
     try:
         while True:
@@ -159,7 +178,9 @@ async def run_cases(
         f"{violation}: state {states[name]}, executed {one.executed}, calls {one.calls}, "
         f"provider {one.history}\n{sources[name]}"
         for name, one in providers.items()
-        for violation in find_violations(one, states[name], has_kills=has_kills)
+        for violation in find_violations(
+            one, states[name], report["done"][name], has_kills=has_kills
+        )
     ]
     if report["is_stalled"]:
         busiest = max(providers.values(), key=lambda one: one.calls)
@@ -192,9 +213,10 @@ async def test_outcomes_of_randomly_generated_effects_agree_with_what_the_faulty
     tmp_path: Path,
     request: pytest.FixtureRequest,
 ) -> None:
-    cases = grammar.generate(seed, count, kills=kills)
+    cases = [*grammar.generate(seed, count, kills=kills), *grammar.RULE_CASES]
     violations, counts = await run_cases(cases, app_db.url, tmp_path)
     request.node.user_properties.append(("summary", str(dict(counts))))
     assert not violations, "\n".join(violations)
     assert {"confirmed", "unknown"} <= counts.keys()
+    assert kills or {"held", "given up"} <= counts.keys()
     assert bool(counts["kills"]) == bool(kills)

@@ -1,6 +1,6 @@
 """The process that runs a generated application until every effect has ended or is an incident.
 
-Its arguments are APPLICATION_FILE CONTROL_PORT DATABASE_URL CANCELLED_NAMES
+Its arguments are APPLICATION_FILE CONTROL_PORT DATABASE_URL CANCELLED_NAMES NAMES_WITH_DEADLINE
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from datetime import timedelta
 from typing import Any
 
 import httpx
-from sqlalchemy import create_engine, select
-from sqlalchemy.orm import sessionmaker
+from sqlalchemy import Boolean, Column, MetaData, Table, Text, create_engine, insert, select
+from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, KeyEndedError, Landed, Operator
+from landed import Api, KeyEndedError, Landed, Operator, Result
 from landed.effects import attempts as ending
 from landed.effects import executor
 from landed.providers import Smtp, Stripe
@@ -34,6 +34,7 @@ from tests.both_databases.internals import effects as rows
 ENDED = ("confirmed", "rejected", "cancelled")
 STALLED_ROUNDS = 150
 called: Counter[str] = Counter()
+done_calls = Table("done_calls", MetaData(), Column("name", Text), Column("succeeded", Boolean))
 
 
 def create_landed() -> Landed:
@@ -77,6 +78,12 @@ def shorten_delays() -> None:
     ending.GRACE_US = executor.GRACE_US = 500_000
 
 
+def record_done_calls(effect: Any) -> None:
+    @effect.done
+    def record(result: Result, db: Session) -> None:
+        db.execute(insert(done_calls).values(name=effect.name, succeeded=result.succeeded))
+
+
 async def count_incidents(console: httpx.AsyncClient) -> int:
     """Return the number of effects that have not ended and wait for an operator."""
     count, after = 0, ""
@@ -92,12 +99,16 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
     effects = {name: one for name, one in application.items() if name.startswith("case_")}
     states = dict.fromkeys(effects, "")
     cancelled: set[str] = set()
+    deadlines = dict.fromkeys(sys.argv[5].split(), timedelta(days=1))
+    done_calls.create(sessions.kw["bind"], checkfirst=True)
+    for effect in effects.values():
+        record_done_calls(effect)
 
     def enqueue() -> None:
         with sessions.begin() as db:
             for effect in effects.values():
                 with suppress(KeyEndedError):  # it was rejected before a kill
-                    effect.later(db, 1)
+                    effect.options(deadline=deadlines.get(effect.name)).later(db, 1)
 
     def poll() -> int:
         # One read: asking each effect would take the worker's share of the database.
@@ -124,8 +135,15 @@ async def run(application: dict[str, Any], to_cancel: set[str]) -> dict[str, str
             finished = len(states) - waiting + incidents
             stalled, best = (0, finished) if finished > best else (stalled + 1, best)
             await asyncio.sleep(0.4)
-        assert {states[name] for name in cancelled} <= {"cancelled"}
-        print(json.dumps({"states": states, "is_stalled": not quiet}), flush=True)
+        assert {states[name] for name in cancelled} <= {"cancelled", "rejected"}
+        for name, state in states.items():
+            if state in ENDED and (await effects[name].wait(1, timeout=60)).succeeded is None:
+                states[name] = {"rejected": "held", "cancelled": "given up"}[state]
+        done: dict[str, list[bool | None]] = {name: [] for name in effects}
+        with sessions() as db:
+            for name, succeeded in db.execute(select(done_calls)):
+                done[name].append(succeeded)
+        print(json.dumps({"states": states, "done": done, "is_stalled": not quiet}), flush=True)
         os._exit(0)  # threads still wait for providers that hang
 
 
