@@ -20,6 +20,10 @@ from tests.both_databases.internals import effects, run
 from tests.both_databases.sample_app import until
 
 
+class InvalidAddressError(Exception):
+    pass
+
+
 def respond(shop, status):
     shop.responses = lambda _: httpx.Response(status, json={})
 
@@ -84,13 +88,13 @@ async def test_a_rejection_that_the_application_names_reaches_done_without_an_in
     shop = Shop(app_db, contract=Contract(statuses=StatusMap(rejections=(409,))))
     shop.responses = lambda request: httpx.Response(int(request.url.path[1:]))
 
-    @shop.landed.effect(shop.api, key="{status}", fail_on=(410, 403, ValueError))
+    @shop.landed.effect(shop.api, key="{status}", fail_on=(410, 403, InvalidAddressError))
     def send(api, status: int):
         api.post(f"/{status}")
         if status == 400:
             raise Rejected("sold_out")
         if status == 422:
-            raise ValueError
+            raise InvalidAddressError
 
     send.done(name="record", atomic=False)(lambda result: shop.results.append(result))  # noqa: PLW0108
     statuses = (400, 402, 403, 409, 410, 422)
