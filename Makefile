@@ -18,7 +18,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-slow test-deployment test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench clean pins
+.PHONY: help setup demo test test-slow test-deployment test-ordinary test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
@@ -67,6 +67,9 @@ test-slow: $(VENV)/.sdks ## The expensive suites: browsers, killed processes, si
 test-deployment: setup ## A deploy, a failover and a restore under load; needs postgresql and pgbouncer
 	$(BIN)/python -m pytest -n 4 -q -o faulthandler_timeout=850 tests/deployment
 
+test-ordinary: setup ## Deploys, outages and bad releases with default settings; needs postgresql and prometheus; options: ARGS=--help
+	$(BIN)/python -m tests.ordinary $(ARGS)
+
 test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
 	$(BIN)/python -m tests.support.brokers
 	LANDED_TEST_BROKERS=kafka,rabbitmq,nats $(BIN)/python -m pytest -q -m 'not long' tests/brokers
@@ -90,7 +93,7 @@ test-dist: setup dist ## Check the contents of dist/, and run each extra alone i
 test-versions: $(VENV)/.releases ## Test Python 3.11 with the lowest dependencies, and 3.14 with the newest; options: ARGS=--help
 	$(BIN)/python -m tools.versions $(ARGS)
 
-test-release: test-deployment test-debian-postgres ## What CI leaves out: a deployment, a second PostgreSQL, two more version environments
+test-release: test-deployment test-ordinary test-debian-postgres ## What CI leaves out: two rehearsals, a second PostgreSQL, two more version environments
 	$(MAKE) --no-print-directory test-versions ARGS="--only 3.11-newest --only 3.14-lowest"
 
 long: setup ## The same promises at large counts: seeds, kills, rows

@@ -92,6 +92,13 @@ class Process:
     def children(self) -> list[psutil.Process]:
         return psutil.Process(self.popen.pid).children(recursive=True)
 
+    def listening_port(self) -> int | None:
+        assert self.popen.poll() is None, f"{self.log.stem} has exited."
+        for connection in psutil.Process(self.popen.pid).net_connections("tcp"):
+            if connection.status == psutil.CONN_LISTEN:
+                return connection.laddr.port
+        return None
+
     def stop(self) -> None:
         """Send SIGTERM, and require a clean exit."""
         self.popen.terminate()

@@ -1,0 +1,1 @@
+"""A subscription service. README.md has a tour."""
