@@ -392,7 +392,7 @@ class Harness:
         default = httpx.Response(200, json={"id": "offline"})
         response = self._responses.get(_running_effect.get() or "", default)
         if isinstance(response, Exception):
-            raise response
+            raise response.with_traceback(None)  # or it grows with every attempt
         return response if isinstance(response, httpx.Response) else response(request)
 
 
