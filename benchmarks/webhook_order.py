@@ -4,6 +4,7 @@ The run starts its own PostgreSQL. CPU time includes the database. The figures a
 """
 
 import argparse
+import signal
 import tempfile
 from functools import partial
 from pathlib import Path
@@ -51,6 +52,7 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=2000, help="the size of a backlog")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as after Ctrl-C
     with tempfile.TemporaryDirectory(prefix="landed-bench-") as temporary:
         folder = Path(temporary)
         folder.chmod(0o755)  # under root, PostgreSQL runs as another user
