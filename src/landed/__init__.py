@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from landed.effects.effect import Effect, Result
     from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
     from landed.idempotency.keys import Key
+    from landed.worker.attempt_scope import Attempt
     from landed.worker.batches import Batch
     from landed.worker.jobs import Job
     from landed.worker.registry import ReceivedEvent
@@ -43,6 +44,7 @@ if TYPE_CHECKING:
 __all__ = [
     "Api",
     "ApiClient",
+    "Attempt",
     "Batch",
     "ConfigurationError",
     "Effect",
@@ -91,6 +93,7 @@ __getattr__ = import_on_use(
         "landed.effects.effect": ["Effect", "Result"],
         "landed.effects.findings": ["Found", "InProgress", "NotFound", "Tombstoned"],
         "landed.idempotency.keys": ["Key"],
+        "landed.worker.attempt_scope": ["Attempt"],
         "landed.worker.batches": ["Batch"],
         "landed.worker.jobs": ["Job"],
         "landed.worker.registry": ["ReceivedEvent"],

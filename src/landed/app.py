@@ -43,8 +43,9 @@ from landed.inbox.broker import Inbox, InboxOptions
 from landed.inbox.source import Intake, Source, WebhookOptions
 from landed.outbox.topic import OutboxOptions, Topic
 from landed.resources import Resources, Settings
+from landed.worker.functions import parse_seconds
 from landed.worker.jobs import Job, JobDecorator, JobOptions
-from landed.worker.loops import GRACE_S
+from landed.worker.loops import Grace
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import Tenants, choose_tenant
 
@@ -321,6 +322,25 @@ class Landed:
         """
         return self._resources.add_outbox(name, url_or_sink, options)
 
+    def around(self, function: F) -> F:
+        """Register a context manager that surrounds each attempt of a job, handler, ``done`` function or effect.
+
+        Use it to give each attempt its own Sentry scope or logging context. It runs in the function's thread
+        or task, outside its transaction, and sees its exception. It cannot suppress that exception, and an
+        error of its own is only logged. Landed's log records about the attempt get its context variables.
+
+        The first hook is the outermost. A batch is one attempt. See docs/operations/monitoring.md.
+
+        Args:
+            function: Takes an :class:`Attempt`, and returns a synchronous context manager. A generator
+                with one ``yield`` works too. It should be quick, because it may run on the event loop.
+
+        Raises:
+            ConfigurationError: The function is async, or does not take one argument.
+        """
+        self._resources.add_around_hook(function)
+        return function
+
     def on_incident(self, function: F) -> F:
         """Register a function that a worker calls for a new incident, for example to page an operator.
 
@@ -495,7 +515,7 @@ class Landed:
         *,
         queues: Iterable[str] | None = None,
         concurrency: int | None = None,
-        grace_s: float = GRACE_S,
+        grace: timedelta | float | None = None,
     ) -> Worker:
         """Create a background worker for event handlers, jobs and external calls (effects).
 
@@ -507,11 +527,19 @@ class Landed:
                 Defaults to all queues.
             concurrency: The maximum number of handlers and jobs that run at once. It also limits
                 the concurrent calls to each external API.
-            grace_s: Seconds to wait for running work to finish after ``stop`` is called.
+            grace: How long to wait for running work after ``stop``, as a ``timedelta`` or seconds, 0 or
+                more. By default, atomic functions get 10 seconds, and an effect or a function with
+                ``atomic=False`` is awaited until its timeout.
+
+        Raises:
+            ConfigurationError: A queue does not exist, or ``grace`` is invalid.
         """
         from landed.ops.worker import create_worker
 
-        return create_worker(self.runtime, queues=queues, concurrency=concurrency, grace_s=grace_s)
+        grace_s = parse_seconds("worker", "grace", grace, allow_zero=True)
+        return create_worker(
+            self.runtime, queues=queues, concurrency=concurrency, grace=Grace(grace_s)
+        )
 
     def lifespan(self, app: object = None) -> AbstractAsyncContextManager[None]:
         """Start Landed and its background worker, and stop both when the ``async with`` block ends.

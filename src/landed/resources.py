@@ -35,7 +35,9 @@ from landed.inbox.source import Intake
 from landed.outbox.sinks import Sink
 from landed.outbox.topic import OutboxOptions, Topic
 from landed.worker import restores
+from landed.worker.attempt_scope import parse_hook
 from landed.worker.jobs import Job
+from landed.worker.loops import Grace
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime, Secrets
 from landed.worker.tenants import Tenants
@@ -152,6 +154,8 @@ class Resources:
         self.has_once = False
         self.has_worker = True
         """Whether the lifespan runs a worker."""
+        self.grace_s: float | None = None
+        """The option ``grace=`` of that worker."""
         self.is_running = False
         self._loop: asyncio.AbstractEventLoop | None = None
         self._entering = threading.Lock()
@@ -301,6 +305,10 @@ class Resources:
         self.runtime.secrets[topic] = Secrets(topic.load, topic.use_fake, is_outbound=True)
         return topic
 
+    def add_around_hook(self, function: Callable[..., Any]) -> None:
+        """Register a context manager that surrounds every attempt."""
+        self.runtime.around_hooks.append(parse_hook(function))
+
     def add_incident_hook(self, function: Callable[..., Any]) -> None:
         """Register a function that a worker calls for a new incident."""
         from landed.ops.resolution import IncidentHook
@@ -357,7 +365,9 @@ class Resources:
             if self.has_work and not self.runtime.is_in_harness:
                 await self.start()
                 if self.has_worker:
-                    worker = create_worker(self.runtime)
+                    worker = create_worker(
+                        self.runtime, grace=Grace(self.grace_s, is_embedded=True)
+                    )
                     running = asyncio.create_task(worker.run(), name="landed worker")
                     stack.push_async_callback(lambda: running)
                     stack.callback(worker.stop)

@@ -11,8 +11,11 @@ import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession
+from sqlalchemy.orm import sessionmaker
 
+from landed import Landed
 from landed.outbox import OutgoingMessage
 from tests.docs.shop import Order
 from tests.support.pages import ROOT, Page
@@ -119,6 +122,7 @@ def lose(request):
 
 @landed.job
 def pack(db: Session, order: int, address: str):
+    sentry_sdk.set_user({"id": "ann"})
     with sentry_sdk.start_span(name="packing"):
         raise LookupError("no such box")
 
@@ -165,8 +169,37 @@ def test_failures_and_incidents_of_a_worker_reach_sentry(tmp_path):
         for error in event.get("exception", {}).get("values", ())
     }
     assert raised == {("LookupError", "pack"), ("ZeroDivisionError", "ship")}
+    users = {
+        (event["tags"]["landed.function"], event.get("user", {}).get("id"))
+        for event in events
+        if "exception" in event
+    }
+    assert users == {("pack", "ann"), ("ship", None)}
     messages = [event.get("message", "") for event in events]
     assert [one for one in messages if one.startswith("order/2") and "unknown outcome" in one]
     assert not [body for body in bodies if b"Elm Street" in body]
     spans = [one for event in events for one in event.get("items", ()) if "span_id" in one]
     assert {span["name"] for span in spans if span["is_segment"]} == {"packing"}
+
+
+@pytest.mark.real_loop
+async def test_the_structlog_recipe_adds_the_attempt_to_the_lines_of_a_job():
+    structlog = pytest.importorskip("structlog")
+    engine = create_engine("sqlite:///shop.sqlite")
+    sessions = sessionmaker(engine)
+    landed = Landed("shop", sessions)
+    page = Page("docs/operations/monitoring.md", landed=landed)
+    page.run_sync("import structlog")
+    contexts = []
+
+    @landed.job(atomic=False, key="{order}")
+    def pack(order: int) -> None:
+        contexts.append(structlog.contextvars.get_contextvars())
+
+    await landed.start()
+    with sessions.begin() as db:
+        pack.later(db, 7)
+    await landed.worker().run_until_idle()
+    await landed.close()
+    engine.dispose()
+    assert contexts == [{"function": "pack", "key": "7", "attempt": 1}]

@@ -33,9 +33,10 @@ from landed.ops.replays import retained
 from landed.outbox.publisher import Publisher
 from landed.outbox.sinks import Delivered
 from landed.outbox.topic import Topic
-from landed.worker import handlers, incidents, jobs, limits, queue, tasks, transactions
+from landed.worker import incidents, jobs, limits, queue, tasks, transactions
 from landed.worker.dispatcher import QueueRunner
 from landed.worker.failures import FailureRecorder
+from landed.worker.non_atomic_caller import NonAtomicCaller
 from tests.mutations.grounds import SHOP
 from tests.mutations.mutation import Break, Mutation, Swap, mutation
 
@@ -444,7 +445,7 @@ def early_commit_allowed(swap: Swap) -> None:
     _ENDS,
 )
 def done_before_it_runs(swap: Swap) -> None:
-    swap.edit(handlers.HandlerCaller._run_unlocked, "savepoint.rollback()", "_.finish()")
+    swap.edit(NonAtomicCaller._run, "invocation.start()", "await self._store_return(claim)")
 
 
 @_rule(

@@ -33,9 +33,10 @@ from landed.log.client.base import LogInfo
 from landed.log.errors import UndecodableEventError
 from landed.log.model import Batch, FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.worker import projections
+from landed.worker.attempt_scope import HandlerError
 from landed.worker.failures import Call, FailureLogEntry, describe_failure
 from landed.worker.functions import FunctionSpec, Limits
-from landed.worker.handlers import CallTransaction, HandlerCaller, HandlerError, Invocation
+from landed.worker.handlers import CallTransaction, HandlerCaller, Invocation
 from landed.worker.progress import excused
 from landed.worker.projections import Applied, Cursor, State
 from landed.worker.registry import Handler

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 # --- ``landed worker``
 
 STUCK_S: Final = 5.0
-"""Seconds after the grace period at which the process exits even if it is blocked."""
+"""Seconds after the longest grace period at which the process exits even if it is blocked."""
 _NoMigrate = Annotated[
     bool, typer.Option("--no-migrate", help="Do not apply missing migrations at startup.")
 ]
@@ -54,7 +54,7 @@ class WorkOptions(NamedTuple):
     queues: tuple[str, ...] | None
     concurrency: int | None
     is_once: bool
-    grace_s: float
+    grace_s: float | None
     as_json: bool
     admin: str | None = None
     web_app: Any = None
@@ -88,8 +88,14 @@ def worker(
         bool, typer.Option("--once", help="Process the work that is due, then exit.")
     ] = False,
     grace: Annotated[
-        float, typer.Option(min=0, help="Seconds to wait for running work after SIGTERM.")
-    ] = 10.0,
+        float | None,
+        typer.Option(
+            envvar="LANDED_GRACE",
+            min=0,
+            help="Seconds to wait for all running work after SIGTERM. By default, atomic functions get "
+            "10 seconds, and effects and functions with atomic=False are awaited until their timeout.",
+        ),
+    ] = None,
     no_migrate: _NoMigrate = False,
     lifespan: Annotated[
         bool, typer.Option(help="Run the FastAPI application's startup and shutdown too.")
@@ -109,8 +115,8 @@ def worker(
 ) -> None:
     """Run handlers, jobs and effects until SIGTERM or Ctrl-C.
 
-    After the signal it starts nothing new, and waits for running work up to --grace. An effect that is interrupted has an
-    unknown outcome, and is reconciled later. Any number of workers may run.
+    After the signal it starts nothing new, and waits for running work (see --grace). A second signal ends the wait.
+    An effect that is cut off has an unknown outcome, and is reconciled later. Any number of workers may run.
 
     Example: landed worker shop:landed --queues effect,reconcile
     """
@@ -170,7 +176,7 @@ def _find_web_app(target: str, app: Landed) -> Any:
 
 async def _work(app: Landed, options: WorkOptions) -> None:
     # Installed first, so that a signal during startup is handled too.
-    shutdown = _Shutdown(options.grace_s)
+    shutdown = _Shutdown()
     async with AsyncExitStack() as stack:
         if options.web_app is not None:  # first, because it may create the engine or the tables
             app._resources.is_running = True  # so that it starts no second worker
@@ -190,7 +196,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
         if options.is_once:
             app.runtime.on_event = _both(app.runtime.on_event, count)
         worker = app.worker(
-            queues=options.queues, concurrency=options.concurrency, grace_s=options.grace_s
+            queues=options.queues, concurrency=options.concurrency, grace=options.grace_s
         )
         shutdown.stops(worker)
         if options.is_once:
@@ -253,9 +259,8 @@ def alert_rules() -> None:
 class _Shutdown:
     """Signal handling: the first signal stops the worker gracefully, and a second one cancels it."""
 
-    def __init__(self, grace_s: float) -> None:
+    def __init__(self) -> None:
         self._signals = 0
-        self._exit_s = grace_s + STUCK_S
         self._worker: Worker | None = None
         self._running = asyncio.current_task()
         on_stop_signal(lambda _: self._on_signal())
@@ -267,11 +272,13 @@ class _Shutdown:
 
     def _on_signal(self) -> None:
         self._signals += 1
-        if self._signals == 1:
-            exit_after(self._exit_s)
         if self._worker is not None:
             self._worker.stop()
-        if self._signals > 1 and self._running is not None:
+        if self._signals == 1:
+            grace_s = _GRACE_S if self._worker is None else self._worker.longest_grace_s
+            exit_after(grace_s + STUCK_S)
+        elif self._running is not None:
+            exit_after(STUCK_S)
             self._running.cancel()
 
 
@@ -284,7 +291,7 @@ def exit_after(seconds: float) -> None:
     def force_exit() -> None:
         typer.echo(
             (
-                "landed worker: exiting, because the database did not respond within "
+                "landed worker: exiting, because the database or a function did not respond within "
                 f"{seconds:g} s of the stop signal. Interrupted effects are reconciled later."
             ),
             err=True,

@@ -6,7 +6,7 @@ import asyncio
 import math
 import time
 from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager, nullcontext
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
 from functools import partial
 from typing import Final, TypedDict, TypeVar, Unpack
 
@@ -81,8 +81,8 @@ class Database:
         self.server = server_of(engine)
         self._statement_s = math.inf if is_patient else self.server.timeout_s
         self._lock: asyncio.Lock | None = None
-        self.has_row_locks = self.is_postgres
-        """Whether an open transaction can lock a task without blocking the application's writes."""
+        self.is_shared_connection = False
+        """Whether Landed and the application use one connection, as in the test harness."""
 
     @property
     def context(self) -> AppContext:
@@ -139,16 +139,20 @@ class Database:
         """Run ``work`` like ``read``, and block until it has returned."""
         return run_sync(self.engine, partial(self._run, work, is_reading=True))
 
-    async def run_handler(self, work: Work[T], *, name: str) -> T:
-        """Run a transaction that calls application code or waits for it, without occupying a shared thread.
+    async def run_handler(
+        self, work: Work[T], *, name: str, around: Callable[[], AbstractContextManager[object]]
+    ) -> T:
+        """Run a transaction that calls a synchronous function of the application, on a new thread.
 
         The caller holds ``write_lock``, and may abandon the call. The first statement of ``work`` sets
-        the transaction's timeouts. ``work`` may commit by itself.
+        the transaction's timeouts. ``work`` may commit by itself. ``around()`` surrounds the transaction.
         """
-        run = partial(self._run, work, is_configured=True)
-        if self.engine.dialect.is_async:
-            return await run_async(self.engine, run)
-        return await on_thread(partial(run, self.engine), name=name)
+
+        def run() -> T:
+            with around():
+                return run_sync(self.engine, partial(self._run, work, is_configured=True))
+
+        return await on_thread(run, name=name)
 
     def ping(self) -> None:
         """Check that the database responds to a query.

@@ -575,9 +575,22 @@ def call_blocking(function: Callable[[], R]) -> R:
     return await_only(asyncio.to_thread(function)) if in_greenlet() else function()
 
 
-def wait_for(future: Future[R]) -> R:
-    """Wait for a result from within a transaction, without blocking an event loop that it runs on."""
-    return await_only(asyncio.wrap_future(future)) if in_greenlet() else future.result()
+def create_waiter(future: Future[None]) -> Callable[[float], bool]:
+    """Return a function that waits for a future for some seconds, and returns whether it has ended.
+
+    In a transaction that runs on an event loop, the function does not block that loop.
+    """
+    on_loop = asyncio.wrap_future(future) if in_greenlet() else None
+
+    def wait(timeout_s: float) -> bool:
+        if on_loop is not None:
+            await_only(asyncio.wait([on_loop], timeout=timeout_s))
+        else:
+            with suppress(TimeoutError):
+                future.result(timeout_s)
+        return future.done()
+
+    return wait
 
 
 # --- Autocommit detection

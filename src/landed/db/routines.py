@@ -13,7 +13,7 @@ from typing import Final
 from sqlalchemy import Table
 from sqlalchemy.dialects import postgresql
 
-_IS_FREE: Final = """(q.lease_until IS NULL OR q.lease_until < now_us)
+_IS_FREE: Final = """(q.lease_until IS NULL OR q.lease_until < now_us) AND q.run_lock IS NULL
         AND (q.order_key IS NULL OR (q.order_seq > (
           SELECT head.order_seq FROM landed.landed_tasks head
           WHERE head.order_key = q.order_key AND head.order_domain = q.order_domain AND head.queue = q.queue

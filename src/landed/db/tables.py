@@ -311,6 +311,8 @@ tasks: Final = Table(
     time("lease_until", nullable=True),
     uuid("lease_token", nullable=True),
     string("lease_owner", nullable=True),
+    # Set while a function with atomic=False runs. See worker/run_locks.py.
+    number("run_lock", nullable=True),
     payload_text("last_error", nullable=True),
     string("error_location", nullable=True),
     string("traceparent", nullable=True),
@@ -337,6 +339,7 @@ Index(
 )
 # NULLs are excluded, because with many of them SQLite's planner would ignore the index.
 Index(PREFIX + "tasks_cause", tasks.c.cause_id, **only("cause_id IS NOT NULL"))
+Index(PREFIX + "tasks_run_lock", tasks.c.run_lock, **only("run_lock IS NOT NULL"))
 FAILING_TASKS: Final = "state = 'queued' AND last_error IS NOT NULL"
 Index(PREFIX + "tasks_failing", tasks.c.created_at, **only(FAILING_TASKS))
 # These serve every filter of the dashboard, which merges the newest rows of each function and state.

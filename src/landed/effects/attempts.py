@@ -585,6 +585,17 @@ def abandon(
     return effect.effect_id in _move(db, [one])
 
 
+def record_shutdown(db: AppConnection, begun: BegunAttempt) -> None:
+    """Store in an open attempt that a shutdown has cut it off. Its incident shows that as the cause."""
+    is_open = (
+        attempts.c.task_id == begun.effect.effect_id,
+        attempts.c.attempt_no == begun.attempt_no,
+        attempts.c.ended_at.is_(None),
+    )
+    error = "A shutdown of the worker cut off the call, because its grace period had ended."
+    db.conn.execute(update(attempts).where(*is_open).values(error=error))
+
+
 def is_recorded(db: AppConnection, begun: BegunAttempt) -> bool:
     """Return whether the transaction that started an attempt has committed. Wait for it if necessary."""
     effect = begun.effect
@@ -641,7 +652,7 @@ def _closing(each: StatementParts) -> Update:
             outcome=each["outcome"],
             response_code=each["response_code"],
             response_digest=each["response_digest"],
-            error=each["error"],
+            error=func.coalesce(each["error"], attempts.c.error),  # see record_shutdown
             request=each["request"],
             traceback=each["traceback"],
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import logging
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from typing import Any, Final
 
@@ -65,12 +65,23 @@ async def invoke(
     arguments: Mapping[str, Any],
     tenant: str | None,
     on_late: Callable[[Any], None] | None = None,
+    around: Callable[[], AbstractContextManager[object]] = nullcontext,
 ) -> Any:
-    """Call an effect's function as its tenant. ``ActivationError`` means that it was not called."""
+    """Call an effect's function as its tenant. ``ActivationError`` means that it was not called.
+
+    ``around()`` surrounds the function's body, in the thread or task that runs it.
+    """
+    is_in_task = function.is_async or isinstance(client, ApiClient)
+    around_thread = nullcontext if is_in_task else around
+    around_task = around if is_in_task else nullcontext
     call = partial(function.call, None, client, **arguments)
 
     def call_as_tenant() -> Any:
-        with runtime.application_context(), activate_tenant(runtime.tenants, tenant):
+        with (
+            runtime.application_context(),
+            around_thread(),
+            activate_tenant(runtime.tenants, tenant),
+        ):
             return call()
 
     returned: Any = None
@@ -82,6 +93,7 @@ async def invoke(
     try:
         with (
             nullcontext() if tenant is None else runtime.application_context(),
+            around_task(),
             activate_tenant(runtime.tenants, tenant),
         ):
             if function.is_async:

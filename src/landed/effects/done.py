@@ -44,6 +44,7 @@ def load_results(
                 since_us=since_us,
             ),
             subject=subject,
+            key=effect.effect_key,
             span={"key": subject, "effect": row.cause_id},
         )
 

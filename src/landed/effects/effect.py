@@ -67,6 +67,7 @@ from landed.effects.registry import Definition, add_definition, effects_of
 from landed.effects.transitions import OrderPolicy
 from landed.effects.transport import SendDeadline
 from landed.effects.waiting import block_on, check_no_transaction, wait_for_effect
+from landed.worker.attempt_scope import AttemptScope
 from landed.worker.batches import map_items
 from landed.worker.functions import (
     Arguments,
@@ -735,6 +736,7 @@ class Effect(Task[Result], Generic[P]):
         deadline: SendDeadline,
         slot: Slot,
         endpoint: EndpointGuard,
+        scope: AttemptScope,
         on_late: Callable[[AttemptOutcome], None],
         on_error: Callable[[BaseException], None],
     ) -> AttemptOutcome:
@@ -786,7 +788,13 @@ class Effect(Task[Result], Generic[P]):
             async with timeout:
                 with running_effect(effect.first_started_at), recording(recorder):
                     returned = await invoke(
-                        self._runtime, self.function, client, arguments, effect.tenant, return_late
+                        self._runtime,
+                        self.function,
+                        client,
+                        arguments,
+                        effect.tenant,
+                        return_late,
+                        scope.enter,
                     )
         except ActivationError as e:  # the function has not been called
             log_error(effect, e)
@@ -800,7 +808,7 @@ class Effect(Task[Result], Generic[P]):
             if timeout.expired() and isinstance(e, TimeoutError) and not e.args:
                 e.args = (f"the attempt reached its timeout of {contract.timeout_s:g} s",)
             error, declared = e, self._declaration.classify(e)
-            log_error(effect, e, is_expected=declared is not None)
+            scope.report(partial(log_error, effect, e, is_expected=declared is not None))
             on_error(e)
         if error is None and not recorder.writes and has_control_headers(contract, headers):
             _LOG.error(

@@ -8,6 +8,7 @@ guards against a second attempt.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from typing import Any, Final, TypeGuard, TypeVar
 
 from msgspec import Struct
@@ -35,7 +36,7 @@ from landed.effects.records import (
     views,
 )
 from landed.effects.registry import effects_of
-from landed.effects.sending import Attempts
+from landed.effects.sending import Attempts, describe_attempt
 from landed.effects.steps import Step
 from landed.effects.transitions import OrderPolicy
 from landed.worker import incidents, queue
@@ -43,6 +44,7 @@ from landed.worker.context import WorkerContext
 from landed.worker.dispatcher import QueueRunner
 from landed.worker.incidents import wait_for_key
 from landed.worker.limits import Permit, RateLimit
+from landed.worker.loops import Grace
 from landed.worker.pauses import scope_of
 
 W = TypeVar("W")
@@ -123,6 +125,11 @@ class ApiLoop(QueueRunner[W]):
         self._rate = None if rate is None else RateLimit(self.database, scope, rate)
         shared = self._attempt_limits.by_scope.get(scope)
         self._worker_context = worker_context
+        self._is_stopping = False
+        self._timeout_max_s = max(
+            (effect.contract.timeout_s for effect in self._definitions.values()), default=0.0
+        )
+        """The longest timeout so far. A stored effect keeps that of the release that enqueued it."""
         self._hosts = hosts
         self._attempts = Attempts(
             worker_context, hosts, None if shared is None else shared.move, self._rate
@@ -130,9 +137,38 @@ class ApiLoop(QueueRunner[W]):
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Set whether the worker is shutting down, and so stores each outcome at once."""
+        self._is_stopping = is_stopping
         self._attempts.set_stopping(is_stopping=is_stopping)
         if self._rate is not None:
             self._rate.is_stopping = is_stopping
+
+    def grace_for(self, item: W, grace: Grace) -> float:
+        """Return the seconds that a shutdown waits for a call, which its own timeout normally ends."""
+        del item
+        return self.longest_grace(grace)
+
+    def longest_grace(self, grace: Grace) -> float:
+        """Return the most that a shutdown waits for a call to this API."""
+        return max(grace.short_s, grace.for_effect(self._timeout_max_s))
+
+    def describe(self, item: W) -> str:
+        """Return the function and the key of a running effect."""
+        begun = self._find_call(item)
+        return super().describe(item) if begun is None else str(describe_attempt(begun))
+
+    def explain_cut_off(self, item: W, grace: Grace) -> str:
+        """Return what follows when a shutdown cuts off an effect or its lookup."""
+        if self._find_call(item) is None:
+            return super().explain_cut_off(item, grace)
+        return "Its outcome is unknown, and another worker reconciles it."
+
+    async def record_cut_off(self, item: W) -> None:
+        """Store why an attempt has no outcome. It stays open, as its request may still be in progress."""
+        if (begun := self._find_call(item)) is not None:
+            await self.database.transact(partial(attempts.record_shutdown, begun=begun))
+
+    def _find_call(self, item: W) -> BegunAttempt | None:
+        return self._attempts.calling.get(self.claims_of(item)[0].task_id)
 
     def _awaits_restore(self) -> bool:
         """Return whether a detected restore waits for an operator."""
@@ -262,6 +298,7 @@ class Executor(ApiLoop[AttemptToSend]):
         if attempt.begun is None:
             await worker_context.database.transact(lambda db: self._reschedule(db, attempt, effect))
             return
+        self._timeout_max_s = max(self._timeout_max_s, attempt.contract.timeout_s)
         await self._attempts.finish(
             attempt.begun,
             attempt.contract,

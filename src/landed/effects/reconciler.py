@@ -268,9 +268,9 @@ class Reconciler(ApiLoop[queue.Claim]):
 
         It goes ahead of first attempts, because its key expires. Return ``False`` if no attempt could start.
         """
-        effect, is_paused = unresolved.effect, super().is_paused
+        effect = unresolved.effect
         if (
-            is_paused(effect.function)
+            not self._may_send(effect)
             or mismatch_of(effect, unresolved.definition) is not None
             or self._hosts.is_host_blocked(effect.effect_id)
             or self._hosts.paused_for_s() is not None
@@ -280,14 +280,19 @@ class Reconciler(ApiLoop[queue.Claim]):
             return False
         # More patient than a lookup, so that other lookups cannot keep it from following its own.
         permit = None if self._rate is None else await self._rate.wait_for_call(patience=2)
-        if is_paused(effect.function) or not await self._hosts.take_for_resend():
+        if not self._may_send(effect) or not await self._hosts.take_for_resend():
             await self._attempts.confirm(permit, 0)
             return False
         # The row may have changed since it was read. The start's conditions guard against that.
         lease = claim if self._attempt_limits.apply_to(claim) else None
+        self._timeout_max_s = max(self._timeout_max_s, unresolved.contract.timeout_s)
         return await self._attempts.resend(
             effect, unresolved.contract, unresolved.definition, permit=permit, lease=lease
         )
+
+    def _may_send(self, effect: EffectView) -> bool:
+        # A call that began during a shutdown could outlast the grace period.
+        return not self._is_stopping and not super().is_paused(effect.function)
 
     # --- Tombstone
 

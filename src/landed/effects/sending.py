@@ -55,6 +55,7 @@ from landed.effects.models import (
 from landed.effects.records import EffectView, lock_leased, view
 from landed.effects.transitions import is_unknown_outcome
 from landed.effects.transport import SendDeadline
+from landed.worker.attempt_scope import Attempt, AttemptScope, log_attempt
 from landed.worker.context import WorkerContext
 from landed.worker.failures import format_traceback
 from landed.worker.limits import Permit, RateLimit
@@ -228,6 +229,15 @@ class AttemptCompleter:
 
 # --- Attempts
 
+EFFECT_OUTCOMES: Final = {
+    "success": "succeeded",
+    "accepted": "accepted",
+    "rejected": "rejected",
+    "fenced": "rejected",
+    "not_executed": "failed",
+    "not_sent": "failed",
+}
+"""The outcomes in logs and metrics, by the stored outcome. Any other is ``unknown``."""
 _MARGIN: Final = 0.05
 """The share of the timeout that is reserved, so that the call ends before the send deadline."""
 _MARGIN_MAX_S: Final = 1.0
@@ -255,6 +265,8 @@ class Attempts:
         self._hosts = hosts
         self._ends = AttemptCompleter(self._write, self._write_alone)
         self._late: set[asyncio.Task[None]] = set()
+        self.calling: dict[UUID, BegunAttempt] = {}
+        """The attempts whose function is running or was cut off, by effect."""
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Set whether the worker is shutting down, and so stores each outcome at once."""
@@ -420,7 +432,9 @@ class Attempts:
         worker_context, effect = self._worker_context, begun.effect
         errors: list[BaseException] = []
         endpoint = EndpointGuard(effect, contract, worker_context.database.context.content_digest)
-        call = partial(call, endpoint=endpoint, on_error=errors.append)
+        scope = AttemptScope(describe_attempt(begun), worker_context.registry.around_hooks)
+        call = partial(call, endpoint=endpoint, scope=scope, on_error=errors.append)
+        self.calling[effect.effect_id] = begun
         try:
             with self._ends.window.calling():
                 outcome = await self._sent(begun, contract, call, on_write, started_ms=started_ms)
@@ -428,6 +442,7 @@ class Attempts:
             # The worker is stopping. The attempt stays open and is recovered later.
             slot.release(None)
             raise
+        self.calling.pop(effect.effect_id, None)
         is_manual = contract.ambiguity == "manual" and not contract.is_same_key_safe
         is_costly = is_manual and contract.lookup is None and isinstance(outcome, Ambiguous)
         slot.release(outcome, is_costly=is_costly)
@@ -447,6 +462,10 @@ class Attempts:
         delays = delays_of(worker_context, effect)
         finished = FinishedAttempt(
             effect, contract, outcome, delays, begun.attempt_no, trace, *write
+        )
+        seconds = (worker_context.database.monotonic_ms() - started_ms) / 1000
+        scope.report(
+            partial(log_attempt, scope.attempt, EFFECT_OUTCOMES.get(label, "unknown"), seconds)
         )
         ended = await self._ends.end(finished, is_resend=is_resend)
         worker_context.on_event(
@@ -598,6 +617,18 @@ class Attempts:
             evidence=evidence.Evidence(method=Method.RESEND, text=f"resend: {outcome_of(outcome)}"),
             delays=delays,
         )
+
+
+def describe_attempt(begun: BegunAttempt) -> Attempt:
+    """Return the names of an attempt, for hooks and log messages."""
+    effect = begun.effect
+    return Attempt(
+        kind="effect",
+        function=effect.function,
+        key=effect.effect_key,
+        number=begun.attempt_no,
+        tenant=effect.tenant,
+    )
 
 
 def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:

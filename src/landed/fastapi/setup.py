@@ -4,6 +4,7 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from datetime import timedelta
 from typing import Any, Final
 
 from fastapi import FastAPI, Request, Response
@@ -16,6 +17,7 @@ from landed.app import Landed
 from landed.frameworks.fastapi.keys import describe_keys
 from landed.frameworks.fastapi.middleware import Middleware
 from landed.frameworks.fastapi.routes import check_app
+from landed.worker.functions import parse_seconds
 
 _PATH: Final = "/landed"
 
@@ -26,6 +28,7 @@ def install(
     *,
     auth: Callable[[Request], object] | None = None,
     worker: bool = True,
+    grace: timedelta | float | None = None,
 ) -> None:
     """Add Landed to a FastAPI application. Call it once for each application, including mounted ones.
 
@@ -39,13 +42,30 @@ def install(
             denies it. It may be async, or raise ``HTTPException``, but it is not a dependency.
             Without it, the dashboard is closed.
         worker: Run handlers, jobs and effects in this process. Use ``False`` with a separate worker.
+        grace: How long that worker waits for running work at shutdown, as a ``timedelta`` or seconds, 0 or
+            more. By default, atomic functions get 10 seconds, an effect gets its timeout, and a function
+            with ``atomic=False`` gets up to 60 seconds.
+
+    Raises:
+        ConfigurationError: An argument is invalid, or ``grace`` is combined with ``worker=False``.
     """
     check_auth(auth)
     if not isinstance(app, FastAPI):
         raise ConfigurationError(
             f"install() takes a FastAPI application, not {type(app).__name__}."
         )
-    landed._resources.has_worker = worker
+    grace_s = parse_seconds("install", "grace", grace, allow_zero=True)
+    if grace_s is not None and not worker:
+        raise ConfigurationError(
+            "install: grace= applies to the worker in this process, which worker=False disables. "
+            f"Remove it, and run `landed worker --grace {grace_s:g}`."
+        )
+
+    def configure_worker() -> None:
+        landed._resources.has_worker = worker
+        landed._resources.grace_s = grace_s
+
+    configure_worker()
     landed._resources.web_apps.add(app)
     router, own_lifespan, own_openapi = app.router, app.router.lifespan_context, app.openapi
     is_checked = False
@@ -62,7 +82,7 @@ def install(
     async def joined(running: Any) -> AsyncIterator[Any]:
         # The application's own lifespan comes first, because it may create the engine or the tables.
         async with own_lifespan(running) as state:
-            landed._resources.has_worker = worker  # not that of a mounted application
+            configure_worker()  # again, because a mounted application has its own options
             async with landed.lifespan(running):
                 yield state
 

@@ -199,6 +199,7 @@ def load_events(
             ),
             subject=f"{event.id or event.receipt_id}"
             + (f" ({event.subject})" if event.subject else ""),
+            key=str(event.id or event.receipt_id),
             span={"event": event.id, "key": event.subject, "receipt": row.cause_id},
             owner=sources_of(registry)[event.source].owner,
         )

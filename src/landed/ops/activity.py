@@ -299,7 +299,7 @@ class Activity:
             tasks.c.queue.in_({name for name, _ in names}),
             tasks.c.function.in_({name for _, name in names}),
             tasks.c.ready_at <= self.now_us,
-            tasks.c.lease_until > self.now_us,
+            (tasks.c.lease_until > self.now_us) | tasks.c.run_lock.is_not(None),
             tasks.c.kind.concat("").in_(_KIND_OF_TASK),
         )
         return set(self._conn.scalars(query.limit(COUNT_MAX))) if names else set()
@@ -443,7 +443,7 @@ class Activity:
         wanted = {*ids, *(row.cause_id for row in task_rows.values() if row.cause_id)}
         effect_rows = {one.effect_id: one for one in views(self._conn, list(wanted))}
         event_rows = self._rows(receipts.c.receipt_id, wanted, _EVENT_COLUMNS)
-        queued = self._rows(tasks.c.task_id, ids, "ready_at lease_until claims")
+        queued = self._rows(tasks.c.task_id, ids, "ready_at lease_until run_lock claims")
         reported = select(incidents.c.subject_id).where(
             IS_OPEN, incidents.c.subject_id.in_([str(id) for id in effect_rows])
         )
@@ -475,7 +475,10 @@ class Activity:
 
     def _task(self, row: Row[Any], cause: Any, entry: Row[Any] | None) -> Item:
         state = {**_TASKS.unfinished, **_FINISHED_TASKS.finished}[row.state]
-        if state == "waiting" and entry is not None and (entry.lease_until or 0) > self.now_us:
+        is_held = entry is not None and (
+            entry.run_lock is not None or (entry.lease_until or 0) > self.now_us
+        )
+        if state == "waiting" and is_held:
             state = "running"
         elif state == "waiting" and row.last_error is not None:
             state = "retrying"

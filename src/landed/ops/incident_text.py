@@ -36,7 +36,7 @@ from landed.ops import unknown_requests
 from landed.ops.unknown_requests import REQUEST
 from landed.providers import get_display_name
 from landed.worker import pauses, subscriptions
-from landed.worker.incidents import NO_KEY, STILL_FAILING
+from landed.worker.incidents import NEVER_FINISHES, NO_KEY, OVERDUE, STILL_FAILING
 from landed.worker.tasks import TASK, all_tasks
 
 # --- Templates
@@ -318,6 +318,19 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         _RETRY_OR_DISCARD,
         description_many="All have the same type of error. {retries}",
     ),
+    OVERDUE: IncidentText(
+        "is still running after its timeout",
+        "Python cannot stop a thread, so Landed waits for {function} and does not start it again. This "
+        "incident closes when the function ends. If it hangs, restart its worker, and it runs again "
+        "from its beginning. If it only needs more time, raise its timeout=.",
+        (_ACKNOWLEDGE,),
+    ),
+    NEVER_FINISHES: IncidentText(
+        "is cut off by every shutdown",
+        "Its worker stops before {function} can finish, so it starts again and again. Run a separate "
+        "`landed worker`, or pass a longer grace=. This incident closes when the function returns.",
+        (_ACKNOWLEDGE, _DISCARD),
+    ),
     "unsettled": IncidentText(
         "has finished, but its done function failed",
         "The effect at {api} is complete, but your application has not recorded the outcome. "
@@ -538,6 +551,8 @@ KIND_OF: Final[Mapping[str, str]] = {
     QuarantineReason.EFFECT_PAYLOAD_CONFLICT.value: "failing",
     QuarantineReason.ORDER_CONFLICT.value: "failing",
     STILL_FAILING: "failing",
+    OVERDUE: OVERDUE,
+    NEVER_FINISHES: NEVER_FINISHES,
     "unreadable": "unreadable",
     NO_KEY: "no_key",
     "arguments_mismatch": "arguments_mismatch",
@@ -694,6 +709,8 @@ class Subjects:
         if kind == "no_key":
             return SubjectInfo(kind, row.subject or unscoped(row.key), _for_key(incident))
         error = _error(row.last_error, row.error_location)
+        if kind == OVERDUE:  # no attempt has failed
+            error = _error(incident["description"].partition(": ")[2])
         function = subscriptions.display_name(row.function)
         words = {
             "function": function,

@@ -385,6 +385,7 @@ def _is_overdue_and_unreported(db: AppConnection, kind: str) -> ColumnElement[bo
     return and_(
         task_rows.c.ready_at < db.now - GRACE_US,
         task_rows.c.lease_until.is_(None) | (task_rows.c.lease_until < db.now),
+        task_rows.c.run_lock.is_(None),
         ~exists().where(
             incidents.IS_OPEN,
             incident_rows.c.subject_id == uuid_text(db.conn, task_rows.c.task_id),

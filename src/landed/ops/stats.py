@@ -21,6 +21,7 @@ from landed.db.connection import AppConnection, insert_into, is_postgres
 from landed.db.statements import Prepared, StatementParts, distinct_pairs
 from landed.db.tables import stats
 from landed.effects.registry import effects_of
+from landed.effects.sending import EFFECT_OUTCOMES
 from landed.worker import counters
 from landed.worker.counters import ALL_FUNCTIONS, HOUR_S, MINUTE_S, TOTAL
 from landed.worker.runtime import Runtime
@@ -33,14 +34,6 @@ _HANDLER_OUTCOMES: Final = {
     "done": "succeeded",
     "unknown": "unknown",
     "deferred": "deferred",
-}
-_EFFECT_OUTCOMES: Final = {
-    "success": "succeeded",
-    "accepted": "accepted",
-    "rejected": "rejected",
-    "fenced": "rejected",
-    "not_executed": "failed",
-    "not_sent": "failed",
 }
 _PUBLICATION_OUTCOMES: Final = {
     "delivered": "succeeded",
@@ -76,7 +69,7 @@ def classify_attempt(name: str, fields: Mapping[str, Any]) -> tuple[str, str, st
             outcome = _HANDLER_OUTCOMES.get(fields["outcome"], "failed")
             return fields["kind"], fields["handler"], outcome
         case "attempt.ended" if not fields["was_late"]:  # a late one was counted as recovered
-            return "effect", fields["type"], _EFFECT_OUTCOMES.get(fields["outcome"], "unknown")
+            return "effect", fields["type"], EFFECT_OUTCOMES.get(fields["outcome"], "unknown")
         case "attempt.recovered":
             return "effect", fields["type"], "unknown"
         case "publish.attempted" if fields["seconds"] is not None:
@@ -195,7 +188,8 @@ def _build_queues(parts: StatementParts) -> Select[*tuple[Any, ...]]:
         return select(func.count()).select_from(counted).scalar_subquery()
 
     is_due = entry.ready_at <= now
-    oldest = first(1, is_due, func.coalesce(entry.lease_until, 0) < now).scalar_subquery()
+    is_waiting = (func.coalesce(entry.lease_until, 0) < now) & entry.run_lock.is_(None)
+    oldest = first(1, is_due, is_waiting).scalar_subquery()
     return select(names, count(is_due), count(entry.ready_at > now), now - oldest)
 
 

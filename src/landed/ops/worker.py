@@ -31,11 +31,12 @@ from landed.ops.retention import policy_of
 from landed.ops.stats import HEARTBEAT_S, Heartbeat, count_attempts
 from landed.outbox.publisher import publishers
 from landed.worker.context import WorkerContext
-from landed.worker.dispatcher import Dispatcher
+from landed.worker.dispatcher import Dispatcher, QueueRunner
 from landed.worker.failures import HandlingSettings
-from landed.worker.loops import GRACE_S, POLL_S, Loop, Wakeup, WorkerRun, silent
+from landed.worker.loops import POLL_S, Grace, Loop, Wakeup, WorkerRun, silent
 from landed.worker.progress import Progress
 from landed.worker.restores import RestoreWatcher
+from landed.worker.run_locks import Takeover
 from landed.worker.runner import HandlerRunner
 from landed.worker.runtime import Runtime
 from landed.worker.scheduler import Scheduler
@@ -52,7 +53,7 @@ def create_worker(
     *,
     queues: Iterable[str] | None = None,
     concurrency: int | None = None,
-    grace_s: float = GRACE_S,
+    grace: Grace | None = None,
 ) -> Worker:
     """Build a worker that runs the application's handlers, jobs and other background work.
 
@@ -76,7 +77,7 @@ def create_worker(
         loops,
         context.database,
         on_event=runtime.on_event,
-        grace_s=grace_s,
+        grace=grace,
         runtime=runtime,
         serves_all_queues=queues is None,
     )
@@ -130,6 +131,7 @@ def create_loops(
         loops.append(Executor(worker_context, api, hosts, slots=slots))
         loops.append(Reconciler(worker_context, api, hosts, slots=slots))
     loops += [
+        Takeover(worker_context.database),
         AttemptRecovery(worker_context),
         Housekeeper(worker_context),
     ]
@@ -152,7 +154,7 @@ def select_loops(loops: Sequence[Loop], queues: Sequence[str]) -> list[Loop]:
 def _serves(loop: Loop, queue: str) -> bool:
     kind = loop.name.partition(":")[0]
     # A worker that runs jobs and handlers also schedules them.
-    schedulers = ("cron", "catch-up", "debounce")
+    schedulers = ("cron", "catch-up", "debounce", "takeover")
     return queue in (loop.name, kind) or (queue == "handle" and kind in schedulers)
 
 
@@ -169,7 +171,7 @@ class Worker:
         database: Database,
         *,
         on_event: EventCallback,
-        grace_s: float = GRACE_S,
+        grace: Grace | None = None,
         runtime: Runtime | None = None,
         serves_all_queues: bool = False,
     ) -> None:
@@ -183,7 +185,7 @@ class Worker:
         self._runtime = runtime
         self._serves_all_queues = serves_all_queues
         self._on_event = on_event
-        self._worker_run = WorkerRun(grace_s=grace_s)
+        self._worker_run = WorkerRun(grace=grace)
 
     def wake(self) -> None:
         """Make the worker check for new work now. Call this on the worker's event loop."""
@@ -192,9 +194,9 @@ class Worker:
     def stop(self) -> None:
         """Ask the worker to shut down and take no more tasks from the queue.
 
-        ``run`` returns when the running tasks have finished or the shutdown grace period ends.
+        ``run`` returns when each running task has finished, or its grace period has ended.
         """
-        self._on_event("worker.stopping", {"grace_s": self._worker_run.grace_s})
+        self._on_event("worker.stopping", {"grace_s": self.longest_grace_s})
         self._worker_run.stop()
 
     async def run(self) -> None:
@@ -312,3 +314,13 @@ class Worker:
     def is_stopping(self) -> bool:
         """Whether ``stop`` has been called."""
         return self._worker_run.is_stopping
+
+    @property
+    def longest_grace_s(self) -> float:
+        """The most seconds for which ``run`` waits for running work after ``stop``.
+
+        :meta private:
+        """
+        grace = self._worker_run.grace
+        runners = [loop for loop in self.loops if isinstance(loop, QueueRunner)]
+        return max([grace.short_s, *(runner.longest_grace(grace) for runner in runners)])

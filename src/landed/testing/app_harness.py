@@ -14,7 +14,7 @@ import secrets
 import socket
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
-from contextlib import ExitStack, asynccontextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, asynccontextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -472,7 +472,7 @@ class _SavepointDatabase(Database):
         self, conn: AsyncConnection | Connection, context: AppContext, *, has_tenants: bool = False
     ) -> None:
         super().__init__(_sync(conn).engine, context)
-        self.has_row_locks = False  # the application shares the one connection
+        self.is_shared_connection = True
         self._has_roles = has_tenants
         self._conn = conn
         self._lock = asyncio.Lock()
@@ -498,9 +498,12 @@ class _SavepointDatabase(Database):
         with conn.begin_nested():
             return work(self.context.on(conn))
 
-    async def run_handler(self, work: Work[R], *, name: str) -> R:
+    async def run_handler(
+        self, work: Work[R], *, name: str, around: Callable[[], AbstractContextManager[object]]
+    ) -> R:
         del name
-        return self.transact_sync(work)
+        with around():
+            return self.transact_sync(work)
 
     read, read_sync = transact, transact_sync
 
@@ -611,7 +614,7 @@ def _expire_leases(conn: Connection) -> None:
     waiting = update(task_rows).where(
         row.ready_at.is_not(None), row.not_before.is_(None), row.task_id.not_in(delayed)
     )
-    conn.execute(waiting.values(lease_until=1, ready_at=1))
+    conn.execute(waiting.values(lease_until=1, run_lock=None, ready_at=1))
     conn.execute(update(effects).where(effects.c.state == "sending").values(send_deadline=1))
 
 

@@ -7,6 +7,7 @@ runner then loads and runs its tasks on its own, so a slow or failing queue does
 from __future__ import annotations
 
 import asyncio
+import logging
 from abc import ABC, abstractmethod
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
@@ -25,18 +26,31 @@ from landed.db.database import Database
 from landed.db.statements import Prepared, StatementParts
 from landed.worker import queue
 from landed.worker.limits import ConcurrencyLimit, ConcurrencyLimits
-from landed.worker.loops import Loop, Notify, Trigger, WorkerRun, report_failure, run_loop, silent
+from landed.worker.loops import (
+    Grace,
+    Loop,
+    Notify,
+    Signal,
+    Trigger,
+    WorkerRun,
+    report_failure,
+    run_loop,
+    silent,
+)
 from landed.worker.queue import Claim, Claimed, ClaimRequest
 from landed.worker.turns import Turns
 
 T = TypeVar("T")
 
+_LOG: Final = logging.getLogger("landed")
 LEASE_S: Final = 10.0
 """The length of a lease, and so the time until another worker takes over the tasks of a killed one."""
 _RENEWALS: Final = 3
 """Renewals per lease, so that one or two may fail."""
 _POLLS_PER_CHECK: Final = 2
 """The conditions of all ``ConditionalLoop`` objects are checked at every second poll."""
+_RECORD_CUT_OFF_S: Final = 2.0
+"""How long a shutdown waits to record what it has cut off. Otherwise that is recovered as after a crash."""
 _SLOW_CLAIM_S: Final = 0.1
 """An empty claim that takes longer has scanned many tasks that wait for their order key."""
 
@@ -102,6 +116,7 @@ class QueueRunner(ABC, Generic[T]):
         self._lease_s = lease_s
         self._on_event = on_event
         self._leases: set[Claim] = set()
+        self._running: dict[asyncio.Task[None], T] = {}
         self.limits = self.create_limits({})
         """Each claimed task takes a slot of these before it is loaded."""
         self._abandoned: list[Claim] = []
@@ -116,11 +131,15 @@ class QueueRunner(ABC, Generic[T]):
     def create_limits(self, slots: Mapping[str, int | None]) -> ConcurrencyLimits:
         """Return limits that all workers share, from the slots of each scope. ``None`` is no limit."""
         by_scope = {
-            scope: ConcurrencyLimit(self.database, scope, count, self._leases.__contains__)
+            scope: ConcurrencyLimit(self.database, scope, count, self.is_working_on)
             for scope, count in slots.items()
             if count is not None
         }
         return ConcurrencyLimits(by_scope, self._scopes_of)
+
+    def is_working_on(self, claim: Claim) -> bool:
+        """Return whether a claimed task still counts against its concurrency limits."""
+        return claim in self._leases
 
     # --- What a queue implements ------------------------------------------------------------------
 
@@ -169,6 +188,30 @@ class QueueRunner(ABC, Generic[T]):
         During shutdown, the runner may put tasks that have not started back in the queue.
         """
         del is_stopping
+
+    def grace_for(self, item: T, grace: Grace) -> float:
+        """Return the seconds that a shutdown waits for a running item."""
+        del item
+        return grace.short_s
+
+    def longest_grace(self, grace: Grace) -> float:
+        """Return the most that ``grace_for`` can return."""
+        return grace.short_s
+
+    def describe(self, item: T) -> str:
+        """Return the name of a running item in log messages."""
+        claim = self.claims_of(item)[0]
+        return f"{claim.row.kind} {claim.function} {claim.row.key or claim.task_id}"
+
+    def explain_cut_off(self, item: T, grace: Grace) -> str:
+        """Return the sentence of the log message that says what follows when an item is cut off."""
+        del item, grace
+        return "Another worker takes it over."
+
+    async def record_cut_off(self, item: T) -> None:
+        """Store that a shutdown has cancelled an item. By default, its lease only expires."""
+        excuse = partial(queue.excuse_expiry, claims=self.claims_of(item))
+        await self.database.transact(excuse, is_atomic=False)
 
     def paused_for_s(self) -> float | None:
         """Return the seconds until this queue may run tasks again after a pause or a rate limit.
@@ -297,12 +340,41 @@ class QueueRunner(ABC, Generic[T]):
         return items
 
     async def _run_all(self, items: Sequence[T], on_finished: Notify, wait_s: float = 0) -> None:
-        tasks = [asyncio.ensure_future(self._run(item, on_finished, wait_s)) for item in items]
+        tasks = [asyncio.create_task(self._run(item, on_finished, wait_s)) for item in items]
+        for task, item in zip(tasks, items, strict=True):
+            self._track(task, item)
         try:
             await asyncio.gather(*tasks)
         except asyncio.CancelledError:
             await asyncio.wait(tasks)  # an effect still stores a response that it has received
             raise
+
+    def _track(self, task: asyncio.Task[None], item: T) -> None:
+        """Make a shutdown wait for the task that runs an item, and then cancel it."""
+        self._running[task] = item
+        task.add_done_callback(self._running.pop)
+
+    async def _wind_down(
+        self, task: asyncio.Task[None], item: T, grace: Grace, stopped_s: float
+    ) -> None:
+        """Wait for an item until its grace period ends, and then cut it off."""
+        remaining_s = stopped_s + self.grace_for(item, grace) - asyncio.get_running_loop().time()
+        if remaining_s > grace.short_s:
+            _LOG.info("The shutdown waits up to %.0f s for %s.", remaining_s, self.describe(item))
+        await asyncio.wait([task], timeout=max(0, remaining_s))
+        if task.done():
+            return
+        self._cancel(task, item, grace)
+        await asyncio.wait([task])
+        with suppress(StorageError, TimeoutError):
+            await asyncio.wait_for(self.record_cut_off(item), _RECORD_CUT_OFF_S)
+
+    def _cancel(self, task: asyncio.Task[None], item: T, grace: Grace) -> None:
+        _LOG.warning(
+            "The shutdown cut off %s. %s", self.describe(item), self.explain_cut_off(item, grace)
+        )
+        self._on_event("worker.cut_off", {"queue": self.name, "count": len(self.claims_of(item))})
+        task.cancel()
 
     async def _run(self, item: T, on_finished: Notify, wait_s: float) -> None:
         claims = self.claims_of(item)
@@ -384,6 +456,7 @@ class Dispatcher:
         self._on_event = on_event
         self._notify_remote = notify_remote
         self._batches: set[asyncio.Task[None]] = set()
+        self._loaded = Signal()
         self._release_from_s = 0.0
         self._claimed_at_s = 0.0
 
@@ -441,22 +514,33 @@ class Dispatcher:
             for runner in self._runners:
                 runner.set_stopping(is_stopping=True)
                 stack.callback(runner.set_stopping, is_stopping=False)
-            if self._batches:
-                await asyncio.wait(self._batches, timeout=self._run.grace_s)
+            await self._wind_down()
+
+    async def _wind_down(self) -> None:
+        """Wait for each running item for as long as its grace period, and cut off the rest."""
+        stopped_s = asyncio.get_running_loop().time()
+        grace = self._run.grace
+        # An effect's attempt begins while it is being loaded.
+        with suppress(TimeoutError):
+            async with asyncio.timeout(grace.short_s):
+                while any(runner._is_loading for runner in self._runners):
+                    await self._loaded.next.wait()
+        while any(runner._running for runner in self._runners):
+            async with asyncio.TaskGroup() as group:
+                for runner in self._runners:
+                    for task, item in runner._running.items():
+                        group.create_task(runner._wind_down(task, item, grace, stopped_s))
 
     async def _cancel_batches(self) -> None:
-        """Cancel the tasks that are still running at shutdown.
-
-        An interrupted external call (effect) is later treated as having an unknown outcome.
-        """
+        """Cancel all that remains. Work is still running only if the worker itself was cancelled."""
+        remaining = set(self._batches)
         for runner in self._runners:
-            if runner.held:
-                self._on_event(
-                    "worker.loop_left_open", {"queue": runner.name, "count": runner.held.total()}
-                )
+            for task, item in runner._running.items():
+                runner._cancel(task, item, self._run.grace)
+                remaining.add(task)
         for batch in self._batches:
             batch.cancel()
-        await asyncio.gather(*self._batches, return_exceptions=True)
+        await asyncio.gather(*remaining, return_exceptions=True)
 
     async def _dispatch(self) -> float:
         """Claim tasks from all queues and start them. Return the seconds until the next poll."""
@@ -536,6 +620,7 @@ class Dispatcher:
             return
         finally:
             runner._is_loading = False
+            self._loaded.wake()
         # Loading may have finished the head of an order key, or used up a rate limit.
         if (claims and not items) or not runner.held or runner._wait_s() is not None:
             self._run.dispatcher.wake_later()

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import FrameType
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -33,9 +33,12 @@ from landed._internal.task_errors import (
 from landed.db.connection import AppConnection, is_lock_timeout, jittered_us
 from landed.db.database import Database
 from landed.worker import history, incidents, queue, tasks
+from landed.worker.attempt_scope import Attempt, AttemptKind, AttemptScope
 from landed.worker.batches import create_batch
 from landed.worker.dispatcher import LEASE_S
+from landed.worker.functions import TIMEOUT_S
 from landed.worker.incidents import STILL_FAILING
+from landed.worker.non_atomic import NonAtomicHandler
 from landed.worker.registry import Handler, ReceivedEvent
 from landed.worker.transactions import BATCH, Cause, running_item
 
@@ -52,6 +55,7 @@ _PART_CHARS: Final = 2_000
 _SOURCE: Final = re.compile(r'^([ |]*)(File ".*\n)(?:\1  .*\n)+', re.MULTILINE)
 """A frame, and the source lines below it."""
 _POISON: Final = "handler_poison"
+_WARNINGS: Final = (_POISON, STILL_FAILING, incidents.OVERDUE, incidents.NEVER_FINISHES)
 _LIBRARY_FOLDERS: Final = tuple(
     {f"{Path(__file__).parents[1]}/", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"))}
 )
@@ -64,7 +68,7 @@ class HandlingSettings:
     concurrency: int = 8
     """Shared by all functions without ``concurrency=``. SQLite has one writer and runs one at a time."""
     tries_max: int = TRIES_MAX
-    limit_s: float = 30.0
+    limit_s: float = TIMEOUT_S
     """The timeout of an attempt. On PostgreSQL it also limits each statement, and each pause between two."""
     takeover_s: float = LEASE_S
     """The length of a lease."""
@@ -83,6 +87,8 @@ class Call(Struct, frozen=True, kw_only=True):
     """Names the event, effect or job in log messages."""
     span: Mapping[str, Any]
     """The attributes of its tracing span."""
+    key: str | None = None
+    """See ``Attempt.key``."""
     event: ReceivedEvent[Any] | None = None
     owner: str = "installation"
     """The owner of an incident about it."""
@@ -134,11 +140,28 @@ class LoadedTask(Struct, frozen=True):
     """Decodes the argument again."""
     locked_until_ms: float = 0.0
     """Until this monotonic time, a statement of its disconnected attempt may keep it locked."""
+    scope: AttemptScope | None = None
+    """The scope of its attempt, once that has begun."""
 
     @property
     def row(self) -> tasks.TaskRow:
         """The task as it was claimed."""
         return self.claim.row
+
+    @property
+    def is_atomic(self) -> bool:
+        """Whether its function runs in Landed's transaction."""
+        return not isinstance(self.handler.function, NonAtomicHandler)
+
+    def describe_attempt(self, *, is_batch: bool = False) -> Attempt:
+        """Return the names of its attempt, or of the batch that it is in."""
+        return Attempt(
+            kind=cast("AttemptKind", self.row.kind),
+            function=self.handler.name,
+            key=None if is_batch else self.call.key,
+            number=self.row.attempts + 1,
+            tenant=self.call.cause.tenant,
+        )
 
     def traced(self, batch: Sequence[LoadedTask]) -> AbstractContextManager[SpanUpdater]:
         """Return a context manager that records the handler's call for ``batch`` as a tracing span."""
@@ -216,7 +239,7 @@ def _incident(task: LoadedTask, kind: str, failure: Failure) -> incidents.NewInc
         kind=kind,
         subject_kind=tasks.TASK,
         subject_id=str(task.row.task_id),
-        severity="warning" if kind in (_POISON, STILL_FAILING) else "critical",
+        severity="warning" if kind in _WARNINGS else "critical",
         owner=task.call.owner,
         description=f"handler {task.handler.name}: {failure.error}",
         cause=failure.cause,
@@ -266,6 +289,35 @@ class FailureRecorder:
         )
         await self._retry(task, self._with_attempt(failure, started_ms))
         return "overdue"
+
+    async def record_overdue(self, task: LoadedTask, timeout_s: float) -> None:
+        """Open an incident about a ``def`` that keeps running after its timeout.
+
+        Raises:
+            StorageError: The database failed.
+        """
+        error = f"It has exceeded its timeout of {timeout_s:g} s in the worker {self._owner}."
+        cause = incidents.cause_digest(incidents.OVERDUE, task.handler.function_name)
+
+        def write(db: AppConnection) -> None:
+            if queue.lock_if_held(db.conn, task.claim):
+                tasks.step_aside(db.conn, task.row.task_id)
+                incident = _incident(task, incidents.OVERDUE, Failure(error, None, cause))
+                incidents.open_incident(db, incident)
+
+        await self._database.transact(write)
+        self._report(task, error)
+
+    def record_cut_off(self, db: AppConnection, task: LoadedTask) -> None:
+        """Open an incident if shutdowns keep cutting a task off. Its retries would never run out."""
+        if task.claim.claims - task.row.attempts < TRIES_MAX:
+            return
+        if queue.lock_held(db.conn, [task.claim]):
+            error = "A shutdown of its worker has cut it off again."
+            cause = incidents.cause_digest(incidents.NEVER_FINISHES, task.handler.function_name)
+            tasks.record_failure(db.conn, task.row.task_id, error, attempts=0)
+            incident = _incident(task, incidents.NEVER_FINISHES, Failure(error, None, cause))
+            incidents.open_incident(db, incident)
 
     async def record_error(self, task: LoadedTask, error: BaseException, started_ms: float) -> str:
         """Record a handler's exception.
@@ -385,16 +437,30 @@ class FailureRecorder:
 
     def _report(self, task: LoadedTask, error: str, cause: BaseException | None = None) -> None:
         entry = FailureLogEntry(task.call.subject, error, cause)
-        self._on_event("handling.failed", {"handler": task.handler.name, "error": entry})
+        emit = partial(
+            self._on_event, "handling.failed", {"handler": task.handler.name, "error": entry}
+        )
+        if task.scope is None:
+            emit()
+        else:
+            task.scope.report(emit)
 
     def _backoff_us(self, attempts: int) -> int:
         settings = self._settings
         return jittered_us(settings.backoff_us, attempts, settings.backoff_max_us, self._rng)
 
     async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
+        def write_if_held(db: AppConnection) -> None:
+            # Without a row lock to wait for, only the lease shows that no other worker runs it by now.
+            if queue.lock_if_held(db.conn, task.claim):
+                incidents.close_subjects(
+                    db, [task.row.task_id], only=incidents.OVERDUE, note="its attempt has ended"
+                )
+                write(db)
+
         while True:
             try:
-                await self._database.transact(write)
+                await self._database.transact(write if task.is_atomic else write_if_held)
             except StorageError as e:
                 if is_lock_timeout(e) and self._database.monotonic_ms() < task.locked_until_ms:
                     continue

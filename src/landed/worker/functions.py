@@ -235,6 +235,10 @@ def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
 Duration: TypeAlias = timedelta | float
 """A ``timedelta``, or a number of seconds."""
 
+TIMEOUT_S: Final = 30.0
+"""The default timeout of a function that runs in Landed's transaction."""
+NON_ATOMIC_TIMEOUT_S: Final = 3600.0
+"""The default timeout with ``atomic=False``. Such a function holds no transaction, so it may be long."""
 BACKOFF_MAX_S: Final = 600.0
 _JITTER: Final = 0.25
 _BATCH_MAX: Final = 1000
@@ -252,6 +256,7 @@ class LimitOptions(TypedDict, total=False):
         backoff: Delay before the first retry, as a ``timedelta`` or seconds, 0 or more. The delay doubles
             with each retry, up to 10 minutes (or ``backoff``, if longer), plus up to 25% of jitter.
         timeout: Time limit of one attempt, as a ``timedelta`` or seconds, more than 0.
+            A ``def`` with ``atomic=False`` cannot be stopped, so it opens an incident and continues.
         concurrency: Attempts of this function that may run at once across all workers, 1 or more.
     """
 
@@ -312,8 +317,8 @@ class Limits:
                 )
         return cls(
             retries=_parse_count(owner, "retries", options.get("retries"), minimum=0),
-            backoff_s=_parse_seconds(owner, "backoff", options.get("backoff"), allow_zero=True),
-            timeout_s=_parse_seconds(owner, "timeout", options.get("timeout"), allow_zero=False),
+            backoff_s=parse_seconds(owner, "backoff", options.get("backoff"), allow_zero=True),
+            timeout_s=parse_seconds(owner, "timeout", options.get("timeout"), allow_zero=False),
             concurrency=_parse_count(owner, "concurrency", options.get("concurrency"), minimum=1),
         )
 
@@ -337,7 +342,8 @@ def _parse_count(owner: str, keyword: str, value: object, *, minimum: int) -> in
     return value
 
 
-def _parse_seconds(owner: str, keyword: str, value: object, *, allow_zero: bool) -> float | None:
+def parse_seconds(owner: str, keyword: str, value: object, *, allow_zero: bool) -> float | None:
+    """Return a duration option in seconds, or raise ``ConfigurationError`` if it is invalid."""
     if value is None:
         return None
     seconds = value.total_seconds() if isinstance(value, timedelta) else value
@@ -471,7 +477,11 @@ def check_atomic(spec: FunctionSpec, atomic: object, *, has_implicit_session: bo
             f"parameter `db: {'AsyncSession' if spec.is_async else 'Session'}`. To run it at least once, "
             "with sessions and commits of its own, pass atomic=False to its decorator."
         )
-    return dataclasses.replace(spec, is_atomic=atomic is not False)
+    if atomic is not False:
+        return spec
+    timeout_s = spec.limits.timeout_s or NON_ATOMIC_TIMEOUT_S
+    limits = dataclasses.replace(spec.limits, timeout_s=timeout_s)
+    return dataclasses.replace(spec, is_atomic=False, limits=limits)
 
 
 def check_batch(spec: FunctionSpec, batch: object) -> FunctionSpec:

@@ -1,7 +1,7 @@
 """Runs event handlers, jobs and ``done`` functions, each task or batch in a transaction of its own.
 
 A handler's changes, the tasks that it enqueues and its completion mark commit atomically (rule H21).
-A function with ``atomic=False`` runs beside that transaction, and only its mark commits in it.
+A function with ``atomic=False`` has no such transaction, and is run by non_atomic_caller.py.
 runner.py decides what runs, and failures.py what follows a failure.
 """
 
@@ -13,11 +13,11 @@ import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future
 from contextlib import (
     AbstractContextManager,
     ExitStack,
     contextmanager,
+    nullcontext,
 )
 from dataclasses import dataclass
 from functools import cache, partial
@@ -39,10 +39,8 @@ from sqlalchemy.exc import DBAPIError, SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker
 from sqlalchemy.orm import Session
 
-from landed._internal.config import prepare_error
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, SpanUpdater
-from landed._internal.process import on_thread
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.connection import (
     DATABASE_CLOCK,
@@ -56,15 +54,15 @@ from landed.db.connection import (
 )
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, current_deadline
-from landed.db.engines import in_greenlet, wait_for
+from landed.db.engines import in_greenlet
 from landed.db.tables import tasks as task_rows
 from landed.worker import incidents, tasks
+from landed.worker.attempt_scope import HandlerError
 from landed.worker.failures import (
     Call,
     LoadedTask,
     merge_calls,
 )
-from landed.worker.non_atomic import NonAtomicHandler
 from landed.worker.registry import Handler
 from landed.worker.transactions import (
     AsyncHandler,
@@ -166,6 +164,8 @@ class Invocation:
     create_transaction: Callable[[AppConnection], CallTransaction]
     timeout_s: float
     """Limits the function, and not Landed's statements before it."""
+    around: Callable[[], AbstractContextManager[object]] = nullcontext
+    """Runs the application's hooks, in the function's thread or task and outside its transaction."""
     has_started: bool = False
     due_s: float = math.inf
     """The monotonic time at which the timeout ends."""
@@ -188,6 +188,11 @@ class Invocation:
                 deadline.extend(self.timeout_s)
                 self.deadline = deadline
         return transaction, self.has_started
+
+    def start(self) -> None:
+        """Record that a function without a transaction is called now."""
+        self.has_started = True
+        self.due_s = time.monotonic() + self.timeout_s
 
     def is_executing(self, db: AppConnection) -> bool:
         """Return whether PostgreSQL is running one of its statements, and not waiting for a lost client."""
@@ -275,18 +280,6 @@ class HandlerTransaction(CallTransaction):
 #
 # They run on the application's event loop and in its own sessions, because pooled async connections belong to
 # the loop that opened them. The completion mark is written through the same connection.
-
-
-class HandlerError(Exception):
-    """A wrapper for any exception that an application's handler raised."""
-
-    def __init__(self, cause: BaseException) -> None:
-        super().__init__(prepare_error(cause))
-        self.cause = cause
-
-
-class _UnfinishedError(Exception):
-    """Rolls back the completion of a task whose function has not returned."""
 
 
 class _ReturnPacer:
@@ -452,91 +445,30 @@ class HandlerCaller:
     def _probe(self, task: Invocation) -> None:
         if task.deadline is not None and self._database.is_postgres:
             task.probe = asyncio.ensure_future(self._database.read(task.is_cut_off))
-            task.probe.add_done_callback(_discard_outcome)
+            task.probe.add_done_callback(discard_outcome)
 
     async def _run(self, task: Invocation) -> bool:
-        database, function = self._database, task.handler.function
-        if isinstance(function, NonAtomicHandler):
-            run = self._run_locked if database.has_row_locks else self._run_unlocked
-            return await run(task, function)
+        database = self._database
         async with database.write_lock:
-            if isinstance(function, AsyncHandler):
+            if not isinstance(task.handler.function, AsyncHandler):
+                return await self._run_on_thread(task)
+            with task.around():
                 return await run_in_session(
                     task, database, on_event=self._on_event, pacer=self._pacer
                 )
-            return await self._run_on_thread(task)
-
-    async def _run_locked(self, task: Invocation, function: NonAtomicHandler) -> bool:
-        """Call a function with ``atomic=False`` while a connection of Landed's own locks its task."""
-        loop, is_locked = asyncio.get_running_loop(), asyncio.Event()
-        has_returned: Future[bool] = Future()
-
-        def hold(db: AppConnection) -> bool:
-            transaction, is_new = task.begin(db)
-            if is_new:
-                loop.call_soon_threadsafe(is_locked.set)
-                if not wait_for(has_returned):
-                    raise _UnfinishedError
-            transaction.finish()
-            return is_new
-
-        holding = asyncio.ensure_future(
-            self._database.run_handler(hold, name=f"lock {task.handler.name}")
-        )
-        holding.add_done_callback(_discard_outcome)
-        holding.add_done_callback(lambda _: is_locked.set())
-        try:
-            await is_locked.wait()
-            if not holding.done():
-                await self._call_non_atomic(task, function)
-        except BaseException as e:
-            has_returned.set_result(False)
-            if isinstance(e, Exception):  # storing the failure needs the lock
-                await asyncio.wait([holding])
-            raise
-        has_returned.set_result(True)
-        return await asyncio.shield(holding)
-
-    async def _run_unlocked(self, task: Invocation, function: NonAtomicHandler) -> bool:
-        """Call a function with ``atomic=False`` under its lease alone. A lock would block its writes."""
-
-        def can_start(db: AppConnection) -> bool:
-            with db.conn.begin_nested() as savepoint:
-                _, is_new = task.begin(db)
-                savepoint.rollback()
-            return is_new
-
-        if not await self._database.transact(can_start):
-            return False
-        await self._call_non_atomic(task, function)
-        await self._database.transact(lambda db: task.begin(db)[0].finish())
-        return True
-
-    async def _call_non_atomic(self, task: Invocation, function: NonAtomicHandler) -> None:
-        given = task.call.cause, task.call.argument
-        async with asyncio.timeout(task.timeout_s):
-            try:
-                with task.traced() as update_span:
-                    if function.function.is_async:
-                        await function.run(*given)
-                    else:
-                        name = f"handler {task.handler.name}"
-                        await on_thread(partial(function, *given), name=name)
-                    update_span(outcome="returned")
-            except (Exception, SystemExit) as e:  # also a database error, which is not Landed's
-                raise HandlerError(e) from e
-        self._on_event("crash_point", {"point": "crash-7"})
 
     async def _run_on_thread(self, task: Invocation) -> bool:
         cancellation = _Cancellation()
-        handle, name = partial(self._handle, task, cancellation), f"handler {task.handler.name}"
-        run = self._database.run_handler(handle, name=name)
-        work = asyncio.ensure_future(run)
+        handle = partial(self._handle, task, cancellation)
+        name = f"handler {task.handler.name}"
+        work = asyncio.ensure_future(
+            self._database.run_handler(handle, name=name, around=task.around)
+        )
         try:
             async with asyncio.timeout(task.timeout_s + _GRACE_S):
                 return await asyncio.shield(work)
-        except TimeoutError:
-            work.add_done_callback(_discard_outcome)
+        except (TimeoutError, asyncio.CancelledError):
+            work.add_done_callback(discard_outcome)
             await asyncio.to_thread(cancellation.cancel)
             raise
 
@@ -602,7 +534,9 @@ class _Cancellation:
 
     def _check(self, *_statement: object) -> None:
         if self._is_cancelled:
-            raise TimeoutError("The handler exceeded its timeout, so its changes are rolled back.")
+            raise TimeoutError(
+                "The handler exceeded its timeout or its worker has stopped, so its changes are rolled back."
+            )
 
 
 def _call(task: Invocation, function: Callable[[Any], object]) -> None:
@@ -627,6 +561,7 @@ def _finish(task: Invocation, transaction: CallTransaction, on_event: EventCallb
         on_event("crash_point", {"point": "crash-7"})
 
 
-def _discard_outcome(work: asyncio.Future[Any]) -> None:
+def discard_outcome(work: asyncio.Future[Any]) -> None:
+    """Mark the exception of abandoned work as retrieved, so that asyncio does not log it."""
     if not work.cancelled():
         work.exception()

@@ -30,6 +30,10 @@ from landed.worker import queue, tasks
 ALERT_QUEUE = "alert"
 STILL_FAILING: Final = "still_failing"
 """The kind of the incident about a task that keeps failing and is still being retried."""
+OVERDUE: Final = "task_overdue"
+"""The kind of the incident about a ``def`` with ``atomic=False`` that runs beyond its timeout."""
+NEVER_FINISHES: Final = "task_never_finishes"
+"""The kind of the incident about a task that shutdowns keep cutting off."""
 IS_OPEN: Final[ColumnElement[bool]] = incidents.c.state != literal_column("'closed'")
 """Written as in the partial indexes, because SQLite does not use them otherwise."""
 ITEM: Final = "item."

@@ -40,6 +40,7 @@ from landed.worker.batches import Batch, map_items
 from landed.worker.debounce import DebounceLoop
 from landed.worker.derived_ids import Call
 from landed.worker.functions import (
+    TIMEOUT_S,
     Arguments,
     FunctionSpec,
     TaskOptions,
@@ -49,7 +50,7 @@ from landed.worker.functions import (
     list_names,
     normalize_key,
 )
-from landed.worker.queue import WORKER_DIED, Claim, lock_held
+from landed.worker.queue import WORKER_DIED, Claim, is_running, lock_held
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import resolve_tenant
@@ -60,7 +61,7 @@ S = TypeVar("S")
 T = TypeVar("T")
 D = TypeVar("D", AsyncSession, Session)
 Calls = Iterable[tuple[Any, ...] | dict[str, Any]]
-JobState = Literal["pending", "done", "cancelled", "parked"]
+JobState = Literal["pending", "running", "done", "cancelled", "parked"]
 
 _STATES: Final[dict[str, JobState]] = {
     "queued": "pending",
@@ -84,7 +85,8 @@ class Enqueued:
         key: The key of the job or effect as a string. Without a key, an id that starts with
             ``job_`` or ``effect_``. You can store it, and pass it instead of this object.
         created: ``False`` if it was enqueued before, so the call added no work.
-        state: For a job, see ``JobStatus``. For an effect, ``pending``, ``sending``,
+        state: For a job, see ``JobStatus``. A running job is ``pending`` here. For an effect,
+            ``pending``, ``sending``,
             ``retry``, ``accepted``, ``unknown``, ``parked`` (waiting for an operator), or
             one of the final states of ``Result``.
     """
@@ -146,6 +148,7 @@ class Task(ABC, Generic[S]):
         and an effect's ``done`` callback is not called. Returns ``False`` if the key does not
         exist, or if the job or effect was or may have been executed. For a job with ``atomic=False``,
         ``True`` means that no attempt is running or will start. What a failed attempt committed remains.
+        While such a job is running, the call returns ``False`` at once.
 
         If an effect is being sent, that attempt continues, but is not retried if it fails. If the
         effect's outcome is unknown, Landed calls its ``tombstone`` function, if any, to block a
@@ -175,7 +178,8 @@ class Task(ABC, Generic[S]):
         Pass the session, then the key. With an ``AsyncSession``, await the call.
 
         Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If the
-        job is running, the call waits for its transaction to end.
+        job is running, the call waits for its transaction to end. With ``atomic=False``, it returns
+        ``False`` at once.
 
         Raises:
             PayloadMismatchError: A job tried to reschedule itself.
@@ -237,8 +241,9 @@ class JobStatus:
 
     Attributes:
         key: The job's key as a string, or its id if it has no ``key=``.
-        state: ``pending`` (waiting, running or between retries), ``done``, ``cancelled``, or ``parked``
-            (its retries are exhausted, and an incident is open).
+        state: ``pending`` (waiting for its first attempt or a retry), ``running``, ``done``, ``cancelled``,
+            or ``parked`` (its retries are exhausted, and an incident is open). On SQLite, an atomic job
+            is ``running`` as soon as a worker has it as the next task of its function.
         scheduled_at: The earliest time of its first attempt, in UTC.
         failures: The number of failed attempts.
     """
@@ -253,6 +258,7 @@ class JobOptions(TaskOptions, total=False):
     """The options of ``@landed.job``.
 
     By default, a job is retried for three days, with a ``backoff`` of about 1 second and a ``timeout`` of 30 seconds.
+    With ``atomic=False``, the default ``timeout`` is one hour.
 
     Attributes:
         name: Defaults to the function's name.
@@ -484,23 +490,13 @@ class Job(Task[JobStatus], Generic[P]):
         return super()._tenant(method, db) if self.schedule is None else None
 
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
-        stored = scoped(key, tenant)
-        return not self._may_be_running(tx, stored) and _cancel(tx, self.name, stored)
-
-    def _may_be_running(self, tx: Tx, stored: str) -> bool:
-        """Return whether a job with ``atomic=False`` may be running, without a lock to wait for."""
-        if self.function.is_atomic:
-            return False
-        is_caller = (tx.cause.kind, tx.cause.id) == ("job", f"{self.name}/{stored}")
-        return is_caller or tasks.is_claimed_on_sqlite(tx.conn, self.name, stored)
+        return _cancel(tx, self.name, scoped(key, tenant))
 
     def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
         _reject_running_job(tx, self.name, key, tenant)
         stored, after_us = scoped(key, tenant), after // _MICROSECOND
 
         def move() -> bool:
-            if self._may_be_running(tx, stored):
-                return False
             is_moved = tasks.reschedule(tx.db, self.name, stored, after_us=after_us)
             if is_moved and (lost_us := tx.find_lost_due_us(after_us)) is not None:
                 tasks.backdate(tx.db, self.name, stored, lost_us)
@@ -547,9 +543,13 @@ class Job(Task[JobStatus], Generic[P]):
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
         # The attempt that parks a job is not in its counter, unless it killed the worker.
         failures = row.attempts + (row.state == "parked" and row.last_error != WORKER_DIED)
-        return JobStatus(
-            key=key, state=_STATES[row.state], scheduled_at=scheduled_at, failures=failures
-        )
+        state = _STATES[row.state]
+        timeout_s = self.function.limits.timeout_s or TIMEOUT_S
+        if state == "pending" and is_running(
+            db, row, is_atomic=self.function.is_atomic, timeout_s=timeout_s
+        ):
+            state = "running"
+        return JobStatus(key=key, state=state, scheduled_at=scheduled_at, failures=failures)
 
 
 class JobDecorator(Protocol):
@@ -667,7 +667,8 @@ class _NewJob:
         Jobs with equal arguments share an order key, so they never run at the same time. Concurrent
         transactions do not wait for each other, and may each create one. ``merge_followers`` removes those.
         """
-        db, domain = self.tx.db, f"job:{self.name}"
+        db = self.tx.db
+        domain = tasks.debounce_domain(self.name)
         order_key = db.context.identity_digest(
             "debounce", self.tenant or "", self.arguments.decode()
         ).hex()

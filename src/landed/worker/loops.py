@@ -28,7 +28,9 @@ BACKOFF_MIN_S: Final = 0.02
 DEBOUNCE_S: Final = 0.02
 """Frequent wake-ups are combined for this long, so that a busy worker does not only query."""
 GRACE_S: Final = 10.0
-"""How long running tasks may continue after a stop."""
+"""How long work that can be rolled back or safely repeated may continue after a stop."""
+EMBEDDED_GRACE_S: Final = 60.0
+"""The most that a function with ``atomic=False`` delays the end of a web process, which serves nobody then."""
 GROUP_WAIT_WRITES: Final = 3
 """A group of results waits for the calls in progress for as long as this many writes take."""
 GROUP_WAIT_MAX_S: Final = 0.1
@@ -184,11 +186,35 @@ class GroupWindow:
         self._write_s = clock() - started_s
 
 
+class Grace(NamedTuple):
+    """How long a stopping worker waits for each kind of running work, in seconds."""
+
+    fixed_s: float | None = None
+    """The option ``grace=``, which replaces all waits."""
+    is_embedded: bool = False
+    """Whether the worker runs inside a web process."""
+
+    @property
+    def short_s(self) -> float:
+        """The wait for atomic functions, messages and the worker's own loops."""
+        return GRACE_S if self.fixed_s is None else self.fixed_s
+
+    def for_effect(self, timeout_s: float) -> float:
+        """Return the wait for an effect, whose outcome is unknown if it is cut off."""
+        return timeout_s if self.fixed_s is None else self.fixed_s
+
+    def for_non_atomic(self, timeout_s: float) -> float:
+        """Return the wait for a function with ``atomic=False``, which starts again if it is cut off."""
+        if self.fixed_s is not None:
+            return self.fixed_s
+        return min(timeout_s, EMBEDDED_GRACE_S) if self.is_embedded else timeout_s
+
+
 class WorkerRun:
     """The state shared by one running worker's loops: wake-up signals and the stop flag."""
 
-    def __init__(self, *, grace_s: float = GRACE_S, poll_s: float = POLL_S) -> None:
-        self.grace_s = grace_s
+    def __init__(self, *, grace: Grace | None = None, poll_s: float = POLL_S) -> None:
+        self.grace = grace or Grace()
         self.poll_s = poll_s
         self.stopping = asyncio.Event()
         self.round: Callable[[str], AbstractContextManager[object]] = nullcontext
@@ -238,7 +264,7 @@ class WorkerRun:
         try:
             await asyncio.wait({task, stopped}, return_when="FIRST_COMPLETED")
             if not task.done():
-                await asyncio.wait({task}, timeout=self.grace_s)
+                await asyncio.wait({task}, timeout=self.grace.short_s)
         finally:
             stopped.cancel()
             if not task.done():

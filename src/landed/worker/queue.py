@@ -322,6 +322,7 @@ def is_due(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     return and_(
         tasks.c.ready_at <= now_us,
         or_(tasks.c.lease_until.is_(None), tasks.c.lease_until < now_us),
+        tasks.c.run_lock.is_(None),
         or_(tasks.c.order_key.is_(None), ~func.coalesce(is_blocked, False)),
     )
 
@@ -403,6 +404,44 @@ def lock_held(conn: Connection, claims: Sequence[Claim]) -> list[UUID]:
     return list(_LOCK_HELD.execute(conn, **_held(claims)).scalars()) if claims else []
 
 
+def lock_if_held(conn: Connection, claim: Claim) -> bool:
+    """Lock a task, and return whether it still has this lease. This waits for other transactions."""
+    query = select(tasks.c.lease_token).where(tasks.c.task_id == claim.task_id)
+    return conn.scalar(query.with_for_update()) == claim.token
+
+
+def mark_started(db: AppConnection, claim: Claim, *, run_lock: int, lease_us: int) -> bool:
+    """Record that a function with ``atomic=False`` starts. Return ``False`` if the lease is lost."""
+    result = _START.execute(db, run_lock=run_lock, lease_us=lease_us, **_held([claim]))
+    return result.rowcount == 1
+
+
+def excuse_expiry(db: AppConnection, claims: Sequence[Claim]) -> None:
+    """Keep the expiry of these leases from counting as a crash, because their worker is shutting down."""
+    if claims:
+        _EXCUSE_EXPIRY.execute(db, **_held(claims))
+
+
+def is_running(db: AppConnection, task: TaskRow, *, is_atomic: bool, timeout_s: float) -> bool:
+    """Return whether a task's function is running. A claimed task may still be waiting for a slot."""
+    query = select(*tasks.c["run_lock", "lease_token"]).where(tasks.c.task_id == task.task_id)
+    lease = db.conn.execute(query).first()
+    if lease is None:  # it has finished since the caller read it
+        return True
+    if lease.run_lock is not None or lease.lease_token is None or not is_atomic:
+        return lease.run_lock is not None
+    if is_postgres(db.conn.dialect):
+        return not find_unlocked(db.conn, [task.task_id])
+    # SQLite shows nothing of an open transaction, which also keeps the lease from being renewed. Its
+    # worker runs the claimed tasks of a function one at a time, oldest first.
+    claimed = select(tasks.c.task_id).where(
+        tasks.c.queue == HANDLE_QUEUE,
+        tasks.c.function == task.function,
+        tasks.c.lease_until > db.now - int(timeout_s * 1_000_000),
+    )
+    return db.conn.scalar(claimed.order_by(tasks.c.ready_at).limit(1)) == task.task_id
+
+
 def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
     """Count a failed attempt for each task whose previous worker died or stalled while running it.
 
@@ -446,7 +485,7 @@ def release_abandoned(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]
 def find_leases(db: AppConnection, task_ids: list[UUID]) -> set[tuple[UUID, UUID]]:
     """Return the id and the lease token of those of these tasks that a worker holds now."""
     rows: Sequence[Any] = _LEASES.execute(db, ids=task_ids).all() if task_ids else ()
-    # A task's open transaction replaces its lease, which cannot be renewed above READ COMMITTED.
+    # A run lock replaces a lease. So does an open transaction, which above READ COMMITTED blocks renewals.
     expired = [id for id, token, is_expired in rows if token is not None and is_expired]
     ended = set(find_unlocked(db.conn, expired))
     return {(id, token) for id, token, _ in rows if token is not None and id not in ended}
@@ -533,6 +572,17 @@ def _update_unlocked(parts: StatementParts) -> Update:
 _LOCK_HELD: Final = Prepared(
     lambda parts: select(tasks.c.task_id).where(_is_held(parts)).with_for_update(skip_locked=True)
 )
+_START: Final = Prepared(
+    lambda parts: (
+        update(tasks)
+        .where(_is_held(parts))
+        .values(run_lock=parts["run_lock"], lease_until=parts.at + parts["lease_us"])
+    ),
+    run_lock=NUMBER,
+    lease_us=NUMBER,
+)
+# The claim that follows the expiry adds 1.
+_EXCUSE_EXPIRY: Final = Prepared(lambda parts: _update_unlocked(parts).values(expired_leases=-1))
 _FINISH: Final = Prepared(lambda parts: delete(tasks).where(_is_held(parts)))
 _RELEASE: Final = Prepared(
     lambda parts: update(tasks).where(_is_held(parts)).values(claims=tasks.c.claims - 1, **NO_LEASE)

@@ -6,6 +6,7 @@ Features above this package keep their own entries in a ``section``.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, tzinfo
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar
@@ -15,6 +16,7 @@ from zoneinfo import ZoneInfo
 from cronsim import CronSim, CronSimError
 
 from landed._internal.errors import ConfigurationError
+from landed.worker.attempt_scope import AroundHook
 from landed.worker.functions import Arguments, Limits
 from landed.worker.pauses import scope_of
 from landed.worker.subscriptions import Subscription
@@ -252,6 +254,10 @@ class Registry:
     destinations: dict[str, Destination] = field(default_factory=dict)
     alert_sinks: list[object] = field(default_factory=list)
     """The sinks that receive alerts. Without any, alerts are logged."""
+    around_hooks: list[AroundHook] = field(default_factory=list)
+    """Outermost first."""
+    thread_context: Callable[[], AbstractContextManager[object]] = nullcontext
+    """What the framework needs around the hooks when they run on a thread."""
     warnings: list[str] = field(default_factory=list)
     on_freeze: list[Callable[[], None]] = field(default_factory=list)
     """Checks that need all registrations."""

@@ -9,7 +9,7 @@ import asyncio
 import random
 import time
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import (
     AbstractAsyncContextManager,
     nullcontext,
@@ -34,6 +34,7 @@ from landed.db.connection import (
 )
 from landed.db.database import Database
 from landed.worker import incidents, queue, tasks
+from landed.worker.attempt_scope import AttemptScope, HandlerError, log_attempt
 from landed.worker.dispatcher import QueueRunner
 from landed.worker.failures import (
     DEFER_US,
@@ -43,11 +44,13 @@ from landed.worker.failures import (
     LoadedTask,
     merge_calls,
 )
-from landed.worker.handlers import HandlerCaller, HandlerError, HandlerTransaction, Invocation
+from landed.worker.handlers import HandlerCaller, HandlerTransaction, Invocation
 from landed.worker.jobs import merge_followers
-from landed.worker.loops import report_failure
+from landed.worker.loops import Grace, report_failure
+from landed.worker.non_atomic import NonAtomicHandler
+from landed.worker.non_atomic_caller import NonAtomicCaller
 from landed.worker.registry import Handler, Registry
-from landed.worker.slots import Slots
+from landed.worker.slots import LONG_S, Slots
 from landed.worker.transactions import (
     AsyncHandler,
     Cause,
@@ -58,12 +61,22 @@ _OUTAGES_MAX: Final = 10
 """After this many claims without a counted attempt, a failure in the handler always counts."""
 _CONFLICTS_MAX: Final = 100
 """The same for deadlocks and serialization failures on PostgreSQL, where correct handlers have many."""
+_RELEASE_RETRY_S: Final = 0.05
+_LOGGED_OUTCOMES: Final = {
+    "done": "succeeded",
+    "overdue": "timed_out",
+    "deferred": "deferred",
+    "unknown": "unknown",
+}
+"""By the label in the event ``handling.ended``. Any other attempt has failed."""
 
 CallBuilder = Callable[[tasks.TaskRow, Handler], Call]
 """Builds one task's call. Raises ``PayloadUnreadableError``, or ``ConfigurationError`` if this release cannot."""
 Loader = Callable[[AppConnection | None, Registry, Sequence[queue.Claim]], CallBuilder]
 """Reads the inputs of several tasks of one kind. It gets a connection unless their claims have them."""
 _Write = Callable[[AppConnection], object]
+_Caller = Callable[[Invocation, list[LoadedTask]], Awaitable[bool]]
+"""Calls a function and stores its completion. Returns ``False`` if the task was no longer this worker's."""
 
 
 def _is_suspect(claim: queue.Claim) -> bool:
@@ -72,6 +85,12 @@ def _is_suspect(claim: queue.Claim) -> bool:
     One expired lease is not enough, because that is usual after a deployment.
     """
     return claim.expired_leases > 1
+
+
+def _is_async(handler: Handler) -> bool:
+    """Return whether a function runs on the worker's event loop, and not on a thread."""
+    function = handler.function
+    return isinstance(function, AsyncHandler | NonAtomicHandler) and function.function.is_async
 
 
 def _split_batches(loaded: Sequence[LoadedTask]) -> list[list[LoadedTask]]:
@@ -100,7 +119,13 @@ def _build_job(row: tasks.TaskRow, handler: Handler) -> Call:
         since_us=since_us,
     )
     subject = format_subject(unscoped(cause.id), row.tenant)
-    return Call(argument=arguments, cause=cause, subject=subject, span={"key": subject})
+    return Call(
+        argument=arguments,
+        cause=cause,
+        subject=subject,
+        key=unscoped(row.key),
+        span={"key": subject},
+    )
 
 
 class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
@@ -153,6 +178,17 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         self._loaders = loaders
         self._attempts: dict[Invocation, list[LoadedTask]] = {}
         self._caller = HandlerCaller(database, on_event=on_event)
+        self._non_atomic_timeout_s = max(
+            (
+                self._timeout_of(handler)
+                for handler in handlers
+                if isinstance(handler.function, NonAtomicHandler)
+            ),
+            default=0.0,
+        )
+        self._non_atomic = NonAtomicCaller(database, self._non_atomic_timeout_s, on_event)
+        self._overdue: set[queue.Claim] = set()
+        """The tasks whose ``def`` runs beyond its timeout. They no longer hold a shared slot."""
         self._failures = FailureRecorder(
             database,
             owner=owner,
@@ -164,10 +200,11 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
 
     def connections_needed(self) -> int:
         """Return the maximum number of Landed's own connections that handlers use at once."""
-        return self._slots.count_for(
+        run_locks = 1 if self._non_atomic_timeout_s else 0
+        return run_locks + self._slots.count_for(
             handler
             for handler in self._handlers.values()
-            if not isinstance(handler.function, AsyncHandler)
+            if not isinstance(handler.function, AsyncHandler | NonAtomicHandler)
         )
 
     def capacity(self) -> queue.ClaimRequest:
@@ -219,6 +256,15 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
     def claims_of(self, item: Sequence[LoadedTask]) -> Sequence[queue.Claim]:
         """Return the leases that reserve the tasks of one slot for this worker."""
         return [task.claim for task in item]
+
+    def is_working_on(self, claim: queue.Claim) -> bool:
+        """Return whether a task counts against ``concurrency=``, as an overdue one still does."""
+        return super().is_working_on(claim) or claim in self._overdue
+
+    def abandon(self, claims: Iterable[queue.Claim], error: BaseException) -> None:
+        """Give up tasks whose results could not be written to the database."""
+        self._non_atomic.retire_lock()
+        super().abandon(claims, error)
 
     async def load(self, claims: Sequence[queue.Claim]) -> Sequence[Sequence[LoadedTask]]:
         """Load the handler and argument of each claimed task, and return those that can run, by slot.
@@ -306,7 +352,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                 group.create_task(run(batch))
 
     async def _may_start(self, batch: Sequence[LoadedTask], *, has_slot: bool) -> bool:
-        """Put tasks back in the queue if the worker is stopping or their function is paused."""
+        """Put tasks back in the queue if they were denied a slot or their function is paused."""
         if has_slot and not self.is_paused(batch[0].claim.function):
             return True
         await self.release(self.claims_of(batch))
@@ -318,18 +364,23 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         async with self._slots.occupy(batch[0].handler) as has_slot:
             if not await self._may_start(batch, has_slot=has_slot):
                 return []
-            started_ms, attempt = self.database.monotonic_ms(), self._create_attempt(marked)
+            started_ms = self.database.monotonic_ms()
+            scope = AttemptScope(
+                batch[0].describe_attempt(is_batch=True), self._registry.around_hooks
+            )
+            attempt = self._create_attempt(marked, scope)
             try:
                 if not await self._call(attempt, marked):
                     return batch
             except Exception as e:  # noqa: BLE001  # each task's own run shows whose failure it is
-                self._failures.report_batch(marked, e.cause if isinstance(e, HandlerError) else e)
+                error = e.cause if isinstance(e, HandlerError) else e
+                scope.report(partial(self._failures.report_batch, marked, error))
                 with suppress(StorageError):  # above READ COMMITTED, a lock has replaced the leases
                     await super().renew()
                 # The function may have changed its items, and used up their derived ids.
                 now_ms = self.database.monotonic_ms()
                 return [replace(one, call=one.build_call(), claimed_ms=now_ms) for one in batch]
-        self._report_ended(marked, "done", started_ms)
+        scope.report(partial(self._report_ended, marked, "done", started_ms))
         done = {task.row.task_id for task in marked}
         return [task for task in batch if task.row.task_id not in done]
 
@@ -348,32 +399,80 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             if (started_ms - task.claimed_ms) / 1000 > self._settings.limit_s:
                 await self._failures.requeue(task)
                 return
-            outcome = await self._attempt(task, started_ms)
-        self._report_ended([task], outcome, started_ms)
+            if task.is_atomic:
+                await self._attempt(task, self._call)
+            else:
+                await self._run_non_atomic(task)
+
+    async def _run_non_atomic(self, task: LoadedTask) -> None:
+        """Run a task with ``atomic=False``. Return when it ends, or when its ``def`` becomes overdue."""
+        is_slot_free = asyncio.Event()
+
+        async def call(invocation: Invocation, batch: list[LoadedTask]) -> bool:
+            async def on_overdue() -> None:
+                await self._failures.record_overdue(batch[0], invocation.timeout_s)
+                is_slot_free.set()
+
+            return await self._non_atomic.run(task.claim, invocation, on_overdue)
+
+        attempt = asyncio.create_task(self._attempt(task, call))
+        attempt.add_done_callback(lambda _: is_slot_free.set())
+        try:
+            await self._occupy_slot_until(is_slot_free)
+        except asyncio.CancelledError:
+            attempt.cancel()
+            await asyncio.wait([attempt])
+            raise
+        if attempt.done():
+            await attempt
+        else:
+            self._overdue.add(task.claim)
+            self._track(attempt, [task])
+            attempt.add_done_callback(lambda _: self._overdue.discard(task.claim))
+
+    async def _occupy_slot_until(self, is_slot_free: asyncio.Event) -> None:
+        try:
+            async with asyncio.timeout(None if self.database.is_shared_connection else LONG_S):
+                await is_slot_free.wait()
+        except TimeoutError:
+            with self._slots.running_long():
+                await is_slot_free.wait()
+
+    async def _attempt(self, task: LoadedTask, call: _Caller) -> None:
+        """Run a task's function once, record the failure if it fails, and report the outcome."""
+        started_ms = self.database.monotonic_ms()
+        scope = AttemptScope(task.describe_attempt(), self._registry.around_hooks)
+        task = replace(task, scope=scope)
+        if self._failures.keeps_crashing(task):
+            outcome = await self._failures.record_crashes(task)
+        else:
+            batch = [task]
+            attempt = self._create_attempt(batch, scope)
+            try:
+                outcome = "done" if await call(attempt, batch) else "done_before"
+            except Exception as e:  # noqa: BLE001  # every failure is classified
+                outcome = await self._record_failure(task, attempt, e, started_ms)
+        scope.report(partial(self._report_ended, [task], outcome, started_ms))
 
     def _report_ended(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
         seconds = (self.database.monotonic_ms() - started_ms) / 1000
-        name, kind = batch[0].handler.name, "job" if batch[0].row.kind == "job" else "handler"
-        for _ in batch:
+        name = batch[0].handler.name
+        kind = "job" if batch[0].row.kind == "job" else "handler"
+        for task in batch:
+            fields = {"handler": name, "kind": kind, "outcome": outcome, "seconds": seconds}
             self._on_event(
                 "handling.ended",
-                {"handler": name, "kind": kind, "outcome": outcome, "seconds": seconds},
+                {**fields, "task_id": task.row.task_id, "attempt": task.row.attempts + 1},
             )
+            if outcome != "done_before":
+                log_attempt(
+                    task.describe_attempt(), _LOGGED_OUTCOMES.get(outcome, "failed"), seconds
+                )
 
-    async def _attempt(self, task: LoadedTask, started_ms: float) -> str:
-        """Run a task's handler once, and record the failure if it fails.
+    def _timeout_of(self, handler: Handler) -> float:
+        return handler.limits.timeout_s or self._settings.limit_s
 
-        Return a label for metrics, such as ``"done"`` or ``"failed"``.
-        """
-        if self._failures.keeps_crashing(task):
-            return await self._failures.record_crashes(task)
-        attempt = self._create_attempt(batch := [task])
-        try:
-            return "done" if await self._call(attempt, batch) else "done_before"
-        except Exception as e:  # noqa: BLE001  # every failure is classified
-            return await self._record_failure(task, attempt, e, started_ms)
-
-    def _create_attempt(self, batch: list[LoadedTask]) -> Invocation:
+    def _create_attempt(self, batch: list[LoadedTask], scope: AttemptScope) -> Invocation:
         first, handler = batch[0], batch[0].handler
         # A batch gets its items once they are marked.
         call = (
@@ -382,8 +481,11 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             else merge_calls(handler, [first.call], [None])
         )
         marking = partial(HandlerTransaction, batch)
-        timeout_s = handler.limits.timeout_s or self._settings.limit_s
-        return Invocation(handler, call, partial(first.traced, batch), marking, timeout_s)
+        traced = partial(first.traced, batch)
+        around = partial(
+            scope.enter, nullcontext if _is_async(handler) else self._registry.thread_context
+        )
+        return Invocation(handler, call, traced, marking, self._timeout_of(handler), around)
 
     async def _call(self, attempt: Invocation, batch: list[LoadedTask]) -> bool:
         self._attempts[attempt] = batch
@@ -443,6 +545,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
 
         Such a handler may be waiting for a server that is gone, until its own timeout.
         """
+        self._slots.reject_stuck_waiters()
         await super().renew()
         before_s = time.monotonic() - self.database.server.timeout_s
         running = {
@@ -453,3 +556,46 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         if running and self.database.is_postgres:
             for id in await self.database.read(lambda db: tasks.find_unlocked(db.conn, running)):
                 running[id].disconnect()
+
+    # --- Shutdown
+
+    def grace_for(self, item: Sequence[LoadedTask], grace: Grace) -> float:
+        """Return the seconds that a shutdown waits for the tasks of one slot."""
+        task = item[0]
+        if task.is_atomic:
+            return grace.short_s
+        if task.claim in self._overdue:
+            return grace.for_non_atomic(0)
+        return grace.for_non_atomic(max(self._timeout_of(task.handler), grace.short_s))
+
+    def longest_grace(self, grace: Grace) -> float:
+        """Return the most that a shutdown waits for any function."""
+        return max(grace.short_s, grace.for_non_atomic(self._non_atomic_timeout_s))
+
+    def describe(self, item: Sequence[LoadedTask]) -> str:
+        """Return the function and the key of a running task."""
+        return str(item[0].describe_attempt(is_batch=len(item) > 1))
+
+    def explain_cut_off(self, item: Sequence[LoadedTask], grace: Grace) -> str:
+        """Return what follows when a shutdown cuts off a task."""
+        if item[0].is_atomic:
+            return "Unless it has committed, it is rolled back and runs again."
+        text = "Another worker runs it again from its beginning."
+        if grace.is_embedded:
+            text += (
+                " Run long tasks in a separate worker, which waits for them: pass worker=False to "
+                "install(), and start `landed worker`."
+            )
+        return text
+
+    async def record_cut_off(self, item: Sequence[LoadedTask]) -> None:
+        """Put cancelled tasks back without counting an attempt, unless their thread can still write."""
+        claims = self.claims_of(item)
+        await self.database.transact(partial(self._failures.record_cut_off, task=item[0]))
+        await super().record_cut_off(item)
+        if claims[0] in self._non_atomic.left_to_threads:
+            return
+        release = partial(queue.release_abandoned, claims=claims)
+        # PostgreSQL keeps their rows locked until it has noticed the end of their transaction.
+        while await self.database.transact(release, is_atomic=False):  # noqa: ASYNC110
+            await asyncio.sleep(_RELEASE_RETRY_S)

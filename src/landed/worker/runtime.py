@@ -43,6 +43,7 @@ from landed.db.migrations import migrate, run_at_startup
 from landed.db.notifications import Notifier
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import within, write_bind, write_connection
+from landed.worker.attempt_scope import AroundHook
 from landed.worker.counters import Counters
 from landed.worker.functions import FunctionSpec, check_atomic, check_batch, inspect_function
 from landed.worker.loops import Wakeup
@@ -145,6 +146,7 @@ class Runtime:
         """Callbacks that ``open`` runs in one transaction."""
         self.on_prepare: list[Callable[[AppConnection, Registry], None]] = []
         """Callbacks that ``prepare`` runs in one transaction. Operator commands skip them."""
+        self.around_hooks: list[AroundHook] = []
         self.followers: list[Follower] = []
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
         """Set by tests that have no background worker. Runs the due work of the named queue."""
@@ -165,7 +167,9 @@ class Runtime:
 
         After this property is first read, registering another one raises ``ConfigurationError``.
         """
-        registry = Registry()
+        registry = Registry(around_hooks=self.around_hooks)
+        if not self.is_in_harness:  # there, handlers run on the test's own thread
+            registry.thread_context = self.application_context
         for declare in self.declarations:
             declare(registry)
         return registry

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import deque
-from collections.abc import AsyncIterator, Iterable, Mapping
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field
 from itertools import count
 from typing import Final
 
+from landed.worker.loops import POLL_S
 from landed.worker.queue import ClaimRequest
 from landed.worker.registry import Handler
 
@@ -21,6 +23,8 @@ _QUICK_DEPTH: Final = 4
 """The same for quick tasks. A busy event loop runs about one of them per slot during a claim."""
 _QUICK_S: Final = 0.4
 """Tasks that take longer are not claimed far ahead, since another worker could start them sooner."""
+LONG_S: Final = 5.0
+"""A task with ``atomic=False`` that has run for this long may well run for an hour."""
 
 
 @dataclass(eq=False)
@@ -34,6 +38,10 @@ class _Function:
     """Depends on the duration of the function's last task."""
     running: int = 0
     last_start: int = 0
+    waiting_since_s: float = 0.0
+    """The monotonic time since which it has waiters, and none of them has started."""
+    left_to_others_until_s: float = 0.0
+    """Until this monotonic time, its tasks are claimed only if one can start."""
     waiters: deque[asyncio.Future[bool]] = field(default_factory=deque)
 
 
@@ -47,7 +55,7 @@ class Slots:
     Args:
         handlers: All handlers and jobs that the worker runs.
         concurrency: The number of shared slots.
-        is_serial: Whether to run only one task at a time, as SQLite requires.
+        is_serial: Whether to run only one task at a time, apart from long ones, as SQLite requires.
     """
 
     def __init__(self, handlers: Iterable[Handler], concurrency: int, *, is_serial: bool) -> None:
@@ -66,6 +74,7 @@ class Slots:
         self._reserved = int(sharing > 1 and concurrency >= _RESERVE_FROM)
         self._is_serial = is_serial
         self._running = self._running_shared = 0
+        self._running_long = 0
         self._waiting: dict[_Function, None] = {}
         self._starts = count(1)
         self._is_closed = False
@@ -105,6 +114,7 @@ class Slots:
         active = sum(map(bool, shared))
         prefetch = self._concurrency * max((function.depth for function in counts), default=_DEPTH)
         total = max(0, prefetch - sum(shared)) + min(len(shared), prefetch)
+        now_s = time.monotonic()
         limits: dict[str, int] = {}
         for function, count_ in counts.items():
             if function.concurrency is not None:
@@ -119,6 +129,8 @@ class Slots:
                 share = max(2, function.depth * self._concurrency // (active + (not count_)))
                 refill_at = share * (function.depth - 1) // function.depth  # refill in batches
                 room = share - count_ if count_ <= refill_at else 0
+            if now_s < function.left_to_others_until_s and not self._may_start(function):
+                room = 0
             limits |= dict.fromkeys(function.names, room * function.batch)
         total = total if any(limits.values()) else 0
         batches = {name: self._by_name[name].batch for name in self.batches}
@@ -133,6 +145,8 @@ class Slots:
         function = self._functions[id(handler.limits)]
         loop = asyncio.get_running_loop()
         granted: asyncio.Future[bool] = loop.create_future()
+        if not function.waiters:
+            function.waiting_since_s = time.monotonic()
         function.waiters.append(granted)
         self._waiting[function] = None
         self._grant()
@@ -147,22 +161,47 @@ class Slots:
                 self._count(function, -1)
                 self._grant()
 
+    @contextmanager
+    def running_long(self) -> Iterator[None]:
+        """Count the caller's task as a long one without a transaction. On SQLite, others run beside it."""
+        self._running_long += 1
+        self._grant()
+        try:
+            yield
+        finally:
+            self._running_long -= 1
+
+    def reject_stuck_waiters(self) -> None:
+        """Reject the tasks that wait behind long ones, so that another worker can start them."""
+        if not self._running_long:
+            return
+        now_s = time.monotonic()
+        for function in list(self._waiting):
+            if now_s - function.waiting_since_s > LONG_S:
+                function.left_to_others_until_s = now_s + 2 * POLL_S
+                while function.waiters:
+                    self._wake_first(function, has_slot=False)
+
     def _grant(self) -> None:
         while ready := [function for function in self._waiting if self._may_start(function)]:
             function = min(ready, key=lambda one: (one.running, one.last_start))
-            granted = function.waiters.popleft()
-            if not function.waiters:
-                del self._waiting[function]
-            if not granted.cancelled():
-                granted.set_result(not self._is_closed)
-                function.last_start = next(self._starts)
-                self._count(function, 1)
+            function.last_start = next(self._starts)
+            function.waiting_since_s = time.monotonic()
+            self._wake_first(function, has_slot=not self._is_closed)
+
+    def _wake_first(self, function: _Function, *, has_slot: bool) -> None:
+        granted = function.waiters.popleft()
+        if not function.waiters:
+            del self._waiting[function]
+        if not granted.cancelled():
+            granted.set_result(has_slot)
+            self._count(function, 1)
 
     def _may_start(self, function: _Function) -> bool:
         if self._is_closed:
             return True
-        if self._is_serial:
-            return not self._running
+        if self._is_serial and self._running > self._running_long:
+            return False
         if function.concurrency is not None:
             return function.running < function.concurrency
         reserved = self._reserved if function.running else 0

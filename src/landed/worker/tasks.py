@@ -63,7 +63,7 @@ HANDLE_QUEUE: Final = "handle"
 """The queue of handlers, jobs and ``done`` functions."""
 FIRST_ATTEMPTS: Final = "first attempts"
 """The order domain of webhooks without ``order_by=``. Its tasks give up their place when they fail."""
-NO_LEASE: Final = {"lease_owner": None, "lease_token": None, "lease_until": None}
+NO_LEASE: Final = {"lease_owner": None, "lease_token": None, "lease_until": None, "run_lock": None}
 IS_TASK: Final = tasks.c.kind.not_in(sql_literals("effect", "placeholder"))
 """Excludes the rows that only take a place in a queue."""
 
@@ -451,6 +451,7 @@ def step_aside(conn: Connection, task_id: UUID) -> None:
 # The concatenation hides the state from the planner. With outdated statistics it would otherwise scan a
 # partial index instead of using the primary key.
 _IS_QUEUED: Final[ColumnElement[bool]] = tasks.c.state.concat("") == "queued"
+_HAS_NO_RUN_LOCK: Final = tasks.c.run_lock.is_(None)
 
 
 def mark_done(db: AppConnection, task_id: UUID, token: UUID) -> bool:
@@ -461,6 +462,12 @@ def mark_done(db: AppConnection, task_id: UUID, token: UUID) -> bool:
     return _MARK_DONE.run(db, [{"task_id": task_id, "token": token}]) == 1
 
 
+def mark_returned(db: AppConnection, task_id: UUID) -> None:
+    """Finish a task whose function with ``atomic=False`` has returned, whoever has its lease by now."""
+    _MARK_RETURNED.run(db, [{"task_id": task_id}])
+    delete_finished(db.conn, [task_id])
+
+
 def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> None:
     """Finish messages. ``proofs`` maps each one's task id to its destination's acknowledgement."""
     _MARK_DELIVERED.run(db, [{"task_id": id, "proof": proofs[id]} for id in sorted(proofs)])
@@ -468,9 +475,10 @@ def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> None:
 
 
 def cancel(db: AppConnection, task_ids: Collection[UUID], *, why: str) -> int:
-    """Cancel unfinished tasks, and return how many were cancelled. This waits for a running task.
+    """Cancel unfinished tasks, and return how many were cancelled.
 
-    Later tasks with the same order key no longer wait for them.
+    This waits for a task's open transaction, and leaves out a running function with ``atomic=False``.
+    Later tasks with the same order key no longer wait for the cancelled ones.
     """
     count, why = 0, storable(why[:1000])
     for page in _pages(task_ids):
@@ -502,8 +510,11 @@ def _marking(
 
 
 _MARK_DONE: Final = _marking("done", lambda each: tasks.c.lease_token == each["token"], token=ID)
+_MARK_RETURNED: Final = _marking("done", lambda _: IS_TASK)
 _MARK_DELIVERED: Final = _marking("done", lambda _: _IS_QUEUED, proof=TEXT)
-_MARK_CANCELLED: Final = _marking("cancelled", lambda _: IS_TASK, last_error=PAYLOAD_TEXT)
+_MARK_CANCELLED: Final = _marking(
+    "cancelled", lambda _: IS_TASK & _HAS_NO_RUN_LOCK, last_error=PAYLOAD_TEXT
+)
 _DELETE_FINISHED: Final = Prepared(
     lambda parts: delete(tasks).where(
         parts.among(tasks.c.task_id, "ids"),
@@ -513,7 +524,7 @@ _DELETE_FINISHED: Final = Prepared(
 )
 
 
-# --- Changing unfinished tasks. Each change waits for a running task ------------------------------
+# --- Changing unfinished tasks. Each change waits for a task's open transaction ------------------
 
 
 def _change(conn: Connection, is_chosen: Any, *conditions: Any, **values: Any) -> int:
@@ -528,22 +539,13 @@ def reschedule(db: AppConnection, function: str, key: str, *, after_us: int) -> 
     """Reschedule a queued job to run ``after_us`` microseconds from now. Return whether it was found.
 
     A worker that has claimed the job and not started it loses its lease. A job of the caller's own
-    batch has started, so it is not found.
+    batch, or a running one with ``atomic=False``, has started, so it is not found.
     """
     job = {"kind": "job", "function": function, "key": key}
     due = db.now + after_us
     values = {"not_before": due, "ready_at": due, "expired_leases": 0, **NO_LEASE}
-    has_started = exists().where(has_key(finished_tasks, job))
+    has_started = exists().where(has_key(finished_tasks, job)) | ~_HAS_NO_RUN_LOCK
     return _change(db.conn, has_key(tasks, job), _IS_QUEUED, ~has_started, **values) == 1
-
-
-def is_claimed_on_sqlite(conn: Connection, function: str, key: str) -> bool:
-    """Return whether a worker has claimed a job, and keep it from doing so. ``False`` on PostgreSQL."""
-    if is_postgres(conn.dialect):
-        return False
-    is_job = has_key(tasks, {"kind": "job", "function": function, "key": key})
-    # A write, because it takes the database's lock.
-    return _change(conn, is_job, tasks.c.lease_token.is_not(None), attempts=tasks.c.attempts) == 1
 
 
 def backdate(db: AppConnection, function: str, key: str, since_us: int) -> None:
@@ -588,9 +590,11 @@ def park(
     """Stop retrying a task, and return whether it was still queued. The caller opens the incident.
 
     In a strict order, the task keeps blocking later tasks with its key. With ``is_skipping``, the
-    task is cancelled instead, and the later tasks continue.
+    task is cancelled instead, and the later tasks continue. A debounced job blocks nothing, because
+    its order key only keeps equal jobs from running at the same time.
     """
     values = {"ready_at": None, "expired_leases": 0, **NO_LEASE, **_error_values(error, where)}
+    values["order_domain"] = case((tasks.c.kind != "job", tasks.c.order_domain))
     if not _change(db.conn, tasks.c.task_id == task_id, _IS_QUEUED, state="parked", **values):
         return False
     return not is_skipping or cancel(db, [task_id], why=f"skipped: {error}") == 1
@@ -619,18 +623,37 @@ def retry(db: AppConnection, task_ids: Collection[UUID]) -> int:
     # Claims without an attempt count as outages. One remains, to show that the task has started before.
     claims = case((tasks.c.state == "parked", 1), else_=tasks.c.claims)
     values = {"state": "queued", "attempts": 0, "ready_at": ready_at, "claims": claims}
-    return sum(
-        _change(db.conn, tasks.c.task_id.in_(page), IS_TASK, **values) for page in _pages(task_ids)
-    )
+    count = 0
+    for page in _pages(task_ids):
+        count += _change(db.conn, tasks.c.task_id.in_(page), IS_TASK, **values)
+        _return_to_debounce_order(db, page)
+    return count
+
+
+def debounce_domain(function: str) -> str:
+    """Return the order domain of a job with ``debounce=True``."""
+    return f"job:{function}"
+
+
+def _return_to_debounce_order(db: AppConnection, task_ids: Sequence[UUID]) -> None:
+    """Put the debounced jobs that ``park`` took out of their order behind the jobs with equal arguments."""
+    query = select(*tasks.c["task_id", "kind", "function", "order_domain", "order_key"])
+    for task in db.conn.execute(query.where(tasks.c.task_id.in_(task_ids))).all():
+        if task.kind == "job" and task.order_key is not None and task.order_domain is None:
+            domain = debounce_domain(task.function)
+            seq = seq_after_last(db, domain, task.order_key)
+            _change(db.conn, tasks.c.task_id == task.task_id, order_domain=domain, order_seq=seq)
 
 
 def find_unlocked(conn: Connection, ids: Collection[UUID]) -> list[UUID]:
-    """Lock and return those of the unfinished tasks that no transaction is running."""
-    return _find_ids(conn, select(tasks.c.task_id).with_for_update(skip_locked=True), ids)
+    """Lock and return those of the unfinished tasks that are not running."""
+    return _find_ids(
+        conn, select(tasks.c.task_id).where(_HAS_NO_RUN_LOCK).with_for_update(skip_locked=True), ids
+    )
 
 
 def lock_idle(conn: Connection, ids: Collection[UUID]) -> list[UUID]:
-    """Return those of the tasks that no transaction is running, and lock the unfinished ones."""
+    """Return those of the tasks that are not running, and lock the unfinished ones."""
     return [*find_unlocked(conn, ids), *_find_ids(conn, select(finished_tasks.c.task_id), ids)]
 
 

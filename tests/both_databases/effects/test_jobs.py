@@ -174,7 +174,7 @@ async def test_a_pending_job_is_moved_earlier_or_later_even_after_it_was_claimed
     async with Clinic(app_db) as app:
         app.later("earlier", after=3 * DAY)
         app.call("later", "later")
-        (loop,) = app.landed.worker(queues=["handle"]).loops
+        loop = app.landed.worker(queues=["handle"]).loops[0]
         (claimed,) = await loop.take(5)
         assert app.call("reschedule", "later", after=DAY)
         assert app.call("reschedule", "earlier", after=timedelta(0))

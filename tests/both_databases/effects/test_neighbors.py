@@ -100,7 +100,7 @@ async def test_one_failing_effect_function_does_not_block_other_effects_of_the_s
         with shop.sessions.begin() as db:
             for customer in range(15):
                 note.later(db, customer)
-        worker = shop.landed.worker(grace_s=0.1)
+        worker = shop.landed.worker(grace=0.1)
         running = asyncio.create_task(worker.run())
         try:
             async with asyncio.timeout(15):

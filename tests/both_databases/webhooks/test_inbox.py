@@ -563,7 +563,7 @@ async def test_a_schema_registry_outage_at_handling_time_is_retried_like_a_handl
         app_db, broker, driver, id="{id}", type="placed", key=None, decode=decode
     ) as shop:
         await shop.landed.worker(queues=["inbox"]).run_until_idle()
-        (runner,) = shop.landed.worker(queues=["handle"]).loops
+        runner = shop.landed.worker(queues=["handle"]).loops[0]
         for _ in range(3):
             assert (shop.notes(), await shop.incidents()) == ([], [])
             assert await runner.run_once() == 1

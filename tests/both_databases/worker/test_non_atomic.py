@@ -85,8 +85,6 @@ async def test_a_running_job_is_neither_cancelled_nor_rescheduled(app_db, way, r
 
     def change(call: Callable[[Session], bool]) -> bool:
         with app.own.begin() as db:
-            if app_db.engine.name == "postgresql":  # the call waits for the job's lock
-                threading.Timer(0.2, release.set).start()
             return call(db)
 
     async with app:
@@ -101,22 +99,48 @@ async def test_a_running_job_is_neither_cancelled_nor_rescheduled(app_db, way, r
     assert app.notes() == ["enqueued", "started"]
 
 
-@EACH_WAY
-async def test_a_timeout_fails_the_attempt_and_rolls_nothing_back(app_db, way, release):
-    app = Shop(app_db, way)
+async def test_an_overdue_handler_lets_later_webhooks_about_its_object_start(app_db, release):
+    app = Shop(app_db)
 
-    @app.stripe.on("paid", atomic=False, timeout=1, retries=0)
-    @app.flavored
+    @app.stripe.on("paid", atomic=False, timeout=1)
     def paid(event: Any) -> None:
-        app.commit("started")
-        release.wait(60)
+        if event.id == "evt_1":
+            release.wait(60)
+        app.commit(event.id)
 
     async with app:
-        await app.deliver("paid", {})
+        for id in ("evt_1", "evt_2"):
+            await app.deliver("paid", {"id": "in_1"}, id)
         await app.work()
+        await until(app.notes)
         release.set()
-    assert failures(app_db) == [("parked", "The handler exceeded its timeout of 1 s.")]
-    assert app.notes() == ["started"]
+        await until(lambda: not app_db.incidents())
+    assert app.notes() == ["evt_2", "evt_1"]
+
+
+async def test_a_debounced_job_that_has_failed_permanently_does_not_block_later_calls(app_db):
+    app = Shop(app_db)
+    errors = [ValueError()]
+
+    @app.landed.job(atomic=False, debounce=True, retries=0)
+    def reindex(product: int) -> None:
+        if errors:
+            app.enqueue(reindex, product)  # a call during the last attempt
+            raise errors.pop()
+        app.commit("indexed")
+
+    async with app:
+        failed = app.enqueue(reindex, 7)
+        await app.work()
+        assert ((await reindex.get(failed)).state, app.notes()) == ("parked", ["indexed"])
+        app.enqueue(reindex, 7)
+        await app.work()
+        assert app.notes() == ["indexed"] * 2
+        # A retry merges with a waiting call, instead of running beside it.
+        app.enqueue(reindex, 7)
+        (incident,) = await app.incidents()
+        assert await app.resolve(incident, "retry") == 200
+        assert (app.notes(), await app.incidents()) == (["indexed"] * 3, [])
 
 
 async def test_an_effect_without_a_key_is_rejected_and_one_with_a_key_is_sent_once(app_db):

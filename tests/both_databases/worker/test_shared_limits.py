@@ -16,6 +16,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from landed import Api
 from landed.outbox import Delivered
 from landed.worker import limits, queue
+from landed.worker.loops import Grace
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.sample_app import until
 from tests.both_databases.worker.test_dispatcher import App
@@ -104,7 +105,7 @@ def test_a_stopping_worker_leaves_a_rate_limited_resend_to_the_next_worker_witho
         await deployment.flow(5)
         app = deployment.app
         for process in list(deployment.live):
-            process.worker._worker_run.grace_s = 20
+            process.worker._worker_run.grace = Grace(20)
             started_s = deployment.machine.now_s()
             await deployment.stop(process)
             assert deployment.machine.now_s() - started_s < 2

@@ -11,7 +11,7 @@ import pytest
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import ignore_event
 from landed.worker import loops
-from landed.worker.loops import DEBOUNCE_S, Signal, Wakeup, WorkerRun, run_loop
+from landed.worker.loops import DEBOUNCE_S, Grace, Signal, Wakeup, WorkerRun, run_loop
 
 
 class Scripted:
@@ -68,7 +68,7 @@ async def test_a_stopping_worker_cancels_a_loop_iteration_that_outlasts_the_grac
             return 1
 
     started_s = asyncio.get_running_loop().time()
-    await run_for(1, Hanging(), WorkerRun(grace_s=5))
+    await run_for(1, Hanging(), WorkerRun(grace=Grace(5)))
     assert asyncio.get_running_loop().time() - started_s == pytest.approx(6)
 
 

@@ -184,6 +184,7 @@ CREATE TABLE landed.landed_tasks (
     lease_until BIGINT,
     lease_token UUID,
     lease_owner TEXT,
+    run_lock BIGINT,
     last_error TEXT,
     error_location TEXT,
     traceparent TEXT,
@@ -201,6 +202,8 @@ CREATE INDEX landed_tasks_due ON landed.landed_tasks (queue, function, ready_at)
 CREATE INDEX landed_tasks_failing ON landed.landed_tasks (created_at) WHERE state = 'queued' AND last_error IS NOT NULL;
 
 CREATE INDEX landed_tasks_order ON landed.landed_tasks (order_key, order_domain, queue, order_seq) WHERE order_key IS NOT NULL;
+
+CREATE INDEX landed_tasks_run_lock ON landed.landed_tasks (run_lock) WHERE run_lock IS NOT NULL;
 
 CREATE INDEX landed_tasks_tenant_activity ON landed.landed_tasks (tenant, kind, function, state, task_id) WHERE tenant IS NOT NULL AND state IS NOT NULL;
 
@@ -239,6 +242,7 @@ RETURNS TABLE (
   "lease_until" BIGINT,
   "lease_token" UUID,
   "lease_owner" TEXT,
+  "run_lock" BIGINT,
   "last_error" TEXT,
   "error_location" TEXT,
   "traceparent" TEXT,
@@ -367,7 +371,7 @@ BEGIN
         SELECT q.task_id, q.ready_at FROM landed.landed_tasks q
         WHERE q.queue = this_queue AND q.function = this_name
           AND q.tenant >= this_tenant AND (q.tenant, q.ready_at) <= (this_tenant, now_us)
-          AND (q.lease_until IS NULL OR q.lease_until < now_us)
+          AND (q.lease_until IS NULL OR q.lease_until < now_us) AND q.run_lock IS NULL
         AND (q.order_key IS NULL OR (q.order_seq > (
           SELECT head.order_seq FROM landed.landed_tasks head
           WHERE head.order_key = q.order_key AND head.order_domain = q.order_domain AND head.queue = q.queue
@@ -389,7 +393,7 @@ BEGIN
     FOR due IN
       SELECT q.task_id, q.ready_at FROM landed.landed_tasks q
       WHERE q.queue = this_queue AND q.function = this_name AND q.ready_at <= now_us
-        AND (q.lease_until IS NULL OR q.lease_until < now_us)
+        AND (q.lease_until IS NULL OR q.lease_until < now_us) AND q.run_lock IS NULL
         AND (q.order_key IS NULL OR (q.order_seq > (
           SELECT head.order_seq FROM landed.landed_tasks head
           WHERE head.order_key = q.order_key AND head.order_domain = q.order_domain AND head.queue = q.queue

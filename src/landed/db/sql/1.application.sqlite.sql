@@ -174,6 +174,7 @@ CREATE TABLE main.landed_tasks (
     lease_until BIGINT,
     lease_token CHAR(32),
     lease_owner TEXT,
+    run_lock BIGINT,
     last_error TEXT,
     error_location TEXT,
     traceparent TEXT,
@@ -191,6 +192,8 @@ CREATE INDEX main.landed_tasks_due ON landed_tasks (queue, function, ready_at);
 CREATE INDEX main.landed_tasks_failing ON landed_tasks (created_at) WHERE state = 'queued' AND last_error IS NOT NULL;
 
 CREATE INDEX main.landed_tasks_order ON landed_tasks (order_key, order_domain, queue, order_seq) WHERE order_key IS NOT NULL;
+
+CREATE INDEX main.landed_tasks_run_lock ON landed_tasks (run_lock) WHERE run_lock IS NOT NULL;
 
 CREATE INDEX main.landed_tasks_tenant_activity ON landed_tasks (tenant, kind, function, state, task_id) WHERE tenant IS NOT NULL AND state IS NOT NULL;
 

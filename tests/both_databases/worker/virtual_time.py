@@ -1,0 +1,160 @@
+"""Workers with default settings on a simulated machine, so that no test has to shorten a timeout."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack
+from typing import Any
+
+import httpx
+import pytest
+from fastapi import FastAPI
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Api, Landed, Operator
+from landed.fastapi import install
+from tests.simulation.shop.databases import open_database
+from tests.simulation.shop.machine import Machine
+from tests.simulation.shop.run import on_machine
+
+
+class Process:
+    """One process of an application whose functions take as many seconds as their argument says."""
+
+    def __init__(self, fleet: Fleet) -> None:
+        self.fleet = fleet
+        self.host = fleet.machine.add_host()
+        self.engine = create_engine(fleet.url)
+        self.sessions = sessionmaker(self.engine)
+        self.landed = landed = Landed("shop", self.sessions)
+        self._running = AsyncExitStack()
+        options = {"key": "{key}", **fleet.options}
+
+        def work(key: int, seconds: float) -> None:
+            fleet.record(key, "start")
+            time.sleep(seconds)
+            if key in fleet.failing:
+                fleet.failing.remove(key)
+                fleet.record(key, "fail")
+                raise ValueError
+            fleet.record(key, "end")
+
+        async def work_async(key: int, seconds: float) -> None:
+            fleet.record(key, "start")
+            await asyncio.sleep(seconds)
+            fleet.record(key, "end")
+
+        def write(db: Session, key: int, seconds: float) -> None:
+            work(key, seconds)
+            db.execute(text("INSERT INTO journal VALUES (:key)"), {"key": key})
+
+        async def respond(request: httpx.Request) -> httpx.Response:
+            await work_async(int(request.url.params["key"]), float(request.url.params["seconds"]))
+            return httpx.Response(200)
+
+        async def call(api: Any, key: int, seconds: float) -> None:
+            await api.post("/", params={"key": key, "seconds": seconds})
+
+        api = Api("acme", "https://acme.example", transport=httpx.MockTransport(respond))
+        self.functions = {
+            "def": landed.job(atomic=False, **options)(work),
+            "async def": landed.job(atomic=False, **options)(work_async),
+            "atomic": landed.job(key="{key}")(write),
+            "effect": landed.effect(api, key="{key}")(call),
+        }
+
+    async def call(self, work: Any) -> Any:
+        return await self.fleet.machine.spawn(self.host, work, urgent=False)
+
+    async def start_worker(self, *, is_embedded: bool, **options: Any) -> None:
+        if is_embedded:
+            app = FastAPI()
+            install(self.landed, app, **options)
+            await self._running.enter_async_context(app.router.lifespan_context(app))
+            return
+        await self.landed.start()
+        worker = self.landed.worker(**options)
+        running = asyncio.create_task(worker.run())
+        self._running.push_async_callback(lambda: running)
+        self._running.callback(worker.stop)
+
+    async def stop(self) -> float:
+        """Stop the worker, but not the process. Return the seconds that it took."""
+        started_s = time.monotonic()
+        await self.call(self._running.aclose())
+        return time.monotonic() - started_s
+
+    async def exit(self) -> None:
+        self.fleet.machine.kill(self.host)
+        closing = self.fleet.machine.spawn(self.host, self.landed.close(), urgent=True)
+        await asyncio.wait([closing], timeout=0.1)
+        while self.host.tasks:
+            self.fleet.machine.kill(self.host)
+            await asyncio.sleep(0.01)
+        self.landed.runtime.engine.dispose()  # as the operating system would
+        self.engine.dispose()
+
+
+class Fleet:
+    """The processes of a test, and the steps that their functions have really taken."""
+
+    def __init__(self, machine: Machine, url: str, options: dict[str, Any]) -> None:
+        self.machine = machine
+        self.url = url
+        self.options = options
+        self.steps: dict[int, list[str]] = {}
+        self.failing: set[int] = set()
+        self.web = Process(self)
+        self.processes = [self.web]
+
+    def record(self, key: int, step: str) -> None:
+        self.steps.setdefault(key, []).append(step)
+
+    async def start(self, *, is_embedded: bool = False, **options: Any) -> Process:
+        process = Process(self)
+        self.processes.append(process)
+        await process.call(process.start_worker(is_embedded=is_embedded, **options))
+        return process
+
+    def enqueue(self, kind: str, key: int, *, seconds: float) -> None:
+        with self.web.sessions.begin() as db:
+            self.web.functions[kind].later(db, key, seconds)
+
+    async def begin(self, kind: str, key: int, *, seconds: float) -> None:
+        """Enqueue work, and wait until it has started."""
+        self.enqueue(kind, key, seconds=seconds)
+        async with asyncio.timeout(30):
+            while key not in self.steps:
+                await asyncio.sleep(0.05)
+
+    async def status(self, kind: str, key: int) -> Any:
+        return await self.web.functions[kind].get(key)
+
+    async def incidents(self) -> list[dict[str, Any]]:
+        transport = httpx.ASGITransport(self.web.landed.asgi(auth=lambda _: Operator("ann")))
+        async with httpx.AsyncClient(transport=transport, base_url="https://localhost") as client:
+            return (await client.get("/api/incidents")).json()["incidents"]
+
+
+@pytest.fixture(params=["sqlite", "postgres"])
+def simulate(request: pytest.FixtureRequest) -> Callable[..., None]:
+    """A function that runs a story. Its keywords are options of the jobs with ``atomic=False``."""
+    cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None
+
+    def run(story: Callable[[Fleet], Awaitable[None]], **options: Any) -> None:
+        async def main(machine: Machine) -> None:
+            fleet = Fleet(machine, database.url, options)
+            try:
+                await fleet.web.call(fleet.web.landed.start())
+                await story(fleet)
+            finally:
+                for process in fleet.processes:
+                    await process.exit()
+
+        with open_database(request.param, cluster) as database:
+            on_machine(0, database, main)
+
+    return run
