@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.mutations.webhooks_and_effects import cancelled_job_joined
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.run import run
 from tests.simulation.shop.scenario import (
@@ -17,6 +18,7 @@ from tests.simulation.shop.scenario import (
     Fail,
     Function,
     Operate,
+    Replay,
     Restore,
     Scenario,
     Wait,
@@ -61,7 +63,26 @@ BANK = {"bank": {"idempotency_ttl": 3600, "contract": "fence"}}
 RESENT = {"on_unknown": "retry", "backoff": 60, "order_by": "{account}", "latest_wins": True}
 ONE_SLOT = {"on_unknown": "retry", "backoff": 60, "concurrency": 1}
 VERSIONED = {"order_by": "{profile}", "version": "{revision}"}
+DISCARDED_JOB = Scenario(
+    App((Function("j1", {"key": "{item}", "retries": 0}),)),
+    (Fail("j1", "raise"), Enqueue("j1"), Operate(choice=1), Enqueue("j1")),
+)
 FOUND = {
+    "a discarded job is enqueued again": DISCARDED_JOB,
+    "an effect that was given up is enqueued again": Scenario(
+        App((Function("e1", api="post"), Function("d1")), {"post": {}}),
+        (Fail("post", "lose"), Enqueue("e1"), Operate(choice=1), Enqueue("e1")),
+    ),
+    "a done function is discarded": Scenario(
+        App(
+            (Function("e1", {"key": None}, api="post"), Function("d1", {"retries": 0})),
+            {"post": {}},
+        ),
+        (Fail("d1", "raise"), Enqueue("e1"), Wait(1), Operate(choice=1)),
+    ),
+    "a backfill has another payload than the only delivery": Scenario(
+        App((Function("h1"),)), (Deliver(101, flaw="altered"), Replay("backfill"))
+    ),
     "an event is erased right after its handler": Scenario(
         App((Function("h1"),)), (Wait(1), Deliver(101), Erase(101))
     ),
@@ -136,6 +157,11 @@ def test_saved_failing_scenarios_from_random_testing_no_longer_violate_an_invari
 ) -> None:
     with open_database("sqlite") as database:
         assert run(FOUND[name], database).violations == []
+
+
+def test_the_oracle_detects_a_call_that_joins_a_discarded_job() -> None:
+    with cancelled_job_joined.broken(), open_database("sqlite") as database:
+        assert "no_call_is_dropped" in dict(run(DISCARDED_JOB, database).violations)
 
 
 def test_after_a_restore_the_worker_does_not_keep_polling_an_effect_blocked_by_an_incident() -> (

@@ -15,7 +15,9 @@ from landed.effects import (
     calls,
     completion,
     enqueuing,
+    evidence,
     ordering,
+    outcomes,
     records,
     sending,
     steps,
@@ -33,9 +35,19 @@ from landed.ops.replays import retained
 from landed.outbox.publisher import Publisher
 from landed.outbox.sinks import Delivered
 from landed.outbox.topic import Topic
-from landed.worker import incidents, jobs, limits, queue, tasks, transactions
+from landed.worker import (
+    attempt_scope,
+    incidents,
+    jobs,
+    limits,
+    non_atomic_caller,
+    queue,
+    tasks,
+    transactions,
+)
 from landed.worker.dispatcher import QueueRunner
 from landed.worker.failures import FailureRecorder
+from landed.worker.loops import Grace
 from landed.worker.non_atomic_caller import NonAtomicCaller
 from tests.mutations.grounds import SHOP
 from tests.mutations.mutation import Break, Mutation, Swap, mutation
@@ -459,11 +471,12 @@ def ids_derived_without_a_transaction(swap: Swap) -> None:
 
 @_rule(
     "A running job with atomic=False is not reported as cancelled",
-    "cancel ignores its lease",
+    "cancel ignores its run lock",
     "outcome_is_true",
 )
 def running_job_cancelled(swap: Swap) -> None:
-    swap(tasks, "is_claimed_on_sqlite", lambda *args: False)
+    marking = tasks._marking("cancelled", lambda _: tasks.IS_TASK, last_error=tasks.PAYLOAD_TEXT)
+    swap(tasks, "_MARK_CANCELLED", marking)
 
 
 @_rule(
@@ -507,3 +520,85 @@ def ended_effect_joined(swap: Swap) -> None:
 @_rule("Enqueuing a cancelled job raises", "the call does nothing", "no_call_is_dropped")
 def cancelled_job_joined(swap: Swap) -> None:
     swap.edit(jobs._NewJob.add_with_key, 'found.state == "cancelled" and', "False and")
+
+
+# --- Ordinary days
+
+_ORDINARY: Final = "ordinary_day_needs_no_operator"
+
+
+@_rule(
+    "Webhooks about one object get their first attempts in order",
+    "they have no order",
+    "first_attempts_keep_their_order",
+)
+def first_attempts_are_unordered(swap: Swap) -> None:
+    swap(receipts, "first_attempt_positions", lambda db, stored: {})
+
+
+@_rule("A webhook that fails steps aside", "it keeps its place", _ENDS)
+def failed_event_keeps_its_place(swap: Swap) -> None:
+    swap.edit(tasks._error_values, "null()", "tasks.c.order_key")
+
+
+@_rule("An unexpected 4xx waits for an operator", "it reaches done", "unexpected_rejection_is_held")
+def every_rejection_is_expected(swap: Swap) -> None:
+    swap(outcomes.Attempt, "expects_rejection", lambda self, code: True)
+
+
+@_rule("A status in fail_on reaches done", "it is held", "unexpected_rejection_is_held")
+def listed_status_is_unexpected(swap: Swap) -> None:
+    swap(outcomes.Attempt, "expects_rejection", lambda self, code: code == "402")
+
+
+@_rule("Later done calls wait behind a held rejection", "they overtake it", "order_is_kept")
+def held_rejection_is_overtaken(swap: Swap) -> None:
+    swap(ordering, "hold_later_done_tasks", lambda db, effect: None)
+
+
+@_rule("An overdue def is not started again", "it is retried", "long_task_runs_once")
+def overdue_thread_is_retried(swap: Swap) -> None:
+    swap.edit(non_atomic_caller._call_on_thread, "await on_overdue()", "raise TimeoutError")
+
+
+@_rule("A stop awaits an effect until its timeout", "it waits 10 seconds", "stop_lets_calls_finish")
+def stop_cuts_off_an_effect(swap: Swap) -> None:
+    swap(Grace, "for_effect", lambda self, timeout_s: self.short_s)
+
+
+@_rule(
+    "A stop awaits a long task until its timeout", "it waits 10 seconds", "stop_lets_calls_finish"
+)
+def stop_cuts_off_a_long_task(swap: Swap) -> None:
+    swap(Grace, "for_non_atomic", lambda self, timeout_s: self.short_s)
+
+
+@_rule(
+    "A debounced job that has failed blocks nothing",
+    "it keeps its place",
+    "failed_job_blocks_no_call",
+)
+def failed_job_keeps_its_place(swap: Swap) -> None:
+    swap.edit(tasks.park, 'tasks.c.kind != "job"', "true()")
+
+
+@_rule("A tolerated unknown outcome pages nobody", "its tenth check does", _ORDINARY)
+def tolerated_outcome_pages(swap: Swap) -> None:
+    swap(evidence, "is_routinely_unknown", lambda effect, contract: False)
+
+
+@_rule(
+    "A tolerated unknown outcome reaches done at its deadline", "it opens an incident", _ORDINARY
+)
+def deadline_opens_an_incident(swap: Swap) -> None:
+    swap(completion, "_can_give_up", lambda *args: False)
+
+
+@_rule("An around hook cannot change an outcome", "its error is the attempt's", _ORDINARY)
+def hook_is_not_isolated(swap: Swap) -> None:
+    swap(attempt_scope, "_IsolatedHook", lambda hook, attempt: hook(attempt))
+
+
+@_rule("A cause pages once", "each of its failures pages", "bug_needs_one_action")
+def every_failure_pages(swap: Swap) -> None:
+    swap(incidents, "_was_open", lambda *args: False)

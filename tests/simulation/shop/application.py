@@ -39,7 +39,7 @@ from tests.simulation.shop.history import History, Work
 from tests.simulation.shop.machine import Machine
 from tests.simulation.shop.scenario import App, Function
 from tests.simulation.shop.senders import item_of
-from tests.simulation.shop.world import FINAL_AFTER_S, World
+from tests.simulation.shop.world import FINAL_AFTER_S, LONG_TASK_S, World
 from tests.support.keyed import request_key
 
 _ENCRYPTION_KEY: Final = base64.b64encode(b"k" * 32).decode()
@@ -166,6 +166,21 @@ class Shop:
         self._apis = {name: self._create_api(name, options) for name, options in app.apis.items()}
         for function in sorted(app.functions, key=lambda one: one.kind != "effect"):
             getattr(self, f"_add_{function.kind}")(function)
+        if app.hook:
+            self.landed.around(self._faulty_hook)
+        if app.is_ordinary:
+            self.landed.on_incident(self._page)
+
+    def _faulty_hook(self, _attempt: object) -> Iterator[None]:
+        if self.app.hook == "enter":
+            raise RuntimeError("a bug in the hook")
+        with suppress(Exception):
+            yield
+        if self.app.hook == "exit":
+            raise RuntimeError("a bug in the hook")
+
+    async def _page(self, incident: Any) -> None:
+        self._history.record("paged", function=incident["function"], summary=incident["summary"])
 
     # --- Transactions
 
@@ -243,7 +258,9 @@ class Shop:
             details["joined"] = handle.state
         if "after" in options:
             details["due_s"] = self._history.now_s() + options["after"].total_seconds()
-        if "deadline" in options:
+        if isinstance(options.get("deadline"), timedelta):
+            details["deadline_s"] = self._history.now_s() + options["deadline"].total_seconds()
+        elif "deadline" in options:
             details["deadline_s"] = options["deadline"].timestamp()
         yield self.record(db, "enqueued", work, **details)
 
@@ -313,8 +330,12 @@ class Shop:
                 with suppress(KeyEndedError):
                     yield from self._enqueue_part(one, (cause, part), work)
             self._world.strike(work, fault)
-        if work.kind == "job" and self.engine.dialect.name == "sqlite":
-            working = self._world.travel(_WORKING_S)  # PostgreSQL's lock would block the simulation
+        if work.kind == "job":
+            if fault == "long":
+                timeout_s = function.options.get("timeout", 3600)
+                working = self._world.take_long(work, LONG_TASK_S, timeout_s)
+            else:
+                working = self._world.travel(_WORKING_S)
             yield working if self.is_async else self._machine.wait_for(working)
         yield from self._in_own_session(
             lambda own: (yield self.record(own, "ran", work, **details))
@@ -409,7 +430,7 @@ class Shop:
                 return
             revision = result.arguments["revision"]
             work = _work(function.id, result.arguments["item"])
-            details = {"succeeded": result.succeeded, "value": result.value}
+            details = {"succeeded": result.succeeded, "value": result.value, "state": result.state}
             yield from self._commit(db, function, work, effect=f"e{revision % 100}", **details)
 
         callback = self._function(function, done, result=Result, db=self._session)
@@ -444,7 +465,8 @@ class Shop:
             transport = options["via"] = provider.record(transport, strict=True)
         if "retry_on" in options:
             options["retry_on"] = lambda e: isinstance(e, httpx.ConnectError) or _status(e) == 429
-        if "fail_on" in options:
+        tests_errors = options.get("fail_on") is True
+        if tests_errors:
             options["fail_on"] = lambda e: _status(e) in (402, 410)
 
         def client(api: Any) -> Any:
@@ -455,15 +477,18 @@ class Shop:
 
         def write(api: Any, item: str, *_: Any) -> Calls:
             work = _work(function.id, item)
-            self._world.enter(work)
+            fault = self._world.begin(work)
+            self._world.strike(work, fault)
             body = {
                 "work": work,
+                "is_long": fault == "long",
+                "expects_404": "fail_on" in options and not tests_errors,
                 "key": api.key if function.uses_sdk else None,
                 "may_repeat": function.options.get("on_unknown") == "retry",
                 "timeout_s": function.options.get("timeout", 30),
             }
             response = yield client(api).post("/write", json=body)
-            if "fail_on" in options:
+            if tests_errors:
                 response.raise_for_status()
             if response.is_success:
                 self._history.record_stored("returned", work, host=self._machine.host.name)

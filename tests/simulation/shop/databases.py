@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sqlite3
 import tempfile
 from collections.abc import Iterator
@@ -11,6 +12,7 @@ from typing import Any, Protocol
 
 import psycopg
 
+from landed.db import drivers
 from tests.support import postgres
 
 JOURNAL = "CREATE TABLE journal (fact integer PRIMARY KEY)"
@@ -70,6 +72,13 @@ class Sqlite:
         return {name: repr(self.query(f'SELECT * FROM "{name}"')) for (name,) in names}
 
     def close(self) -> None:
+        if str(self._path) in drivers._OPEN:
+            # A killed process has left a connection open, which an operating system would close.
+            for leaked in gc.get_objects():
+                if type(leaked) is drivers.CancellableConnection and leaked._path == str(
+                    self._path
+                ):
+                    leaked.close()
         self._connection.close()
 
 

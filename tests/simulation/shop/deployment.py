@@ -104,7 +104,7 @@ class Deployment:
         except ConfigurationError:
             await self._bury(process)
             raise
-        process.worker = shop.landed.worker(grace=1)
+        process.worker = shop.landed.worker(grace=app.grace)
         process.worker.poll_s = POLL_S
         process.running = self.machine.spawn(host, process.worker.run(), urgent=False)
         self.live.insert(position, process)

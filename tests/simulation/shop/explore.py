@@ -31,6 +31,10 @@ def shrink(
     scenario: Scenario, invariant: str, database: Database, runs_max: int = SHRINK_RUNS_MAX
 ) -> Scenario:
     """Return the simplest scenario found that still violates an invariant."""
+    if (
+        scenario.app.is_ordinary
+    ):  # without one of its steps or options, it may rightly need an operator
+        return scenario
     position, unchanged = 0, 0
     for _ in range(runs_max):
         candidates = list(_simplify(scenario))

@@ -10,6 +10,7 @@ from dataclasses import replace
 from random import Random
 from typing import Any, Final
 
+from tests.simulation.shop.routine import add_routine_events, create_ordinary_day
 from tests.simulation.shop.scenario import (
     App,
     BackUp,
@@ -34,12 +35,10 @@ from tests.simulation.shop.scenario import (
     Wait,
 )
 from tests.simulation.shop.senders import TOMBSTONES
-from tests.simulation.shop.world import KEY_TTL_S, PROVIDER_FAULTS, SINK_FAULTS
+from tests.simulation.shop.world import KEY_TTL_S, OUTAGE, PROVIDER_FAULTS, SINK_FAULTS
 
 HOUR: Final = 3600
 DAY: Final = 24 * HOUR
-OUTAGE: Final = 1000
-"""A fault that lasts until it is healed."""
 TYPES: Final = ("order.paid", "order.refunded")
 
 _LIMITS: Final = {"retries": (0, 1, 2), "backoff": (0.01, 5, 60), "concurrency": (1, 2)}
@@ -64,7 +63,13 @@ def generate(seed: int) -> Scenario:
     generator = _Generator(seed)
     app = generator.app
     scenario = _choose_sender(_add_controls(Scenario(app, tuple(generator.steps()), seed)))
-    return _add_batches(_loosen_guarantees(scenario))
+    scenario = _add_batches(_loosen_guarantees(scenario))
+    # This number, too, leaves the recorded seeds that are hardest to find unchanged.
+    rng = Random(f"routine 78889 {seed}")
+    draw = rng.random()
+    if draw < 0.1:
+        return create_ordinary_day(scenario, rng)
+    return add_routine_events(scenario, rng) if draw < 0.4 else scenario
 
 
 def _add_batches(scenario: Scenario) -> Scenario:
@@ -231,7 +236,8 @@ def repair(app: App) -> App:
                 options.pop(name, None)
         if not function.uses_sdk:
             options.pop("retry_on", None)
-            options.pop("fail_on", None)
+            if options.get("fail_on") is True:  # a test of the SDK's exceptions
+                del options["fail_on"]
         if not function.uses_sdk or function.api is None:
             options.pop("via", None)
         app = app.with_function(replace(function, options=options))

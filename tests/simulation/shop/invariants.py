@@ -6,7 +6,7 @@ import re
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterator
-from itertools import combinations, pairwise
+from itertools import combinations, pairwise, product
 from math import inf
 from typing import Any, Final
 
@@ -30,6 +30,13 @@ INVARIANTS: Final = {
     "paused_work_does_not_begin": "No attempt begins from two seconds after a pause until its end",
     "limits_are_kept": "All workers together keep to each `concurrency` and `rate_limit`",
     "order_is_kept": "Work with one ordering key takes effect in order, done functions included",
+    "first_attempts_keep_their_order": "By default, a webhook waits for the first attempts of earlier ones about its object",
+    "unexpected_rejection_is_held": "A rejection waits for an operator if, and only if, the application does not expect it",
+    "long_task_runs_once": "A function with `atomic=False` is not started again while it runs",
+    "stop_lets_calls_finish": "A graceful stop cuts off no effect or `atomic=False` function before its timeout",
+    "failed_job_blocks_no_call": "A debounced call runs although an earlier one has failed permanently",
+    "ordinary_day_needs_no_operator": "Graceful stops, backlogs, expected refusals and outages that are safe to retry page nobody, and leave no incident",
+    "bug_needs_one_action": "A bad release pages once for the effect that it breaks, and one action repairs all its calls",
     "work_ends_or_has_an_incident": "All work ends for a reason, has an incident, or waits for one",
     "default_retries_outlast_an_outage": "With default retries, work recovers without an operator",
     "healthy_work_is_not_delayed": "One item's failure or delay does not hold up unrelated work",
@@ -53,6 +60,15 @@ _DENIES_EXECUTION: Final = re.compile(
     r"(was|were) not executed(?!, but)|No attempt was executed|so nothing was executed"
 )
 _UNEXECUTED: Final = ("cancelled", "rejected", "fenced")
+_UNKNOWN_KINDS: Final = (
+    "unknown_outcome",
+    "function_error",
+    "unrecorded_error",
+    "rejected_repeat",
+    "unknown_after_retries",
+    "enqueued_again",
+)
+"""The incidents whose effect may have been executed, so that a discard gives it up."""
 _IN_FLIGHT_S: Final = 0.1
 """An attempt that has begun reaches the provider within this time."""
 _DAY_S: Final = 86_400
@@ -163,7 +179,7 @@ class Oracle:
     def _no_call_is_dropped(self) -> Iterator[str]:
         """Check the calls that added no work. ``work_ends_or_has_an_incident`` covers the others."""
         for call in self._find("enqueued"):
-            if call.joined is None:
+            if call.joined is None or self._is_held(call.work, call):
                 continue
             earlier = [f for f in self._find("enqueued", call.work) if f.number < call.number]
             is_repeat = call.by and any(f.by and _origin(f.by) == _origin(call.by) for f in earlier)
@@ -173,12 +189,39 @@ class Oracle:
                 if earlier and f.number > earlier[0].number
             )
             is_given_up = any(  # it may have been executed, so a new key would be wrong advice
-                f.action == "discard" and f.kind not in ("not_executed", "rejected", "unsettled")
+                f.action == "discard" and f.kind in _UNKNOWN_KINDS
                 for f in self._find("discarded", call.work)
                 if f.number < call.number
             )
+            is_given_up |= self._may_give_up(call.work, call.at_s)
             if (is_cancelled or call.joined in _UNEXECUTED) and not (is_repeat or is_given_up):
                 yield f"{call.work} had ended unexecuted, but this call was accepted: {call}"
+
+    def _is_held(self, work: Work, at: Fact) -> bool:
+        """Return whether an effect's last rejection was unexpected, and nobody had accepted or withdrawn it."""
+        rejections = [fact for fact in self._find("rejected", work) if fact.number < at.number]
+        decisions = self._find("discarded", work) + [
+            fact for fact in self._find("cancelled", work) if fact.result
+        ]
+        is_decided = any(fact.number < at.number for fact in decisions)
+        return bool(rejections) and not rejections[-1].is_expected and not is_decided
+
+    def _may_give_up(self, work: Work, at_s: float) -> bool:
+        """Return whether ``on_unknown="retry"`` may have passed an unknown outcome to ``done`` by a time."""
+        enqueued = self._first("enqueued", work)
+        if not (enqueued and enqueued.deadline_s):
+            return False
+        releases = [process.shop.app for process in self._deployment.processes]
+        is_tolerant = any(
+            app.get(work.function.replace("e", "d"))
+            and app.get(work.function).options.get("on_unknown") == "retry"
+            for app in releases
+        )
+        # A cancellation or an expected refusal leaves nothing to retry, so it need not await the deadline.
+        stops = [fact for fact in self._find("cancelled", work) if not fact.result]
+        stops += [fact for fact in self._find("rejected", work) if fact.is_expected]
+        is_over = min([enqueued.deadline_s, *(fact.at_s for fact in stops)]) <= at_s
+        return is_tolerant and is_over and self._has_begun(work)
 
     def _runs_by_notice(self, work: Work) -> list[list[Fact]]:
         """Return a handler's runs for each change notice, the fewest first. Other events have one list."""
@@ -393,6 +436,12 @@ class Oracle:
             return bool(is_late or is_replayed or deliveries[0].number < deliveries[1].number)
         effect = _effect_of(work) if work.kind == "done" else work
         if work.kind == "done":
+            if (
+                second.state == "rejected"
+                and first.succeeded
+                and first.work.function == work.function
+            ):
+                return bool(one.latest_wins or one.version)  # it keeps its place while it is held
             is_sent = second.succeeded and first.succeeded and not one.latest_wins
             is_same = first.work.function == work.function
             return not (is_sent and is_same) or self._has_lost_its_place(effect, other)
@@ -403,6 +452,91 @@ class Oracle:
     def _has_lost_its_place(self, work: Work, enqueued: Fact) -> bool:
         is_repeated = self._find("rejected", work) and self._find("retried", work)
         return bool(is_repeated or self._is_decided(work))
+
+    def _first_attempts_keep_their_order(self) -> Iterator[str]:
+        # A dry run and an accepted conflict call handlers outside the order.
+        if any(self._find(verb) for verb in ("restored", "previewed", "duplicated")):
+            return
+        events = [
+            self._first("acknowledged_event", work)
+            for work in self._history.works("acknowledged_event")
+        ]
+        ordered = [
+            event
+            for event in events
+            if event.object
+            and not event.is_quarantined
+            and self._first("delivered", event.work).number == event.delivery
+        ]
+        for earlier, later in combinations(ordered, 2):
+            if earlier.object != later.object:
+                continue
+            for first, second in product(
+                self._first_attempts(earlier), self._first_attempts(later)
+            ):
+                ended = first if first.fault else self._first("ran", first.work) or first
+                if second.number < ended.number:
+                    yield f"{second.work} began before the first attempt of {first.work} had ended"
+
+    def _first_attempts(self, event: Fact) -> Iterator[Fact]:
+        """Yield the first call of each handler of an event that takes part in the default order."""
+        for id in event.handlers:
+            work = event.work.of(id)
+            versions = [process.shop.app.get(id) for process in self._deployment.processes]
+            # An event steps aside if a worker does not know its handler.
+            is_stable = all(versions) and len({version.name for version in versions}) == 1
+            if (
+                is_stable
+                and "batch" not in versions[0].options
+                and not self._find("discarded", work)
+            ):
+                yield from self._find("called", work)[:1]
+
+    def _unexpected_rejection_is_held(self) -> Iterator[str]:
+        for work in self._history.works("rejected"):
+            expectations = {fact.is_expected for fact in self._find("rejected", work)}
+            if expectations == {True} and not self._find("tombstoned", work):
+                if any("accept" in fact.actions for fact in self._find("shown", work)):
+                    yield f"{work} waits for an operator, although its rejection is expected"
+            elif expectations == {False}:
+                done = work.of(work.function.replace("e", "d"))
+                for report in self._find("reported", work) + self._find("ran", done):
+                    is_rejection = report.state == "rejected" or report.status == 404
+                    is_final = report.verb == "ran" or report.succeeded is False
+                    if is_rejection and is_final and self._is_held(work, report):
+                        yield f"nobody has accepted the rejection of {work}, but: {report}"
+
+    def _long_task_runs_once(self) -> Iterator[str]:
+        for ended in self._find("ended_long"):
+            for call in self._between("called", ended.work, ended.began, ended):
+                if ended.work.kind == "job" and not self._was_frozen(call):
+                    yield f"{ended.work} began again after {call.at_s - ended.began.at_s:.0f} s"
+
+    def _stop_lets_calls_finish(self) -> Iterator[str]:
+        if self._deployment.processes[0].shop.app.grace is not None:
+            return
+        killed = {fact.host for fact in self._find("ended") if fact.was_killed}
+        for ended in self._find("ended_long"):
+            if ended.is_cut_off and not ended.began.is_overdue and ended.began.host not in killed:
+                yield f"{ended.work} was cut off after {ended.at_s - ended.began.at_s:.0f} s"
+
+    def _ordinary_day_needs_no_operator(self) -> Iterator[str]:
+        broken = {fact.function for fact in self._find("repaired")}
+        for page in self._find("paged"):
+            if page.function not in broken:
+                yield f"an operator was paged: {page.function} {page.summary}"
+
+    def _bug_needs_one_action(self) -> Iterator[str]:
+        for repair in self._find("repaired"):
+            works = [
+                work for work in self._history.works("enqueued") if work.function == repair.function
+            ]
+            pages = [page for page in self._find("paged") if page.function == repair.function]
+            if works and len(pages) != 1:
+                yield f"{repair.function} paged {len(pages)} times"
+            for work in works:
+                if not any(fact.number < repair.number for fact in self._find("executed", work)):
+                    yield f"{work} was not executed after one action"
 
     def _crashes_are_bounded(self) -> Iterator[str]:
         for work in self._history.works("called", "job", "handler", "done"):
@@ -533,7 +667,7 @@ class Oracle:
         cancels = self._find("cancelled", work)
         is_readable = report and report[0].state and self._deployment.app.get(work.function)
         if is_readable and report[0].succeeded is None:
-            return False
+            return report[0].state == "cancelled" and self._may_give_up(work, report[0].at_s)
         if self._find("executed", work) or self._find("marked", work):
             return True
         if any(fact.number > enqueued.number for fact in cancels):
@@ -607,10 +741,26 @@ class Oracle:
             and not self._find("deployed")
         ]
 
+    def _unanswered_calls(self) -> list[Work]:
+        """Return the debounced jobs that have not begun since their last call."""
+        unanswered = []
+        for work in self._history.works("enqueued", "job"):
+            last = self._find("enqueued", work)[-1]
+            calls = self._find("called", work)
+            has_failed = any(call.fault == "raise" for call in calls)
+            is_runnable = self._deployment.has_always_had(work.function, last)
+            is_waiting = has_failed and calls[-1].number < last.number and not self._has_ended(work)
+            if last.is_debounced and is_runnable and is_waiting:
+                unanswered.append(work)
+        return unanswered
+
     def is_waiting(self, incidents: Incidents) -> bool:
         """Return whether more time could still bring something that the model expects."""
         return bool(
-            self._stuck(incidents) or self._abandoned(incidents) or self._skipped(incidents)
+            self._stuck(incidents)
+            or self._abandoned(incidents)
+            or self._skipped(incidents)
+            or self._unanswered_calls()
         )
 
     def next_due_s(self) -> float | None:
@@ -619,8 +769,16 @@ class Oracle:
         now_s = self._history.now_s()
         return min((due for work in works if (due := self._due_s(work)) > now_s), default=None)
 
+    def check_ordinary_end(self, incidents: Incidents) -> None:
+        for incident in incidents if self._deployment.app.is_ordinary else ():
+            self._history.fail(
+                "ordinary_day_needs_no_operator", f"{incident['subject']} {incident['summary']}"
+            )
+
     def check_recovery(self, incidents: Incidents) -> None:
         fail = self._history.fail
+        for work in self._unanswered_calls():
+            fail("failed_job_blocks_no_call", f"{work} has not begun since its last call")
         for work in self._stuck(incidents):
             state = "".join(f" and is {f.state}" for f in self._find("reported", work)[-1:])
             fail("work_ends_or_has_an_incident", f"{work} has no incident{state}")
@@ -646,9 +804,15 @@ class Oracle:
             return 1 if self._has_notices else len(payloads)
 
         acknowledged, delivered = (self._find(v, work) for v in ("acknowledged_event", "delivered"))
-        is_shown = any(fact.kind == "conflict" for fact in self._find("shown", work))
+        conflicts = [
+            fact
+            for fact in self._find("shown", work)
+            if fact.kind in ("conflict", "erased_conflict")
+        ]
+        is_shown = bool(conflicts)
         is_reimported = delivered[0].flaw not in same and any(  # a backfill has the usual payload
-            fact.kind == "backfill" for fact in self._find("replayed")
+            is_shown and fact.number < conflicts[0].number
+            for fact in self._find("backfilled", work)
         )
         if is_shown and count_payloads(delivered) == 1 and not is_reimported:
             fail("incident_is_true", f"{work} is a conflict, but no field that counts differs")

@@ -20,6 +20,7 @@ ACTIONS: Final = {
     "mark-succeeded": "marked",
     "mark-failed-only": "discarded",
     "discard": "discarded",
+    "accept": "discarded",
     "cancel": "discarded",
     "reject": "discarded",
     "release": "released",
@@ -32,14 +33,14 @@ ACTIONS: Final = {
 _PREFERRED: Final = (
     *(
         "mark-succeeded",
+        "retry",
         "mark-failed",
         "mark-failed-only",
-        "retry",
         "release",
         "keep-first",
         "resume",
     ),
-    *("acknowledge", "discard", "reject"),
+    *("acknowledge", "accept", "discard", "reject"),
 )
 FINAL_STATES: Final = ("succeeded", "cancelled", "rejected", "given_up", "ignored")
 _NO_TASK: Final = ("quarantined", "conflict", "erased_conflict", "lost_events", "stopped")
@@ -129,6 +130,7 @@ class Operator:
                     "shown",
                     work,
                     kind=incident["kind"],
+                    actions=[option["action"] for option in incident["actions"]],
                     text=f"{incident['summary']}. {incident['description']}",
                     is_in_progress=bool(incident.get("progress") or incident["note"]) or None,
                 )
@@ -150,13 +152,14 @@ class Operator:
         if status != 200:
             self._history.fail("offered_action_works", f"{body}: {status} {response}")
 
-    def _is_true(self, action: str, works: list[Work]) -> bool:
+    def _is_true(self, option: Json, works: list[Work]) -> bool:
         """Return whether a check at the provider supports an action."""
         self._world.catch_up()
+        action = option["action"]
         executed = [bool(self._history.find("executed", work)) for work in works]
         if action == "mark-succeeded":
             return all(executed)
-        if action.startswith("mark-failed"):
+        if action.startswith("mark-failed") or "confirmation" in option:
             return not any(executed) and not any(map(self._world.is_on_its_way, works))
         return True
 
@@ -168,7 +171,7 @@ class Operator:
             for option in incident["actions"]
             if not incident.get("progress")  # the page shows a progress bar instead of buttons
             and (incident["is_identified"] or incident["kind"] in _NO_TASK[2:])
-            and (is_careless or self._is_true(option["action"], incident["works"]))
+            and (is_careless or self._is_true(option, incident["works"]))
         ]
 
     async def operate(self, step: Operate) -> None:
@@ -187,6 +190,15 @@ class Operator:
             else:
                 what = f"{action} of {item['work']}, which is {item['state']}"
                 self._history.fail("offered_action_works", f"{what}: {response}")
+
+    async def retry_all(self, function: str) -> None:
+        """Retry the first incident of a function as a whole, if that needs no second operator."""
+        for incident in await self.incidents():
+            for option in incident["actions"]:
+                is_simple = option["action"] == "retry" and not option.get("needs_approver")
+                if incident["function"] == function and is_simple:
+                    await self._resolve(incident, option, repeats=False)
+                    return
 
     async def resolve_all(self, incidents: list[Json]) -> int:
         """Take the most constructive action that is true of each incident. Return how many."""
@@ -230,7 +242,7 @@ class Operator:
         executed = history.first("executed", works[0]) if len(works) == 1 else None
         if option.get("takes_result") and executed:
             body["result"] = json.dumps(executed.body)
-        is_true = self._is_true(action, works)
+        is_true = self._is_true(option, works)
         if incident["kind"] == "stopped":
             history.record_stored("resumed")
         status, response = await self._send(f"incidents/{incident['id']}", body, repeats=repeats)

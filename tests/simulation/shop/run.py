@@ -119,7 +119,8 @@ class Run:
             finally:
                 await deployment.kill_all()
         history.refresh()
-        self._oracle.check_history()
+        if deployment.processes:  # otherwise the first start has failed, which is a violation
+            self._oracle.check_history()
         return history
 
     # --- The application's own code
@@ -143,7 +144,9 @@ class Run:
         options: dict[str, Any] = {}
         if step.after is not None and shop.app.get(step.function).can_be_delayed:
             options["after"] = timedelta(seconds=step.after)
-        if step.deadline is not None:
+        if step.deadline is not None and step.is_relative:
+            options["deadline"] = timedelta(seconds=step.deadline)
+        elif step.deadline is not None:
             options["deadline"] = moment(history.now_s() + step.deadline)
         replaced = step.replaces not in (None, step.item) and first._replace(item=step.replaces)
         if replaced:
@@ -197,7 +200,9 @@ class Run:
         result = await self._call(
             process, work, effect.options(wait=0.15).now(**arguments_of(work))
         )
-        self._history.record_stored("reported", work, succeeded=result.succeeded, by="now")
+        self._history.record_stored(
+            "reported", work, succeeded=result.succeeded, status=result.status_code, by="now"
+        )
 
     def _handle_of(self, process: Process, work: Work) -> object:
         """Return what ``cancel`` takes: the key, or the handle of the last call of ``later``."""
@@ -244,6 +249,10 @@ class Run:
                 senders.publish(app, work, step.flaw)
             elif step.flaw != "missed":
                 await self._send_webhook(process, work, step.flaw)
+                if (
+                    app.has_object_ids
+                ):  # PostgreSQL's clock orders them, and a real one never stands still
+                    await asyncio.sleep(0.0001)
         for _ in range(_PROMPT_S):
             if senders.unread:
                 await self._deployment.flow(0.3)
@@ -284,7 +293,17 @@ class Run:
         if not step.commits:
             self._machine.kill(host)
 
+    async def _restart(self, _step: object) -> None:
+        old = self._process()
+        await self._deployment.restart(old.shop.app)
+        await self._deployment.stop(old)
+
     # --- Operators
+
+    async def _repair(self, step: steps.Repair) -> None:
+        await self._operator.retry_all(step.function)
+        await self._deployment.flow(_PROMPT_S)
+        self._history.record("repaired", function=step.function)
 
     async def _operate(self, step: steps.Operate) -> None:
         await self._operator.operate(step)
@@ -348,7 +367,10 @@ class Run:
     def _export(self) -> Iterator[str]:
         """Yield a file with the events that Landed has acknowledged, as a provider exports them."""
         sign, app = self._world.senders.sign, self._deployment.app
-        deliveries = [sign(app, work) for work in self._history.works("acknowledged_event")]
+        deliveries = []
+        for work in self._history.works("acknowledged_event"):
+            deliveries.append(sign(app, work))
+            self._history.record_stored("backfilled", work)
         lines = [json.dumps({"headers": h, "body": body.decode()}) for h, body in deliveries]
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "events.jsonl").write_text("".join(f"{line}\n" for line in lines))
@@ -466,6 +488,7 @@ class Run:
                 await deployment.flow(1)
         incidents = await self._recover()
         oracle.check_recovery(incidents)
+        oracle.check_ordinary_end(incidents)
         if incidents and oracle.has_blocked_work(incidents):
             await self._check_idle()
             incidents = await self._operator.incidents()

@@ -84,6 +84,13 @@ class App(Data):
     has_event_times: bool = True
     sender: str = "webhooks"
     """Where events come from. See ``senders.py``."""
+    has_object_ids: bool = False
+    """Each event has the id of one of two objects."""
+    grace: float | None = 1
+    hook: str = ""
+    """An ``around`` hook raises at ``"enter"`` or at ``"exit"``, or tries to ``"suppress"`` errors."""
+    is_ordinary: bool = False
+    """Only routine events happen to it, so it must need no operator."""
 
     def get(self, id: str) -> Function | None:
         return next((one for one in self.functions if one.id == id), None)
@@ -118,6 +125,8 @@ class Enqueue(Data):
     """The key of an idempotent request that does it."""
     tenant: int = 0
     process: int = 0
+    is_relative: bool = False
+    """The deadline is passed as a ``timedelta``."""
 
 
 @data
@@ -188,7 +197,19 @@ class Crash(Data):
     is_after_commit: bool = False
 
 
+@data
+class Restart(Data):
+    """Start another process of the newest release, and stop the old one while its work is running."""
+
+
 # --- Steps of operators
+
+
+@data
+class Repair(Data):
+    """Press "Retry all" once, after the bug in an effect is gone."""
+
+    function: str
 
 
 @data

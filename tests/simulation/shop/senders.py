@@ -73,10 +73,18 @@ def can_handle(app: App, work: Work) -> bool:
     return is_valid or not strict
 
 
+def _object_id(work: Work) -> str:
+    return f"sub_{work.item % 2}"
+
+
 def describe(app: App, work: Work) -> Json:
     """Return what a release does with an event, as the details of a fact."""
-    key = work.customer if "order_by" in app.source else app.sender == "notices" and work.item
+    key = work.customer if app.source.get("order_by") else app.sender == "notices" and work.item
+    has_default_order = "order_by" not in app.source and app.sender in ("webhooks", "stripe")
     return {
+        "object": (work.tenant, _object_id(work))
+        if app.has_object_ids and has_default_order
+        else None,
         "is_quarantined": not can_handle(app, work),
         "handlers": [one.id for one in handlers_of(app, work)],
         "order": ("event", work.tenant, key) if key else None,
@@ -170,6 +178,8 @@ class Senders:
         created_s = self._created_s.setdefault(work, self._history.now_s())
         event = event_of(work)
         data = event["data"] | ({_CHANGES[flaw]: 1} if flaw in _CHANGES else {})
+        if app.has_object_ids:
+            data["id"] = _object_id(work)
         if app.sender == "stripe":
             stripe = {"id": f"evt-i{work.item}", "created": int(created_s)}
             return event | stripe | {"data": {"object": data}}
@@ -229,7 +239,7 @@ class Senders:
             b"\0\2" if is_garbled else b"" if is_tombstone else _MAGIC + body,
             {"item": f"i{work.item}"} | ({"tenant": work.tenant} if work.tenant else {}),
             type="tombstone" if is_tombstone and not is_garbled else None,
-            key=work.customer if "order_by" in app.source and not is_garbled else None,
+            key=work.customer if app.source.get("order_by") and not is_garbled else None,
             position=f"{work.tenant}@{work.item}{flaw if is_garbled else ''}",
             sent_us=int(self._created_s[work] * 1_000_000) if app.has_event_times else None,
         )

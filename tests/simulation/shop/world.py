@@ -25,6 +25,12 @@ LATE_S: Final = 200
 FINAL_AFTER_S: Final = LATE_S + LOOKUP_LAG_S + 1
 FREEZE_S: Final = 45
 TRANSIT_S: Final = 0.02
+LONG_TASK_S: Final = 40
+"""Longer than a lease, and than the timeout of an atomic function."""
+LONG_CALL_S: Final = 15
+"""Longer than a shutdown waits for an atomic function."""
+OUTAGE: Final = 1000
+"""A fault that lasts until it is healed."""
 
 PROVIDER_FAULTS: Final = {
     "refuse": "no connection",
@@ -38,8 +44,10 @@ PROVIDER_FAULTS: Final = {
     "crash": "executed, and the process dies",
     "freeze": "executed, and the process is frozen until its leases have ended",
 }
+_REJECTIONS: Final = {"reject": 402, "missing": 404}
+"""The status of each fault. An application expects a 404 only if ``fail_on`` lists it."""
 SINK_FAULTS: Final = ("refuse", "lose", "hang", "crash")
-FUNCTION_FAULTS: Final = ("raise", "kill", "commit")
+FUNCTION_FAULTS: Final = ("raise", "kill", "commit", "long")
 
 
 class _Request(NamedTuple):
@@ -71,10 +79,6 @@ class World:
         self._machine.check_alive()
         return self.faults[target].pop(0) if self.faults[target] else None
 
-    def enter(self, work: Work, **details: Any) -> None:
-        """Record that a function was called, and make it fail if a step specifies that."""
-        self.strike(work, self.begin(work, **details))
-
     def begin(self, work: Work, **details: Any) -> str | None:
         """Record that a function was called, and return the fault that it must pass to ``strike``."""
         fault = self._next_fault(work.function)
@@ -94,6 +98,18 @@ class World:
         finally:
             self.calls -= 1
         self.catch_up()
+
+    async def take_long(self, work: Work, seconds: float, timeout_s: float) -> None:
+        """Spend time in a function or a request, and record whether that was cut off."""
+        host = self._machine.host
+        began = self._history.record(
+            "began_long", work, is_overdue=seconds > timeout_s, host=host.name
+        )
+        try:
+            await self.travel(seconds)
+        finally:
+            is_cut_off = self._history.now_s() < began.at_s + seconds - 0.001
+            self._history.record("ended_long", work, began=began, is_cut_off=is_cut_off)
 
     # --- Providers
 
@@ -124,7 +140,13 @@ class World:
         work, fault = Work(*body["work"]), self._next_fault(provider)
         key = request.headers.get("idempotency-key") or body["key"]
         sent = self._history.record(
-            "sent", work, provider=provider, key=key, fault=fault, may_repeat=body["may_repeat"]
+            "sent",
+            work,
+            provider=provider,
+            key=key,
+            fault=fault,
+            may_repeat=body["may_repeat"],
+            expects_404=body["expects_404"] or None,
         )
         arriving = _Request(sent, request.headers.get("landed-fence"))
         if fault == "refuse":
@@ -140,6 +162,8 @@ class World:
             self._machine.die()
         if fault == "freeze":
             self._machine.freeze(FREEZE_S)
+        if body["is_long"]:
+            await self.take_long(work, LONG_CALL_S, body["timeout_s"])
         await self.travel(body["timeout_s"] + 1 if fault == "slow" else TRANSIT_S)
         if fault == "lose":
             raise httpx.ReadError(fault)
@@ -152,9 +176,11 @@ class World:
             return status, response
         if sent.key in self._tombstones:
             return 410, {}
-        if sent.fault == "reject":
-            self._history.record("rejected", sent.work)
-            self._responses[sent.key] = (at_s, 402, {"customer": sent.work.customer})
+        if status := _REJECTIONS.get(sent.fault):
+            self._history.record(
+                "rejected", sent.work, is_expected=status == 402 or bool(sent.expects_404)
+            )
+            self._responses[sent.key] = (at_s, status, {"customer": sent.work.customer})
             return self._responses[sent.key][1:]
         if request.fence is not None:
             name, _, version = request.fence.rpartition("/")
