@@ -25,7 +25,7 @@ ATTEMPTS = [
     ("job", "pack", "7", 1, "failed"),
     ("job", "pack", "7", 2, "succeeded"),
     ("effect", "ship", "7", 1, "succeeded"),
-    ("done", "shipped", "7", 1, "succeeded"),
+    ("done", "ship.shipped", "7", 1, "succeeded"),
 ]
 
 

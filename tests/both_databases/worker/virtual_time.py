@@ -15,6 +15,7 @@ from sqlalchemy import create_engine, text
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Operator
+from landed.db import deadlines
 from landed.fastapi import install
 from tests.simulation.shop.databases import open_database
 from tests.simulation.shop.machine import Machine
@@ -140,8 +141,12 @@ class Fleet:
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
-def simulate(request: pytest.FixtureRequest) -> Callable[..., None]:
+def simulate(
+    request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
+) -> Callable[..., None]:
     """A function that runs a story. Its keywords are options of the jobs with ``atomic=False``."""
+    # The thread that earlier tests have started would compare virtual deadlines with the real clock.
+    monkeypatch.setattr(deadlines, "_WATCHDOG", deadlines._Watchdog())
     cluster = request.getfixturevalue("postgres_cluster") if request.param == "postgres" else None
 
     def run(story: Callable[[Fleet], Awaitable[None]], **options: Any) -> None:
