@@ -26,7 +26,7 @@ def paid(event):
     refund.later(order.pk, payment=event.object["payment"])
 
 
-@landed.effect(Stripe.api(), key="{order}", backoff=0)
+@landed.effect(Stripe.api(), key="{order}", backoff=0, fail_on=400)
 def refund(api, order: int, payment: str):
     state = Order.objects.get(pk=order).state  # an effect may read
     return api.post("/v1/refunds", data={"payment_intent": payment, "reason": state})
