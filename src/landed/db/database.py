@@ -50,6 +50,8 @@ class Options(TypedDict, total=False):
     """Make the planner use indexes even for small tables, and let it cache the plans of lookups by id."""
     is_atomic: bool
     """``False`` lets each statement commit by itself. No lock then waits for this process."""
+    is_read_committed: bool
+    """Ignore the application's isolation level, so that a statement sees what committed during a lock wait."""
 
 
 class Database:
@@ -180,6 +182,7 @@ class Database:
         is_reading: bool = False,
         is_atomic: bool = True,
         is_configured: bool = False,
+        is_read_committed: bool = False,
         by_key: bool = False,
         lock_wait_s: float | None = None,
     ) -> T:
@@ -201,6 +204,8 @@ class Database:
                         if self.is_postgres and is_autocommit:
                             is_committing = not is_reading
                             return _autocommit(work, context.on(conn))
+                        if self.is_postgres and is_read_committed:
+                            _lower_isolation(conn)
                         if self.is_postgres and not is_configured:
                             conn.exec_driver_sql(self._build_settings(lock_wait_s, by_key=by_key))
                             if by_key:
@@ -268,6 +273,17 @@ def connect(engine: Engine) -> Connection:
             e if isinstance(e, DBAPIError) else ConnectionError(f"no usable connection ({e!r})")
         )
         raise failure_of(failure, is_committing=False) from failure
+
+
+def _lower_isolation(conn: Connection) -> None:
+    if conn.exec_driver_sql("SHOW transaction_isolation").scalar_one() != "read committed":
+        restart_as_read_committed(conn)
+
+
+def restart_as_read_committed(conn: Connection) -> None:
+    """Replace a PostgreSQL transaction, in which the application's listeners may have run a query."""
+    conn.exec_driver_sql("ROLLBACK AND CHAIN")
+    conn.exec_driver_sql("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 
 
 def _autocommit(work: Work[T], db: AppConnection) -> T:

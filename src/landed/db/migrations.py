@@ -117,7 +117,9 @@ def migrate(engine: Engine, tables: TableSet = CORE) -> int:
 def run_at_startup(engine: Engine, work: Callable[[Connection], T]) -> T:
     """Run a transaction that migrates, or that may have to wait while another process does."""
     database = Database(engine, is_patient=True)
-    return database.transact_sync(lambda db: work(db.conn), lock_wait_s=math.inf)
+    return database.transact_sync(
+        lambda db: work(db.conn), lock_wait_s=math.inf, is_read_committed=True
+    )
 
 
 def migrate_within(conn: Connection, tables: TableSet) -> int:

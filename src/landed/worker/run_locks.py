@@ -21,7 +21,7 @@ from sqlalchemy import ColumnElement, Row, exists, func, select, text, update
 
 from landed._internal.errors import StorageError
 from landed.db.connection import AppConnection, is_postgres
-from landed.db.database import Database
+from landed.db.database import Database, restart_as_read_committed
 from landed.db.deadlines import current_deadline
 from landed.db.engines import create_waiter
 from landed.db.statements import StatementParts
@@ -30,6 +30,7 @@ from landed.worker import incidents
 from landed.worker.dispatcher import LEASE_S, ConditionalLoop
 from landed.worker.progress import excused
 
+_LOCK_IDS: Final = 1 << 62
 _LEASE_US: Final = int(LEASE_S * 1_000_000)
 _REFRESH_S: Final = LEASE_S / 3
 _RECONNECT_S: Final = 0.5
@@ -56,7 +57,7 @@ class RunLock:
     """
 
     def __init__(self, database: Database, silence_max_s: float) -> None:
-        self.id = database.context.new_id().int % (1 << 62)
+        self.id = database.context.new_id().int % _LOCK_IDS
         self._database = database
         self._silence_max_s = max(silence_max_s, LEASE_S)
         self._mutex = threading.Lock()
@@ -109,8 +110,7 @@ class RunLock:
         """
         execute = db.conn.exec_driver_sql
         # Above READ COMMITTED, the first query's snapshot would stay until the end.
-        execute("ROLLBACK AND CHAIN")
-        execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+        restart_as_read_committed(db.conn)
         settings = ", ".join(
             f"pg_catalog.set_config('{name}', '{value}', true)"
             for name, value in _KEEPALIVES.items()
@@ -176,7 +176,8 @@ class Takeover(ConditionalLoop):
 
 def _has_missed_renewal(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     expires_soon = tasks.c.lease_until < now_us + int(_CONFIRM_S * 1_000_000)
-    return tasks.c.run_lock.is_not(None) & expires_soon
+    # Without statistics, PostgreSQL assumes that IS NOT NULL matches most rows, and scans the backlog.
+    return tasks.c.run_lock.between(0, _LOCK_IDS) & expires_soon
 
 
 def _find_silent(db: AppConnection) -> set[Row[Any]]:

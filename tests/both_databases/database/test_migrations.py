@@ -50,6 +50,20 @@ meta.prepare(open_engine(sys.argv[1]), AppContext("tests", b"a key"))
 
 
 def test_concurrently_starting_processes_become_ready_without_errors(empty_url):
+    start_concurrently(empty_url)
+
+
+@pytest.mark.parametrize("level", ["repeatable read", "serializable"])
+def test_processes_start_concurrently_at_any_isolation_level(empty_postgres, level):
+    engine = open_engine(empty_postgres)
+    with engine.begin() as conn:
+        name = engine.url.database
+        conn.exec_driver_sql(f"ALTER DATABASE {name} SET default_transaction_isolation = '{level}'")
+    engine.dispose()
+    start_concurrently(empty_postgres)
+
+
+def start_concurrently(empty_url):
     # On PostgreSQL they agree on the number of a lock, whatever the hashes of each are.
     is_postgres = empty_url.startswith("postgres")
     own = [{"PYTHONHASHSEED": str(seed)} if is_postgres else {} for seed in range(4)]
