@@ -84,7 +84,7 @@ class Shop:
         self.executed: list[tuple[str, str]] = []
         self.harness: Harness
 
-        @landed.effect(Api("bank", "https://bank.test"), key="{key}")
+        @landed.effect(Api("bank", "https://bank.test"), key="{key}", fail_on=400)
         async def pay(api, key: str, amount: int = 0):
             return await api.post("/payments", json={"key": key})
 

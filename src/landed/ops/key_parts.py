@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from string import Formatter
 
@@ -19,11 +18,19 @@ def has_part(
         read_argument: Returns the stored value of a field, or ``None``. It decides if the key can be
             split in several ways, as ``ann-marie-2`` can for ``{user}-{plan}``.
     """
-    pieces = [(literal, field) for literal, field, _, _ in Formatter().parse(template)]
-    longest = _split(pieces, key, "(.*)")
-    shortest = _split(pieces, key, "(.*?)")
-    for field, text in longest.items():
-        value = text if longest == shortest else read_argument(field)
+    literals = [""]
+    fields = []
+    for literal, field, _, _ in Formatter().parse(template):
+        literals[-1] += literal
+        if field:
+            fields.append(field)
+            literals.append("")
+    texts = _split(literals, key) if fields else []
+    if not texts:
+        return False
+    is_ambiguous = texts != _split_from_end(literals, key)
+    for field, text in zip(fields, texts, strict=True):
+        value = read_argument(field) if is_ambiguous else text
         if value is None:
             continue
         if reference == f"{field.partition('.')[0]}/{value}":
@@ -34,8 +41,23 @@ def has_part(
     return False
 
 
-def _split(pieces: list[tuple[str, str | None]], key: str, group: str) -> dict[str, str]:
-    pattern = "".join(re.escape(literal) + (group if field else "") for literal, field in pieces)
-    match = re.fullmatch(pattern, key, re.DOTALL)
-    fields = [field for _, field in pieces if field]
-    return {} if match is None else dict(zip(fields, match.groups(), strict=True))
+def _split(literals: list[str], key: str) -> list[str]:
+    """Return the texts between the literals, each as short as it can be. Empty if the key does not fit."""
+    first, *middle, last = literals
+    if not key.startswith(first) or not key.removeprefix(first).endswith(last):
+        return []
+    rest = key.removeprefix(first).removesuffix(last)
+    texts = []
+    for literal in middle:
+        end = rest.find(literal)
+        if end < 0:
+            return []
+        texts.append(rest[:end])
+        rest = rest[end + len(literal) :]
+    return [*texts, rest]
+
+
+def _split_from_end(literals: list[str], key: str) -> list[str]:
+    """Return the texts like ``_split``, but with the last as short as it can be."""
+    texts = _split([literal[::-1] for literal in reversed(literals)], key[::-1])
+    return [text[::-1] for text in reversed(texts)]
