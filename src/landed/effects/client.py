@@ -593,7 +593,6 @@ def conclude_attempt(
     effect: EffectView,
     *,
     is_declared: bool,
-    is_observed: bool,
     expected_statuses: frozenset[str],
     declared: NotSent | RejectedByApi | None = None,
     returned: Any,
@@ -607,7 +606,6 @@ def conclude_attempt(
         recorder: The HTTP requests that the function made.
         effect: The effect's row from when the attempt began.
         is_declared: Whether the application set ``on_unknown``.
-        is_observed: Whether the function writes through ``api`` or a recorded client.
         expected_statuses: The status codes that the application treats as business refusals.
         declared: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
         returned: The function's return value.
@@ -649,7 +647,6 @@ def conclude_attempt(
             has_later_read=recorder.last_read is not None,
             declared=declared,
             expected_statuses=expected_statuses,
-            is_observed=is_observed,
             is_lost=has_lost_response(error),
             is_network_error=is_network_error(error),
             doubt="" if sends else find_doubt(returned),

@@ -228,7 +228,10 @@ class Declaration:
             # A subclass, such as an SDK's error for a 500, may mean something else than its base.
             return lambda error, is_unknown: type(error) in given and not is_unknown
         if not callable(given):
-            raise ConfigurationError(f"{where}: pass an exception class, a tuple or a function.")
+            example = " Write status codes as fail_on=(404, 410)." if option == "fail_on" else ""
+            raise ConfigurationError(
+                f"{where}: pass an exception class, a tuple or a function.{example}"
+            )
 
         def matches(error: BaseException, _: bool) -> bool:
             try:

@@ -773,7 +773,6 @@ class Effect(Task[Result], Generic[P]):
             recorder,
             effect,
             is_declared=is_declared,
-            is_observed=self._declaration.writes_through_api or bool(self._declaration.via),
             expected_statuses=self._declaration.expected_statuses,
         )
 

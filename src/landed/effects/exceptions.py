@@ -6,7 +6,10 @@ can only make an outcome unknown. The exception is smtplib, whose meaning ``Smtp
 
 from __future__ import annotations
 
+import errno
 import smtplib
+import socket
+import ssl
 import traceback
 from collections.abc import Iterator
 from contextlib import suppress
@@ -86,9 +89,15 @@ def _is_lost(kind: type[BaseException]) -> bool:
 def is_network_error(error: BaseException | None) -> bool:
     """Return whether a failed connection or an error response led to an exception."""
     return any(
-        isinstance(one, ConnectionError) or _is_lost(type(one)) or status_of_error(one)
+        _is_unreachable(one) or _is_lost(type(one)) or status_of_error(one)
         for one in iter_causes(error)
     )
+
+
+def _is_unreachable(error: BaseException) -> bool:
+    if isinstance(error, ConnectionError | socket.gaierror | ssl.SSLError):
+        return True
+    return isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.ENETUNREACH)
 
 
 def status_of(value: Any) -> int | None:

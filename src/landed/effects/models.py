@@ -68,8 +68,8 @@ class EffectReason(StrEnum):
     """An operator or a deadline ended the effect while its outcome was unknown. It may have been executed."""
     UNEXPECTED_STATUS = "unexpected_status"
     """The application does not expect this rejection, so it is held: ``done`` waits for an operator."""
-    RAISED_BEFORE_WRITE = "raised_before_write"
-    """The function raised its own error before its write, and ``on_unknown="retry"`` runs it again."""
+    OWN_ERROR = "own_error"
+    """The function raised an error that points to a bug, and ``on_unknown="retry"`` runs it again."""
     RETRIES_EXHAUSTED = "retries_exhausted"
     MARKED_FAILED = "marked_failed"
     BLOCKED_WRITE = "blocked_write"
@@ -201,7 +201,7 @@ class Ambiguous(NamedTuple):
     halt: EffectReason | None = None
     """Why the effect must not be retried automatically, whatever the contract allows."""
     is_own_error: bool = False
-    """The function failed before its write, and nothing points to the API or the network."""
+    """The function failed without a recorded write, and nothing points to the API or the network."""
     is_expected_rejection: bool = False
     """A retry was refused in a way that the application expects. An earlier attempt is still unknown."""
 

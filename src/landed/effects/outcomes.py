@@ -59,7 +59,6 @@ class Attempt:
         has_later_read: The last request was a read, so a claim may not describe the write.
         declared: The meaning of the exception according to ``retry_on`` and ``fail_on``.
         expected_statuses: The status codes that the application treats as business refusals.
-        is_observed: The function writes through ``api`` or a recorded client.
         is_lost: The exception or one of its causes reports a lost response.
         is_network_error: It reports any failed connection or error response.
         doubt: Why returning does not show that an unrecorded write succeeded, or ``""``.
@@ -83,7 +82,6 @@ class Attempt:
     has_later_read: bool = False
     declared: NotSent | RejectedByApi | None = None
     expected_statuses: frozenset[str] = frozenset()
-    is_observed: bool = False
     is_lost: bool = False
     is_network_error: bool = False
     doubt: str = ""
@@ -242,7 +240,7 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
         if limit is None and contract.tolerates_duplicates:  # no expiring key ends these retries
             limit = contract.failed_attempts_max
         if limit is None or attempt.number < limit:
-            return outcome
+            return _mark_own_error(attempt, outcome) if contract.tolerates_duplicates else outcome
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if contract.ambiguity == "duplicates_tolerated":
         if attempt.number < contract.failed_attempts_max:
@@ -259,8 +257,7 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
 
 def _mark_own_error(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
     """Tell a bug in the function from a failing recipient, which alerts nobody while it is retried."""
-    is_before_write = attempt.is_observed and not attempt.sends
-    is_outage = attempt.is_network_error or attempt.is_read_outage
-    if isinstance(outcome, Ambiguous) and attempt.error and is_before_write and not is_outage:
+    is_outage = attempt.is_network_error or attempt.is_read_outage or attempt.declared
+    if isinstance(outcome, Ambiguous) and attempt.error and not (attempt.sends or is_outage):
         return outcome._replace(is_own_error=True)
     return outcome

@@ -114,7 +114,7 @@ def is_past_deadline(effect: EffectView, now_us: int) -> bool:
 
 def is_routinely_unknown(effect: EffectView, contract: Contract) -> bool:
     """Return whether ``on_unknown="retry"`` covers an unknown outcome, so that it is no reason to alert."""
-    is_bug = effect.reason in (EffectReason.KEY_CONFLICT, EffectReason.RAISED_BEFORE_WRITE)
+    is_bug = effect.reason in (EffectReason.KEY_CONFLICT, EffectReason.OWN_ERROR)
     needs_operator = is_bug or effect.awaits_operator or effect.history.is_halted
     is_unknown = effect.state is EffectState.UNKNOWN
     return contract.tolerates_duplicates and is_unknown and not needs_operator

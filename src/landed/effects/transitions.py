@@ -436,7 +436,7 @@ def reason_of(outcome: AttemptOutcome) -> EffectReason | None:
     """Return the reason to store for an unknown outcome, or ``None`` for a known one."""
     match outcome:
         case Ambiguous(is_own_error=True):
-            return EffectReason.RAISED_BEFORE_WRITE
+            return EffectReason.OWN_ERROR
         case Ambiguous(code=code, halt=halt):
             return halt or (EffectReason.AMBIGUOUS_RESPONSE if code else EffectReason.INCONCLUSIVE)
         case InFlight():

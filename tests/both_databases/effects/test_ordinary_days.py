@@ -1,6 +1,7 @@
 """Which outcomes of an effect reach an operator, and which reach only the application."""
 
 import asyncio
+import socket
 import sys
 import threading
 from datetime import timedelta
@@ -241,6 +242,28 @@ async def test_a_bug_before_the_write_opens_an_incident_despite_on_unknown_retry
         change_effects(app_db, lookup_count=9)
         await shop.retry()
     assert "KeyError" in app_db.incidents()[0]["error"]["text"]
+
+
+@on_sqlite
+@pytest.mark.parametrize("reads_key", [False, True])
+@pytest.mark.parametrize("error", [KeyError, socket.gaierror, ConnectionResetError])
+async def test_a_deadline_gives_up_an_unrecorded_clients_outage_but_not_a_bug(
+    app_db, error, reads_key
+):
+    shop = Shop(app_db, idempotency_ttl=DAY if reads_key else None)
+
+    @shop.landed.effect(shop.api, key="{order}", on_unknown="retry")
+    def send(api, order: int):
+        raise error(api.key if reads_key else "")
+
+    send.done(name="record", atomic=False)(lambda result: shop.results.append(result))  # noqa: PLW0108
+    async with shop:
+        shop.enqueue(tomorrow(send), 7)
+        await shop.work()
+        change_effects(app_db, not_after=1)
+        await shop.retry()
+    expected = (1, []) if error is KeyError else (0, [("7", None, None)])
+    assert (len(app_db.incidents()), received(shop)) == expected
 
 
 @on_sqlite
