@@ -74,7 +74,11 @@ def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion |
 def may_have_lost_retry(effect: EffectView, restores: Sequence[Restore]) -> bool:
     """Return whether an operator may have retried an effect in transactions that a restore has lost."""
     is_copyable = effect.state is EffectState.REJECTED and effect.order_key is None
-    is_retryable = is_copyable or effect.state is EffectState.PARKED
+    is_retryable = (
+        is_copyable
+        or effect.state is EffectState.PARKED
+        or effect.reason == EffectReason.FUNCTION_ERROR
+    )
     return is_retryable and suspicion_of(effect, restores) is not None
 
 
@@ -145,6 +149,8 @@ def recheck(
         return effect
     is_manual = needs_operator(suspicion, contract)
     reason = effect.reason if effect.reason in _KEPT_REASONS else EffectReason.RESTORED.value
+    if reason == EffectReason.FUNCTION_ERROR:  # a lost retry may have got further
+        reason = EffectReason.UNRECORDED_ERROR.value
     attempt_no = effect.attempt_no + 1
     is_sending = effect.state is EffectState.SENDING
     if is_sending:  # before the effect's row, which is the lock order of a finishing attempt

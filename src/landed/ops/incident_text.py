@@ -265,6 +265,9 @@ KINDS: Final[Mapping[str, IncidentText]] = {
         _LOST_RETRY,
         (_RETRY, _ACCEPT._replace(prompt=_HOW), _DISCARD),
     ),
+    "unknown_after_restore": IncidentText(
+        "may have been executed before a restore", _LOST_RETRY, _RESOLVE
+    ),
     "arguments_mismatch": IncidentText(
         "cannot be called by this release",
         "{detail}. The effect stays pending, and runs when a release accepts its arguments.",
@@ -678,6 +681,8 @@ class Subjects:
         sought = self._identify_request(effect) if is_sent else []
         if kind == "unknown_outcome" and effect.history.is_halted:
             kind = str(effect.reason)
+        if kind == "function_error" and may_have_lost_retry(effect, self._restores):
+            kind = "unknown_after_restore"
         if kind == "function_error" and error is not None:
             error = {**error, "traceback": self._read_traceback(effect)}
         if kind in ("absent", "not_executed", "rejected") and may_have_lost_retry(

@@ -499,3 +499,33 @@ async def test_after_a_restore_no_incident_claims_that_a_retryable_effect_was_no
             assert not send.cancel(db, 7)
             with pytest.raises(NotReplaceableError):
                 send.options(replaces=7).later(db, 8)
+
+
+@ON_SQLITE
+async def test_after_a_restore_an_effect_that_raised_has_no_one_step_retry(database, provider):
+    def release():
+        shop = Shop(database.url, provider)
+
+        @shop.landed.effect(Api("carrier", "https://carrier.example"), key="{order}")
+        async def send(api, order: int):
+            await api.post({}["path"])
+
+        return shop, send
+
+    def offered():
+        (incident,) = (one for one in listed_incidents(database.url) if one["function"] == "send")
+        return {option["action"] for option in incident["actions"]}
+
+    shop, send = release()
+    async with shop:
+        await shop.transact(lambda db: send.later(db, 7))
+        await shop.work()
+        backup = database.back_up()
+    assert "retry" in offered()
+    database.restore(backup)
+    command(database.url, "--yes")
+    assert offered() == {"mark-succeeded", "mark-failed", "discard"}
+    shop, _ = release()
+    async with shop:
+        await shop.work()
+    assert offered() == {"mark-succeeded", "mark-failed", "discard"}
