@@ -11,6 +11,7 @@ from landed.db.types import storable
 from landed.worker.failures import is_application
 
 _LOCATION_CHARS: Final = 1_000
+_CAUSES_MAX: Final = 3
 
 
 class RouteError(NamedTuple):
@@ -24,17 +25,34 @@ class RouteError(NamedTuple):
 
 
 def describe_error(error: BaseException, function: str) -> RouteError:
-    """Return the type and the location of an exception. ``function`` is the route's dotted name."""
-    # An application that is installed like a library is recognized by its route's package.
+    """Return the type and the location of an exception. ``function`` is the route's dotted name.
+
+    Many routes turn every exception into an HTTP error, so the original exception is described too.
+    """
     package = function.partition(".")[0]
-    source_at: dict[str, str] = {}
+    source_at = _find_calls(error, package)
+    types = [type(error).__name__]
+    for _ in range(_CAUSES_MAX):
+        cause = error.__cause__ or error.__context__
+        if cause is None or not (calls := _find_calls(cause, package)):
+            break
+        error = cause
+        types.append(type(error).__name__)
+        source_at |= calls
+    location = storable(" > ".join(source_at)[:_LOCATION_CHARS])
+    return RouteError(" from ".join(types), location or None, "\n".join(source_at.values()))
+
+
+def _find_calls(error: BaseException, package: str) -> dict[str, str]:
+    """Return the source text of each of the application's lines in a traceback, by its location."""
+    source_at = {}
     for frame, number in traceback.walk_tb(error.__traceback__):
         module = str(frame.f_globals.get("__name__"))
+        # An application that is installed like a library is recognized by its route's package.
         if is_application(frame) or module.partition(".")[0] == package:
             code = frame.f_code
             place = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
             line = linecache.getline(code.co_filename, number).strip()
             # The offset separates equal lines in one function, such as two commits.
             source_at[place] = f"{code.co_name} {number - code.co_firstlineno} {line}"
-    location = storable(" > ".join(source_at)[:_LOCATION_CHARS])
-    return RouteError(type(error).__name__, location or None, "\n".join(source_at.values()))
+    return source_at

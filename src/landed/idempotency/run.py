@@ -378,7 +378,8 @@ def _reject_begin_block(session: Session, name: str) -> None:
         raise ConfigurationError(
             f"landed.run commits its session, so it cannot run {name} in a transaction that begin() has "
             "opened. Write `with sessions() as db:` instead of `with sessions.begin() as db:`, and do not "
-            "call db.begin()."
+            "call db.begin(). If db.begin_nested() is the session's first use, call db.connection() "
+            "before it."
         )
 
 

@@ -12,7 +12,7 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Any, Final
 
-from sqlalchemy import ColumnElement, Connection, Row, except_, func, select
+from sqlalchemy import ColumnElement, Connection, Row, except_, exists, func, select
 
 from landed._internal.errors import StorageError
 from landed.db import migrations
@@ -33,6 +33,7 @@ REQUEST: Final = "request"
 """The kind of the subject, whose id is the ``request_id`` in the client's error."""
 _NAME: Final = re.compile(rf"(?:{REQUEST}/(?=.{{12}}$)|(?:{REQUEST}/)?(?=.{{64}}$))([0-9a-f]+)")
 _COLUMNS: Final = [column for column in keys.columns if column is not keys.c.outcome]
+_ALERT_AGAIN_US: Final = 3_600_000_000
 _BATCH: Final = 200
 _BATCHES_MAX: Final = 10
 """The rest is left to the next sweep, so that a page still loads after a flood of errors."""
@@ -133,6 +134,7 @@ def _id_of_key(conn: Connection) -> ColumnElement[str]:
 
 def _apply_changes(db: AppConnection) -> int:
     new, ended = _find_changes(db)
+    alerted_routes = _find_alerted_routes(db)
     close_subjects(db, ended, only=KIND, note="the request has ended")
     # Only a worker sends alerts. Without one, an alert would wait, and be reported as overdue work.
     has_worker = migrations.read(db.conn, migrations.NEWEST) is not None
@@ -144,7 +146,16 @@ def _apply_changes(db: AppConnection) -> int:
             severity="critical",
             description=row.route,
             cause=row.cause,
-            is_known=not has_worker,
+            is_known=not has_worker or row.route in alerted_routes,
         )
         open_incident(db, incident)
+        alerted_routes.add(row.route)
     return len(new) + len(ended)
+
+
+def _find_alerted_routes(db: AppConnection) -> set[str]:
+    """Return the routes with a recent open incident. One outage raises many errors, but alerts once."""
+    is_reported = exists().where(_IS_REPORTED, incidents.c.subject_id == _id_of_key(db.conn))
+    is_recent = keys.c.unknown_at > db.now - _ALERT_AGAIN_US
+    query = select(keys.c.route).where(is_unresolved(db.conn), is_recent, is_reported)
+    return set(db.conn.scalars(query.distinct()))

@@ -12,7 +12,7 @@ from typing import Annotated
 
 import httpx
 import pytest
-from fastapi import FastAPI, Header, Response
+from fastapi import FastAPI, Header, HTTPException, Response
 from sqlalchemy import create_engine, make_url
 from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session
@@ -221,6 +221,29 @@ async def test_requests_are_grouped_by_how_far_the_route_got(open_shop, capsys):
         why = "--reason", "paid", "--no-approver"
         await shop.cli(capsys, "incidents", "resolve", name, "respond", "--status", "201", *why)
         assert f"{name} is completed" in (await shop.cli(capsys, "explain", name))[1]
+
+
+@sync_only
+async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_once(open_shop):
+    opened, alerts = open_shop(), []
+    opened.shop.landed.on_incident(alerts.append)
+    async with opened as shop:
+
+        @shop.app.post("/pay/{name}")
+        @shop.landed.once
+        def pay(name: str):
+            try:
+                int(name)
+                raise TimeoutError  # noqa: TRY301
+            except Exception as e:
+                raise HTTPException(500) from e
+
+        for name in ("unpaid", "1", "2"):
+            await shop.post(name, "pay")
+            await shop.landed.worker().run_until_idle()
+        groups = {group["error"]["text"]: group["count"] for group in await shop.incidents()}
+        assert groups == {"HTTPException from ValueError": 1, "HTTPException from TimeoutError": 2}
+        assert len(alerts) == 1
 
 
 @sync_only
