@@ -62,7 +62,14 @@ def test_a_paid_order_is_captured(client, harness, status, state):
         assert db.get_one(Order, 1).state == state
 
 
-def test_a_second_card_pays_after_a_decline(client, harness):
+@pytest.mark.parametrize(
+    ("status", "error"),
+    [
+        (402, {"type": "card_error"}),
+        (400, {"type": "invalid_request_error", "param": "payment_method"}),
+    ],
+)
+def test_a_second_card_pays_after_a_decline(client, harness, status, error):
     from store.checkout import charge
 
     def pay(key, token):
@@ -70,7 +77,7 @@ def test_a_second_card_pays_after_a_decline(client, harness):
         return client.post("/orders/1/payments", json={"token": token}, headers=headers).status_code
 
     place_order(client)
-    harness.respond(charge, httpx.Response(402, json={"error": {"type": "card_error"}}))
+    harness.respond(charge, httpx.Response(status, json={"error": error}))
     assert pay("first", "pm_declined") == 402
     harness.respond(charge, httpx.Response(200, json={"id": "pi_1"}))
     assert [pay("second", "pm_good"), pay("second", "pm_good")] == [201, 201]

@@ -64,8 +64,8 @@ async def test_each_recipe_retries_a_lost_response_with_its_key_and_reports_a_de
         ([httpx.Response(422, json={})], None),  # a possible bug, so it waits for an operator
     ]
     if provider == "PayPal":
-        decline = {"details": [{"issue": "INSTRUMENT_DECLINED"}]}
-        scripts.append(([httpx.Response(422, json=decline)], False))
+        for issue, succeeded in ("PAYER_CANNOT_PAY", False), ("ORDER_ALREADY_CAPTURED", None):
+            scripts.append(([httpx.Response(422, json={"details": [{"issue": issue}]})], succeeded))
 
     def respond(request):
         if request.url.path == "/v1/oauth2/token":

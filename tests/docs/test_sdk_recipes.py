@@ -32,6 +32,12 @@ HOSTS = ("api.resend.com", "sqs.eu-west-1.amazonaws.com", "api.twilio.com")
 def create_response(module, status):
     if module == "braintree" and status == 200:
         return 201, b"<transaction><id>1</id><amount>10.00</amount></transaction>"
+    if module == "braintree" and status == 400:
+        declined = (
+            b"<transaction><status>processor_declined</status><amount>10.00</amount></transaction>"
+        )
+        errors = b'<errors><errors type="array"/></errors><params/><message>Declined</message>'
+        return 422, b"<api-error-response>" + errors + declined + b"</api-error-response>"
     if module == "boto3" and status == 429:
         return 400, {"__type": "ThrottlingException"}
     if module == "boto3" and status == 400:
@@ -112,6 +118,8 @@ async def test_each_vendor_sdk_example_maps_provider_responses_to_the_right_effe
                 await shop.enqueue(page[name], status, *arguments)
                 await shop.landed.worker().run_until_idle()
                 states[status] = (await page[name].get(status)).state
+            if module == "braintree":  # a decline is not held for an operator
+                assert (await page[name].get(400)).succeeded is False
             await shop.landed.close()
     assert states == {200: "confirmed", 400: "rejected", 429: when_limited, LOST: "unknown"}
     assert len(keys[200]) == len(keys[400]) == 1

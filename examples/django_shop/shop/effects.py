@@ -3,7 +3,7 @@ from datetime import timedelta
 from django.core.mail import send_mail
 from django.db import transaction
 
-from landed import Landed
+from landed import Landed, Rejected
 from landed.providers import Stripe
 from shop.models import Order
 
@@ -57,7 +57,10 @@ def apologize(api, order: int):
 def charge(api, payment: int, cents: int, card: str):
     intent = {"amount": cents, "currency": "usd", "payment_method": card, "confirm": "true"}
     only_cards = {"payment_method_types[]": "card", "error_on_requires_action": "true"}
-    return api.post("/v1/payment_intents", data=intent | only_cards)
+    response = api.post("/v1/payment_intents", data=intent | only_cards)
+    if response.status_code == 400 and response.json()["error"].get("param") == "payment_method":
+        raise Rejected("invalid_card")  # the client's mistake, which needs no operator
+    return response
 
 
 @charge.done(atomic=True)

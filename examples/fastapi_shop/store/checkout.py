@@ -21,7 +21,11 @@ class Card(BaseModel):
     token: str
 
 
-@landed.effect(Stripe.api(), key="{payment}")
+def is_invalid_card(error: BaseException) -> bool:
+    return getattr(error, "param", None) == "payment_method"
+
+
+@landed.effect(Stripe.api(), key="{payment}", fail_on=is_invalid_card)
 def charge(api, payment: int, cents: int, card: str):
     return api.stripe.v1.payment_intents.create(
         {

@@ -18,7 +18,10 @@ charges = Blueprint("charges", __name__)
 def charge(api, payment: int, cents: int, card: str):
     intent = {"amount": cents, "currency": "usd", "payment_method": card, "confirm": "true"}
     only_cards = {"payment_method_types[]": "card", "error_on_requires_action": "true"}
-    return api.post("/v1/payment_intents", data=intent | only_cards)
+    response = api.post("/v1/payment_intents", data=intent | only_cards)
+    if response.status_code == 400 and response.json()["error"].get("param") == "payment_method":
+        raise Rejected("invalid_card")  # the client's mistake, which needs no operator
+    return response
 
 
 @charge.done(atomic=True)
