@@ -360,7 +360,10 @@ class QueueRunner(ABC, Generic[T]):
         """Wait for an item until its grace period ends, and then cut it off."""
         remaining_s = stopped_s + self.grace_for(item, grace) - asyncio.get_running_loop().time()
         if remaining_s > grace.short_s:
-            _LOG.info("The shutdown waits up to %.0f s for %s.", remaining_s, self.describe(item))
+            # Said now, because a supervisor may kill the process before the wait ends.
+            message = "The shutdown waits up to %.0f s for %s. If it is cut off: %s"
+            consequence = self.explain_cut_off(item, grace)
+            _LOG.info(message, remaining_s, self.describe(item), consequence)
         await asyncio.wait([task], timeout=max(0, remaining_s))
         if task.done():
             return

@@ -1,7 +1,7 @@
 """Calls a function with ``atomic=False``, and stores its return.
 
 The function is not started again while it runs (see run_locks.py). Its return counts, even after its
-timeout, an outage of the database or the worker's shutdown.
+timeout or an outage of the database, unless a shutdown has cut it off before.
 """
 
 from __future__ import annotations
@@ -129,10 +129,13 @@ class NonAtomicCaller:
         self, claim: queue.Claim, lock: RunLock, has_returned: Future[bool]
     ) -> None:
         """Keep a task locked after the worker has stopped, until its function or the process ends."""
+        # From now on, the application closes its clients. A function that catches their errors would
+        # return with its work unfinished.
+        is_in_time = has_returned.done()
 
         def finish() -> None:
             try:
-                if has_returned.result():
+                if has_returned.result() and is_in_time:
                     self._database.transact_sync(partial(_mark_returned, claim))
             except StorageError as e:
                 report_failure(self._on_event, claim.queue, e)

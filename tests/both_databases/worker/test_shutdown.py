@@ -84,17 +84,19 @@ def test_a_task_that_is_cut_off_is_logged_and_runs_again_without_losing_an_attem
     simulate(story, retries=0)
 
 
-def test_a_thread_that_outlives_its_worker_keeps_its_task_and_its_return_counts(simulate):
+def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate):
     async def story(fleet: Fleet) -> None:
         process = await fleet.start(grace=1)
         await fleet.begin("def", 1, seconds=40)
         await process.stop()
         await fleet.start()
-        await asyncio.sleep(60)
-        assert fleet.steps == {1: ["start", "end"]}
-        assert (await fleet.status("def", 1)).state == "done"
+        await asyncio.sleep(100)
+        # The first return came after the application had closed its clients, so it proves nothing.
+        assert fleet.steps == {1: ["start", "end", "start", "end"]}
+        status = await fleet.status("def", 1)
+        assert (status.state, status.failures) == ("done", 0)
 
-    simulate(story)
+    simulate(story, retries=0)
 
 
 def test_an_effect_that_is_cut_off_stays_unknown_and_its_incident_names_the_shutdown(
