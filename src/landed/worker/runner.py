@@ -418,7 +418,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         attempt = asyncio.create_task(self._attempt(task, call))
         attempt.add_done_callback(lambda _: is_slot_free.set())
         try:
-            await self._occupy_slot_until(is_slot_free)
+            await self._occupy_slot_until(task.handler, is_slot_free)
         except asyncio.CancelledError:
             attempt.cancel()
             await asyncio.wait([attempt])
@@ -430,12 +430,12 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             self._track(attempt, [task])
             attempt.add_done_callback(lambda _: self._overdue.discard(task.claim))
 
-    async def _occupy_slot_until(self, is_slot_free: asyncio.Event) -> None:
+    async def _occupy_slot_until(self, handler: Handler, is_slot_free: asyncio.Event) -> None:
         try:
             async with asyncio.timeout(None if self.database.is_shared_connection else LONG_S):
                 await is_slot_free.wait()
         except TimeoutError:
-            with self._slots.running_long():
+            with self._slots.running_long(handler):
                 await is_slot_free.wait()
 
     async def _attempt(self, task: LoadedTask, call: _Caller) -> None:

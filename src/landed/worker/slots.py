@@ -12,6 +12,7 @@ from itertools import count
 from typing import Final
 
 from landed.worker.loops import POLL_S
+from landed.worker.non_atomic import NonAtomicHandler
 from landed.worker.queue import ClaimRequest
 from landed.worker.registry import Handler
 
@@ -33,10 +34,12 @@ class _Function:
     """``None`` if the function uses the shared slots."""
     batch: int
     """The most tasks that are claimed for one slot at present."""
+    is_atomic: bool
     names: list[str] = field(default_factory=list)
     depth: int = _DEPTH
     """Depends on the duration of the function's last task."""
     running: int = 0
+    running_long: int = 0
     last_start: int = 0
     waiting_since_s: float = 0.0
     """The monotonic time since which it has waiters, and none of them has started."""
@@ -63,7 +66,8 @@ class Slots:
         self._functions: dict[int, _Function] = {}
         for handler in handlers:
             batch = 1 if is_serial else handler.limits.batch or 1
-            function = _Function(handler.limits.concurrency, batch)
+            is_atomic = not isinstance(handler.function, NonAtomicHandler)
+            function = _Function(handler.limits.concurrency, batch, is_atomic)
             function = self._functions.setdefault(id(handler.limits), function)
             function.names += handler.names
         self._by_name = {name: one for one in self._functions.values() for name in one.names}
@@ -75,6 +79,7 @@ class Slots:
         self._is_serial = is_serial
         self._running = self._running_shared = 0
         self._running_long = 0
+        self._running_long_shared = 0
         self._waiting: dict[_Function, None] = {}
         self._starts = count(1)
         self._is_closed = False
@@ -162,14 +167,15 @@ class Slots:
                 self._grant()
 
     @contextmanager
-    def running_long(self) -> Iterator[None]:
+    def running_long(self, handler: Handler) -> Iterator[None]:
         """Count the caller's task as a long one without a transaction. On SQLite, others run beside it."""
-        self._running_long += 1
+        function = self._functions[id(handler.limits)]
+        self._count_long(function, 1)
         self._grant()
         try:
             yield
         finally:
-            self._running_long -= 1
+            self._count_long(function, -1)
 
     def reject_stuck_waiters(self) -> None:
         """Reject the tasks that wait behind long ones, so that another worker can start them."""
@@ -204,6 +210,11 @@ class Slots:
             return False
         if function.concurrency is not None:
             return function.running < function.concurrency
+        if self._is_serial and function.running_long:
+            return False  # its tasks' own transactions could lock each other out
+        is_all_long = self._running_shared == self._running_long_shared
+        if function.is_atomic and is_all_long and self._reserved:
+            return True  # one slot more, because hanging calls may hold the others for an hour
         reserved = self._reserved if function.running else 0
         return self._running_shared < self._concurrency - reserved
 
@@ -212,3 +223,9 @@ class Slots:
         self._running += change
         if function.concurrency is None:
             self._running_shared += change
+
+    def _count_long(self, function: _Function, change: int) -> None:
+        function.running_long += change
+        self._running_long += change
+        if function.concurrency is None:
+            self._running_long_shared += change

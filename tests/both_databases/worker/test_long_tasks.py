@@ -101,6 +101,34 @@ def test_a_long_task_does_not_hold_up_other_functions(simulate):
     simulate(story)
 
 
+@pytest.mark.parametrize("simulate", ["postgres"], indirect=True)
+def test_atomic_functions_run_although_hanging_tasks_hold_every_shared_slot(simulate):
+    async def story(fleet: Fleet) -> None:
+        await fleet.start()
+        for key in range(7):
+            await fleet.begin("def", key, seconds=600)
+        await fleet.begin("async def", 7, seconds=600)
+        fleet.enqueue("atomic", 8, seconds=0)
+        await asyncio.sleep(7)
+        assert (await fleet.status("atomic", 8)).state == "done"
+
+    simulate(story)
+
+
+@pytest.mark.parametrize("simulate", ["sqlite"], indirect=True)
+def test_on_sqlite_the_long_tasks_of_one_function_take_turns(simulate):
+    async def story(fleet: Fleet) -> None:
+        await fleet.start()
+        await fleet.begin("def", 1, seconds=30)
+        fleet.enqueue("def", 2, seconds=0)
+        await asyncio.sleep(28)
+        assert fleet.steps == {1: ["start"]}
+        await asyncio.sleep(6)
+        assert fleet.steps == {1: ["start", "end"], 2: ["start", "end"]}
+
+    simulate(story)
+
+
 def test_a_task_that_was_claimed_behind_a_long_one_is_left_to_another_worker(simulate):
     async def story(fleet: Fleet) -> None:
         await fleet.start(concurrency=1)
