@@ -7,12 +7,14 @@ import contextvars
 import inspect
 import logging
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from typing import Any, Final, Literal
 
+from sqlalchemy.exc import DBAPIError
+
 from landed._internal.config import log_exception, prepare_error, printable
-from landed._internal.errors import ConfigurationError
+from landed._internal.errors import ConfigurationError, LandedError
 
 _LOG: Final = logging.getLogger("landed")
 _HOOK_ERRORS: Final = (Exception, SystemExit, asyncio.CancelledError)
@@ -135,6 +137,8 @@ class _IsolatedHook:
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
         if isinstance(error, HandlerError):
             error = error.cause
+        elif isinstance(error, LandedError) and isinstance(error.__cause__, DBAPIError):
+            error = error.__cause__  # a statement of the function has failed
         traceback = None if error is None else error.__traceback__
         try:
             self._entered.__exit__(None if error is None else type(error), error, traceback)
@@ -165,4 +169,6 @@ def log_attempt(attempt: Attempt, outcome: str, seconds: float) -> None:
     }
     message = "%s: attempt=%d outcome=%s duration=%.3fs"
     # Under one name, because `extra` raises if the application's record factory has set the same.
-    _LOG.info(message, str(attempt), attempt.number, outcome, seconds, extra={"landed": fields})
+    # `logging` does not catch the errors of a filter, and the outcome may not be stored yet.
+    with suppress(Exception):
+        _LOG.info(message, str(attempt), attempt.number, outcome, seconds, extra={"landed": fields})

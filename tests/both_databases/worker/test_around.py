@@ -10,6 +10,8 @@ from contextvars import ContextVar
 from typing import Any
 
 import pytest
+from sqlalchemy import text
+from sqlalchemy.exc import DBAPIError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
@@ -174,3 +176,40 @@ async def async_hook(attempt):
 def test_an_unusable_hook_is_rejected_with_its_fix(app_db, hook):
     with pytest.raises(ConfigurationError, match="with one `yield`"):
         Shop(app_db).landed.around(hook)
+
+
+@EACH_WAY
+async def test_a_log_filter_that_raises_outside_a_request_changes_no_outcome(app_db, way, caplog):
+    def add_request_id(record: logging.LogRecord) -> bool:
+        if hasattr(record, "landed"):
+            raise LookupError("request_id")
+        return True
+
+    caplog.set_level(logging.INFO, "landed")
+    with caplog.filtering(add_request_id):
+        await run_chain(Shop(app_db, way))
+
+
+@EACH_WAY
+async def test_a_hook_sees_the_database_error_of_its_function(app_db, way):
+    app = Shop(app_db, way)
+    raised = []
+
+    @app.landed.around
+    def record(attempt: Attempt):
+        try:
+            yield
+        except Exception as e:  # noqa: BLE001
+            raised.append(e)
+
+    def query(db: Session) -> None:
+        db.execute(text("SELECT * FROM missing"))
+
+    async def query_async(db: AsyncSession) -> None:
+        await db.run_sync(query)
+
+    job = app.landed.job(retries=0)(query_async if app.is_async else query)
+    async with app:
+        await asyncio.to_thread(app.commit, "enqueued", job.later)
+        await app.work()
+    assert [isinstance(error, DBAPIError) for error in raised] == [True]
