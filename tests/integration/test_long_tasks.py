@@ -35,6 +35,12 @@ def create(url: str, timeout_s: float | None = None) -> tuple[Landed, dict[str, 
             (ctypes.PyDLL(None).sleep if holds_gil else time.sleep)(DURATION_S)
             steps.write("end\n")
 
+    def export_in_child(path: str, holds_gil: bool) -> None:
+        if (child := os.fork()) == 0:  # as a process pool does
+            export(path, holds_gil)
+            os._exit(0)
+        os.waitpid(child, 0)
+
     async def block_loop(path: str, holds_gil: bool) -> None:
         export(path, holds_gil)
 
@@ -48,7 +54,8 @@ def create(url: str, timeout_s: float | None = None) -> tuple[Landed, dict[str, 
         )
     landed = Landed("shop", sessions)
     register = landed.job(atomic=False, timeout=timeout_s)
-    return landed, {"def": register(export), "async def": register(block_loop)}
+    jobs = {"def": export, "async def": block_loop, "fork": export_in_child}
+    return landed, {kind: register(function) for kind, function in jobs.items()}
 
 
 def from_environment() -> Landed:
@@ -143,6 +150,14 @@ async def test_the_command_waits_for_a_long_task_after_sigterm(service):
     worker.terminate()
     assert await asyncio.to_thread(worker.wait, 60) == 0
     await service.check_ran_once()
+
+
+async def test_the_lock_of_a_killed_worker_ends_although_its_forked_child_lives(service):
+    worker = service.start_worker()
+    await service.begin("fork")
+    worker.kill()
+    await until(lambda: service.lock_holders() == [])
+    assert service.steps() == ["start"]
 
 
 async def test_a_frozen_worker_loses_its_task_after_the_timeout(service):

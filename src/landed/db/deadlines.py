@@ -28,6 +28,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal.config import read_setting
 from landed._internal.errors import ConfigurationError
+from landed._internal.process import OwnedByProcess
 
 SETTING: Final = "LANDED_DATABASE_TIMEOUT"
 TIMEOUT_S: Final = 20.0
@@ -370,6 +371,32 @@ def _socket_of(connection: Any) -> Iterator[socket.socket]:
         yield sock
     finally:
         sock.detach()
+
+
+class _UnsharedSocket(OwnedByProcess):
+    __slots__ = ("descriptor",)
+
+    def __init__(self, descriptor: int) -> None:
+        self.descriptor: int | None = descriptor
+        self.own()
+
+    def leave_to_parent(self) -> None:
+        """Close the child's copy. Its number stays in use, because the driver may close that too."""
+        if self.descriptor is not None:
+            with socket.socket() as unconnected:
+                os.dup2(unconnected.fileno(), self.descriptor, inheritable=False)
+            self.descriptor = None
+
+
+@contextmanager
+def ending_with_process(conn: Connection) -> Iterator[None]:
+    """Keep children that fork during the block from holding a connection open after this process has died."""
+    with _socket_of(conn.connection.dbapi_connection) as sock:
+        unshared = _UnsharedSocket(sock.fileno())
+    try:
+        yield
+    finally:
+        unshared.descriptor = None
 
 
 def connect_in_time(connect: Callable[[], Any], *, timeout_s: float, is_async: bool) -> Any:

@@ -22,7 +22,7 @@ from sqlalchemy import ColumnElement, Row, exists, func, select, text, update
 from landed._internal.errors import StorageError
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import Database, restart_as_read_committed
-from landed.db.deadlines import current_deadline
+from landed.db.deadlines import current_deadline, ending_with_process
 from landed.db.engines import create_waiter
 from landed.db.statements import StatementParts
 from landed.db.tables import tasks
@@ -123,11 +123,12 @@ class RunLock:
         execute(ping)
         if (deadline := current_deadline()) is not None:
             deadline.extend(self._silence_max_s)  # a function may hold the GIL for that long
-        if not self._acquired.done():
-            self._acquired.set_result(None)
-        is_released_within = create_waiter(self._released)
-        while not is_released_within(_REFRESH_S):
-            execute(ping)
+        with ending_with_process(db.conn):  # a function may use a process pool
+            if not self._acquired.done():
+                self._acquired.set_result(None)
+            is_released_within = create_waiter(self._released)
+            while not is_released_within(_REFRESH_S):
+                execute(ping)
 
     def _keep_leases(self) -> None:
         def renew(db: AppConnection) -> None:
