@@ -252,10 +252,14 @@ async def test_a_deadline_gives_up_an_unrecorded_clients_outage_but_not_a_bug(
 ):
     shop = Shop(app_db, idempotency_ttl=DAY if reads_key else None)
 
-    @shop.landed.effect(shop.api, key="{order}", on_unknown="retry")
-    def send(api, order: int):
-        raise error(api.key if reads_key else "")
+    def without_key(api, order: int):
+        raise error
 
+    def with_key(api, order: int):
+        raise error(api.key)
+
+    register = shop.landed.effect(shop.api, key="{order}", on_unknown="retry")
+    send = register(with_key if reads_key else without_key)
     send.done(name="record", atomic=False)(lambda result: shop.results.append(result))  # noqa: PLW0108
     async with shop:
         shop.enqueue(tomorrow(send), 7)
