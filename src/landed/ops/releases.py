@@ -315,7 +315,7 @@ GRACE_US: Final = 60_000_000
 def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, limit: int) -> int:
     """Open an incident for each overdue task whose function or outbox the application lacks.
 
-    ``known`` has the queue and name of those that it has. Returns the number of new incidents.
+    ``known`` has the queue and name of those that it has. Returns the number of changed tasks.
     """
     unknown = [
         (of, name)
@@ -324,6 +324,12 @@ def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, l
     ]
     if not unknown:
         return 0
+    # Otherwise each later webhook would hold up its object for the whole grace period.
+    stepped_aside = sum(
+        tasks.step_all_aside(db.conn, name)
+        for of, name in unknown
+        if of == HANDLE_QUEUE and incidents.is_unrunnable(db.conn, name)
+    )
     overdue = db.conn.execute(
         select(task_rows.c.task_id, task_rows.c.function)
         .where(
@@ -347,7 +353,7 @@ def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, l
         )
         tasks.record_failure(db.conn, task_id, error, attempts=0)
         report_unrunnable(db, task_id, name, error)
-    return len(overdue)
+    return stepped_aside + len(overdue)
 
 
 def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit: int) -> int:

@@ -331,6 +331,13 @@ UNREADABLE: Final = "unreadable"
 """The kind of the incident about a task that the running release cannot run."""
 
 
+def is_unrunnable(conn: Connection, function: str) -> bool:
+    """Return whether ``report_unrunnable`` has an open incident for a function."""
+    is_reported = incidents.c.cause == cause_digest(UNREADABLE, function)
+    query = select(incidents.c.incident_id).where(IS_OPEN, is_reported)
+    return conn.execute(query.limit(1)).first() is not None
+
+
 def report_unrunnable(db: AppConnection, task_id: UUID, function: str, error: str) -> None:
     """Open an incident for a task that the deployed application code cannot run.
 

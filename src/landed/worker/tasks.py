@@ -446,6 +446,21 @@ def step_aside(conn: Connection, task_id: UUID) -> None:
     )
 
 
+def step_all_aside(conn: Connection, function: str) -> int:
+    """Apply ``step_aside`` to a handler's tasks that no worker has claimed, and return their number."""
+    waiting = select(tasks.c.task_id).where(
+        tasks.c.queue == HANDLE_QUEUE,
+        tasks.c.function == function,
+        tasks.c.order_key.is_not(None),
+        tasks.c.order_domain == FIRST_ATTEMPTS,
+        tasks.c.lease_token.is_(None),
+    )
+    task_ids = conn.scalars(waiting.with_for_update(skip_locked=True)).all()
+    for task_id in task_ids:
+        step_aside(conn, task_id)
+    return len(task_ids)
+
+
 # --- Finishing ------------------------------------------------------------------------------------
 
 # The concatenation hides the state from the planner. With outdated statistics it would otherwise scan a

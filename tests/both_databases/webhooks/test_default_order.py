@@ -138,7 +138,12 @@ async def test_an_event_whose_handler_no_release_has_steps_aside(app_db):
         await old.work()
         assert old.notes() == []
         await old.retry()
-    assert old.notes() == ["second"]
+        assert old.notes() == ["second"]
+        # Once its incident is open, no event waits for that handler again.
+        await old.deliver("created", {"id": "b"}, "third")
+        await old.deliver("updated", {"id": "b"}, "fourth")
+        await old.work()
+    assert old.notes() == ["second", "fourth"]
 
 
 @on_postgres
