@@ -159,11 +159,27 @@ def _apply_missing(conn: Connection, tables: TableSet) -> int:
         check_version(conn, tables)
     if found == 0:
         tables.metadata.create_all(conn, checkfirst=False)
+        _prefer_unique_indexes(conn, tables)
     else:
         for step in tables.steps[found - 1 :]:
             step(conn)
     conn.execute(insert(applied).values(tables=tables.name, version=tables.newest))
     return found
+
+
+def _prefer_unique_indexes(conn: Connection, tables: TableSet) -> None:
+    """Create the unique indexes last, as the SQL script does. SQLAlchemy creates indexes in any order.
+
+    On an empty table, all indexes look equally cheap to PostgreSQL, and it takes the newest. A cached
+    plan that looks up a key through another index would read the whole backlog for each key.
+    """
+    if not is_postgres(conn.dialect):
+        return
+    for table in tables.metadata.sorted_tables:
+        for index in table.indexes:
+            if index.unique:
+                index.drop(conn, checkfirst=False)
+                index.create(conn, checkfirst=False)
 
 
 def version(conn: Connection, tables: TableSet = CORE) -> int:

@@ -214,3 +214,17 @@ def test_without_auto_migrate_the_error_names_the_command_to_run(url, capsys):
         call()
     asyncio.run(shop.close())
     engine.dispose()
+
+
+def test_a_plan_that_was_cached_for_an_empty_queue_finds_a_key_by_its_index(empty_postgres):
+    engine = open_engine(empty_postgres)
+    migrations.migrate(engine)
+    lookup = "SELECT FROM landed.landed_tasks WHERE kind = $1 AND function = $2 AND key = $3"
+    with engine.begin() as conn:
+        conn.exec_driver_sql("ANALYZE landed.landed_tasks")
+        conn.exec_driver_sql("SET LOCAL enable_seqscan = off")
+        conn.exec_driver_sql("SET LOCAL plan_cache_mode = force_generic_plan")
+        conn.exec_driver_sql(f"PREPARE lookup AS {lookup}")
+        plan = conn.exec_driver_sql("EXPLAIN EXECUTE lookup('job', 'pack', '7')").scalar()
+    engine.dispose()
+    assert "landed_tasks_key" in plan
