@@ -625,6 +625,7 @@ def conclude_attempt(
     )
     is_read_outage = _ended_by_outage(read, error, returned, needs_status=needs_status)
     expects_write = not (is_found or is_read_outage)
+    statuses = [*map(status_of_error, iter_causes(error)), status_of(returned)]
     outcome = classify_attempt(
         Attempt(
             contract=contract,
@@ -649,6 +650,7 @@ def conclude_attempt(
             expected_statuses=expected_statuses,
             is_lost=has_lost_response(error),
             is_network_error=is_network_error(error),
+            error_status=next(filter(None, statuses), None),
             doubt="" if sends else find_doubt(returned),
             other_host=recorder.other_host,
         )

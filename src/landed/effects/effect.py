@@ -821,12 +821,9 @@ class Effect(Task[Result], Generic[P]):
         )
         outcome = conclude(returned=returned, error=error, declared=declared)
         if isinstance(outcome, models.RejectedByApi) and not outcome.is_expected:
-            _LOG.error(
-                "%s %s was rejected with the unexpected status %s",
-                self.name,
-                effect.effect_key,
-                outcome.code,
-            )
+            message = "%s %s was rejected with the unexpected status %s"
+            with suppress(Exception):  # a log filter's error must not lose the outcome
+                _LOG.error(message, self.name, effect.effect_key, outcome.code)
         return outcome
 
     async def run_lookup(self, effect: EffectView, contract: Contract) -> LookupOutcome:

@@ -61,6 +61,7 @@ class Attempt:
         expected_statuses: The status codes that the application treats as business refusals.
         is_lost: The exception or one of its causes reports a lost response.
         is_network_error: It reports any failed connection or error response.
+        error_status: The HTTP status that the exception or an unchecked response reports, or ``None``.
         doubt: Why returning does not show that an unrecorded write succeeded, or ``""``.
         other_host: Another host than the API's, if the last write of a recorded client went there.
     """
@@ -84,6 +85,7 @@ class Attempt:
     expected_statuses: frozenset[str] = frozenset()
     is_lost: bool = False
     is_network_error: bool = False
+    error_status: int | None = None
     doubt: str = ""
     other_host: str = ""
 
@@ -257,7 +259,12 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
 
 def _mark_own_error(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
     """Tell a bug in the function from a failing recipient, which alerts nobody while it is retried."""
-    is_outage = attempt.is_network_error or attempt.is_read_outage or attempt.declared
-    if isinstance(outcome, Ambiguous) and attempt.error and not (attempt.sends or is_outage):
-        return outcome._replace(is_own_error=True)
-    return outcome
+    if not isinstance(outcome, Ambiguous) or attempt.sends:
+        return outcome
+    if attempt.is_read_outage or attempt.is_lost or attempt.declared:
+        return outcome
+    if (status := attempt.error_status) is None:
+        is_own_error = bool(attempt.error) and not attempt.is_network_error
+    else:
+        is_own_error = status < 500 and status not in (408, 429)
+    return outcome._replace(is_own_error=is_own_error)

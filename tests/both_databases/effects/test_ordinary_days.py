@@ -25,6 +25,14 @@ class InvalidAddressError(Exception):
     pass
 
 
+class NotFoundError(Exception):
+    status_code = 404
+
+
+class BadGatewayError(Exception):
+    status_code = 502
+
+
 def respond(shop, status):
     shop.responses = lambda _: httpx.Response(status, json={})
 
@@ -246,9 +254,18 @@ async def test_a_bug_before_the_write_opens_an_incident_despite_on_unknown_retry
 
 @on_sqlite
 @pytest.mark.parametrize("reads_key", [False, True])
-@pytest.mark.parametrize("error", [KeyError, socket.gaierror, ConnectionResetError])
+@pytest.mark.parametrize(
+    ("error", "is_bug"),
+    [
+        (KeyError, True),
+        (NotFoundError, True),
+        (BadGatewayError, False),
+        (socket.gaierror, False),
+        (ConnectionResetError, False),
+    ],
+)
 async def test_a_deadline_gives_up_an_unrecorded_clients_outage_but_not_a_bug(
-    app_db, error, reads_key
+    app_db, error, is_bug, reads_key
 ):
     shop = Shop(app_db, idempotency_ttl=DAY if reads_key else None)
 
@@ -266,7 +283,7 @@ async def test_a_deadline_gives_up_an_unrecorded_clients_outage_but_not_a_bug(
         await shop.work()
         change_effects(app_db, not_after=1)
         await shop.retry()
-    expected = (1, []) if error is KeyError else (0, [("7", None, None)])
+    expected = (1, []) if is_bug else (0, [("7", None, None)])
     assert (len(app_db.incidents()), received(shop)) == expected
 
 
