@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 import re
+from collections import defaultdict
 from collections.abc import Collection, Sequence
 from typing import Any, Final
 
@@ -134,11 +135,13 @@ def _id_of_key(conn: Connection) -> ColumnElement[str]:
 
 def _apply_changes(db: AppConnection) -> int:
     new, ended = _find_changes(db)
-    alerted_routes = _find_alerted_routes(db)
+    failures = _find_reported_failures(db)
     close_subjects(db, ended, only=KIND, note="the request has ended")
     # Only a worker sends alerts. Without one, an alert would wait, and be reported as overdue work.
     has_worker = migrations.read(db.conn, migrations.NEWEST) is not None
     for id, row in sorted(load(db.conn, new).items(), key=lambda item: item[1].recorded_at):
+        # One outage raises several kinds of error, which should alert once together.
+        has_other_group = bool(failures[row.route] - {row.cause})
         incident = NewIncident(
             kind=KIND,
             subject_kind=REQUEST,
@@ -146,16 +149,23 @@ def _apply_changes(db: AppConnection) -> int:
             severity="critical",
             description=row.route,
             cause=row.cause,
-            is_known=not has_worker or row.route in alerted_routes,
+            is_known=not has_worker or has_other_group,
         )
         open_incident(db, incident)
-        alerted_routes.add(row.route)
+        if row.token is None:
+            failures[row.route].add(row.cause)
     return len(new) + len(ended)
 
 
-def _find_alerted_routes(db: AppConnection) -> set[str]:
-    """Return the routes with a recent open incident. One outage raises many errors, but alerts once."""
+def _find_reported_failures(db: AppConnection) -> defaultdict[str, set[str]]:
+    """Return the causes of the recent open incidents, by route.
+
+    A request that may still be running does not count, because its incident can close by itself.
+    """
     is_reported = exists().where(_IS_REPORTED, incidents.c.subject_id == _id_of_key(db.conn))
-    is_recent = keys.c.unknown_at > db.now - _ALERT_AGAIN_US
-    query = select(keys.c.route).where(is_unresolved(db.conn), is_recent, is_reported)
-    return set(db.conn.scalars(query.distinct()))
+    has_failed = keys.c.token.is_(None) & (keys.c.unknown_at > db.now - _ALERT_AGAIN_US)
+    query = select(*keys.c["route", "cause"]).where(is_unresolved(db.conn), has_failed, is_reported)
+    failures = defaultdict(set)
+    for route, cause in db.conn.execute(query.distinct()):
+        failures[route].add(cause)
+    return failures

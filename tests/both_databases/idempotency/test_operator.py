@@ -247,6 +247,23 @@ async def test_a_route_that_wraps_its_errors_has_a_group_for_each_and_alerts_onc
 
 
 @sync_only
+async def test_a_slow_request_does_not_silence_a_failed_one(open_shop):
+    opened, alerts = open_shop(unknown_after=0), []
+    opened.shop.landed.on_incident(alerts.append)
+    async with opened as shop:
+        may_end, shop.may_end = shop.may_end, asyncio.Event()
+        slow = asyncio.create_task(shop.post("slow"))
+        await shop.started.wait()
+        await shop.landed.worker().run_until_idle()
+        may_end, shop.may_end = shop.may_end, may_end
+        await shop.post("failed")
+        await shop.landed.worker().run_until_idle()
+        assert [alert["error"]["text"] for alert in alerts][1:] == ["RuntimeError"]
+        may_end.set()
+        await slow
+
+
+@sync_only
 async def test_a_slow_request_moves_to_the_group_of_its_error(open_shop):
     async with open_shop(unknown_after=0) as shop:
         await shop.post("fast")
