@@ -363,7 +363,8 @@ class QueueRunner(ABC, Generic[T]):
             # Said now, because a supervisor may kill the process before the wait ends.
             message = "The shutdown waits up to %.0f s for %s. If it is cut off: %s"
             consequence = self.explain_cut_off(item, grace)
-            _LOG.info(message, remaining_s, self.describe(item), consequence)
+            with suppress(Exception):  # a log filter's error must not cut off the work
+                _LOG.info(message, remaining_s, self.describe(item), consequence)
         await asyncio.wait([task], timeout=max(0, remaining_s))
         if task.done():
             return

@@ -1,7 +1,7 @@
 """Calls a function with ``atomic=False``, and stores its return.
 
 The function is not started again while it runs (see run_locks.py). Its return counts, even after its
-timeout or an outage of the database, unless a shutdown has cut it off before.
+timeout or an outage of the database, unless its worker has stopped before.
 """
 
 from __future__ import annotations
@@ -47,6 +47,8 @@ class NonAtomicCaller:
         self._running: dict[UUID, asyncio.Event] = {}
         self.left_to_threads: set[queue.Claim] = set()
         """The tasks that a shutdown could not stop. They must not be put back in the queue."""
+        self.is_winding_down = False
+        """Whether a shutdown is still waiting for other work."""
 
     async def run(
         self, claim: queue.Claim, invocation: Invocation, on_overdue: Callable[[], Awaitable[None]]
@@ -129,13 +131,13 @@ class NonAtomicCaller:
         self, claim: queue.Claim, lock: RunLock, has_returned: Future[bool]
     ) -> None:
         """Keep a task locked after the worker has stopped, until its function or the process ends."""
-        # From now on, the application closes its clients. A function that catches their errors would
-        # return with its work unfinished.
-        is_in_time = has_returned.done()
+        has_ended = has_returned.done()
 
         def finish() -> None:
             try:
-                if has_returned.result() and is_in_time:
+                # After the shutdown, the application closes its clients. A function that catches their
+                # errors would return with its work unfinished.
+                if has_returned.result() and (has_ended or self.is_winding_down):
                     self._database.transact_sync(partial(_mark_returned, claim))
             except StorageError as e:
                 report_failure(self._on_event, claim.queue, e)
@@ -150,17 +152,20 @@ class NonAtomicCaller:
 
 async def _call_async(function: NonAtomicHandler, invocation: Invocation) -> None:
     timeout = asyncio.timeout(invocation.timeout_s)
+    task = asyncio.current_task()
+    assert task is not None
     try:
         with invocation.around(), invocation.traced() as update_span:
             async with timeout:
                 await function.run(invocation.call.cause, invocation.call.argument)
+            if timeout.expired() or task.cancelling():
+                raise asyncio.CancelledError  # noqa: TRY301  # it has caught that, and is unfinished
             update_span(outcome="returned")
     except (Exception, SystemExit, asyncio.CancelledError) as e:
         # The function may have turned a cancellation into another error, or raised its own.
-        task = asyncio.current_task()
         if timeout.expired():
             raise TimeoutError from e
-        if isinstance(e, asyncio.CancelledError) and task is not None and task.cancelling():
+        if isinstance(e, asyncio.CancelledError) and task.cancelling():
             raise
         raise HandlerError(e) from e  # also a database error, which is not Landed's
 

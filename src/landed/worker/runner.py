@@ -252,6 +252,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Record whether the worker is shutting down. While it is, no new tasks start."""
         self._slots.set_closed(is_closed=is_stopping)
+        self._non_atomic.is_winding_down = is_stopping
 
     def claims_of(self, item: Sequence[LoadedTask]) -> Sequence[queue.Claim]:
         """Return the leases that reserve the tasks of one slot for this worker."""

@@ -39,7 +39,6 @@ class _Function:
     depth: int = _DEPTH
     """Depends on the duration of the function's last task."""
     running: int = 0
-    running_long: int = 0
     last_start: int = 0
     waiting_since_s: float = 0.0
     """The monotonic time since which it has waiters, and none of them has started."""
@@ -210,8 +209,8 @@ class Slots:
             return False
         if function.concurrency is not None:
             return function.running < function.concurrency
-        if self._is_serial and function.running_long:
-            return False  # its tasks' own transactions could lock each other out
+        if self._is_serial and self._running_long and not function.is_atomic:
+            return False  # their own transactions could lock each other out, and be half done
         is_all_long = self._running_shared == self._running_long_shared
         if function.is_atomic and is_all_long and self._reserved:
             return True  # one slot more, because hanging calls may hold the others for an hour
@@ -225,7 +224,6 @@ class Slots:
             self._running_shared += change
 
     def _count_long(self, function: _Function, change: int) -> None:
-        function.running_long += change
         self._running_long += change
         if function.concurrency is None:
             self._running_long_shared += change

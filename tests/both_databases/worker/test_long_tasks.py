@@ -41,10 +41,11 @@ def test_the_task_of_a_killed_worker_starts_again_within_15_seconds(simulate, ki
     simulate(story)
 
 
-def test_an_overdue_async_function_is_cancelled_and_retried(simulate):
+@pytest.mark.parametrize("kind", ["async def", "catching"])
+def test_an_overdue_async_function_is_cancelled_and_retried(simulate, kind):
     async def story(fleet: Fleet) -> None:
         await fleet.start()
-        await fleet.begin("async def", 1, seconds=15)
+        await fleet.begin(kind, 1, seconds=15)
         await asyncio.sleep(30)
         assert fleet.steps == {1: ["start", "start"]}
         (incident,) = await fleet.incidents()
@@ -116,11 +117,12 @@ def test_atomic_functions_run_although_hanging_tasks_hold_every_shared_slot(simu
 
 
 @pytest.mark.parametrize("simulate", ["sqlite"], indirect=True)
-def test_on_sqlite_the_long_tasks_of_one_function_take_turns(simulate):
+@EACH_KIND
+def test_on_sqlite_long_tasks_take_turns(simulate, kind):
     async def story(fleet: Fleet) -> None:
         await fleet.start()
         await fleet.begin("def", 1, seconds=30)
-        fleet.enqueue("def", 2, seconds=0)
+        fleet.enqueue(kind, 2, seconds=0)
         await asyncio.sleep(28)
         assert fleet.steps == {1: ["start"]}
         await asyncio.sleep(6)

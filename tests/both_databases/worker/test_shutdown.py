@@ -61,6 +61,7 @@ def test_a_shutdown_waits_for_work_that_ends_within_its_grace_period(
         ("atomic", 25, SEPARATE, 10),
         ("def", 70, EMBEDDED, 60),
         ("async def", 70, EMBEDDED, 60),
+        ("catching", 10, {"grace": 2}, 2),
         ("def", 10, {"grace": 2}, 2),
     ],
 )
@@ -97,6 +98,20 @@ def test_a_thread_that_outlives_its_worker_keeps_its_task_until_it_ends(simulate
         assert (status.state, status.failures) == ("done", 0)
 
     simulate(story, retries=0)
+
+
+def test_a_thread_that_returns_while_the_shutdown_waits_for_other_work_is_done(simulate):
+    async def story(fleet: Fleet) -> None:
+        process = await fleet.start()
+        await fleet.begin("def", 1, seconds=20)
+        await asyncio.sleep(11)  # it is overdue, so the shutdown cuts it off at once
+        await fleet.begin("effect", 2, seconds=25)
+        await process.stop()
+        await fleet.start()
+        await asyncio.sleep(30)
+        assert fleet.steps == {1: ["start", "end"], 2: ["start", "end"]}
+
+    simulate(story, timeout=10)
 
 
 def test_an_effect_that_is_cut_off_stays_unknown_and_its_incident_names_the_shutdown(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from typing import Any
 
 import httpx
@@ -48,6 +48,10 @@ class Process:
             await asyncio.sleep(seconds)
             fleet.record(key, "end")
 
+        async def catch_cancellation(key: int, seconds: float) -> None:
+            with suppress(asyncio.CancelledError):
+                await work_async(key, seconds)
+
         def write(db: Session, key: int, seconds: float) -> None:
             work(key, seconds)
             db.execute(text("INSERT INTO journal VALUES (:key)"), {"key": key})
@@ -63,6 +67,7 @@ class Process:
         self.functions = {
             "def": landed.job(atomic=False, **options)(work),
             "async def": landed.job(atomic=False, **options)(work_async),
+            "catching": landed.job(atomic=False, **options)(catch_cancellation),
             "atomic": landed.job(key="{key}")(write),
             "effect": landed.effect(api, key="{key}")(call),
         }
