@@ -36,6 +36,7 @@ class OwnedByProcess:
 
     def own(self) -> None:
         """Record that this object's files, sockets and threads belong to the current process."""
+        notice_fork()  # otherwise that would later take this object for an inherited one
         self._process = os.getpid()
         _OWNED.add(self)
 
@@ -73,8 +74,41 @@ def keep_open(owner: object) -> None:
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(owner))
 
 
+class _Forks:
+    """What a forked child must reset, and the last process that has done so."""
+
+    def __init__(self) -> None:
+        self.resets: list[Callable[[], object]] = [_leave_all]
+        self.pid = os.getpid()
+        self.locks: dict[int, threading.RLock] = {}
+        """By process id, because a thread of the parent may have held its lock during the fork."""
+
+
+_FORKS: Final = _Forks()
+
+
+def on_fork(reset: Callable[[], object]) -> None:
+    """Register a function that a forked child calls once, no later than at its first ``notice_fork``."""
+    _FORKS.resets.append(reset)
+
+
+def notice_fork() -> None:
+    """Drop what this process has inherited, if it is a new child. Call it before using such a resource.
+
+    Python's own hooks are not enough, because uWSGI forks without calling them.
+    """
+    pid = os.getpid()
+    if _FORKS.pid == pid:
+        return
+    with _FORKS.locks.setdefault(pid, threading.RLock()):
+        if _FORKS.pid != pid:
+            for reset in _FORKS.resets:
+                reset()
+            _FORKS.pid = pid
+
+
 if sys.platform != "win32":
-    os.register_at_fork(after_in_child=_leave_all)
+    os.register_at_fork(after_in_child=notice_fork)
 
 
 # --- Running blocking code on daemon threads.

@@ -20,6 +20,7 @@ from sqlalchemy import (
     Dialect,
     Engine,
     NullPool,
+    QueuePool,
     Select,
     Table,
     Text,
@@ -56,10 +57,10 @@ from landed.db.types import use_main_schema
 
 
 def forbid_use_after_fork(engine: Engine) -> None:
-    """Prevent a forked child from using an engine that has already connected in the parent.
+    """Prevent a forked child from using a SQLite engine that had an open connection in the parent.
 
-    Using such an engine in the child raises an error. An engine that has not connected yet stays
-    usable, because servers often load the application and then fork.
+    SQLite would believe that the child holds the parent's file locks, which can damage the file. An engine
+    without connections stays usable, because servers often load the application and then fork.
     """
     owned = _Connected(engine, is_usable_in_child=False)
     event.listen(engine, "connect", lambda *_: owned.own())
@@ -80,13 +81,20 @@ class _Connected(OwnedByProcess):
 
     def leave_to_parent(self) -> None:
         """Drop the connections that a forked child inherited, without closing them for the parent."""
-        keep_open(self._engine.pool)
+        pool = self._engine.pool
+        keep_open(pool)
         self._engine.dispose(close=False)
-        if not self._is_usable_in_child:
-            self._engine.pool = NullPool(self._reject)
+        is_connected = isinstance(pool, QueuePool) and pool.checkedin() + pool.checkedout() > 0
+        if is_connected and not self._is_usable_in_child:
+            self._engine.pool = NullPool(_reject_inherited_file)
 
-    def _reject(self) -> Any:
-        self.raise_if_inherited("this Landed application")
+
+def _reject_inherited_file() -> Any:
+    raise ConfigurationError(
+        "Cannot use this Landed application in a forked child, because its SQLite file was open during "
+        "the fork. Call landed.close_sync() before the server forks, or load the application in each "
+        "process: remove gunicorn's --preload, or add uWSGI's --lazy-apps."
+    )
 
 
 # --- Connections and transactions

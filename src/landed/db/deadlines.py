@@ -28,7 +28,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal.config import read_setting
 from landed._internal.errors import ConfigurationError
-from landed._internal.process import OwnedByProcess
+from landed._internal.process import OwnedByProcess, notice_fork, on_fork
 
 SETTING: Final = "LANDED_DATABASE_TIMEOUT"
 TIMEOUT_S: Final = 20.0
@@ -339,6 +339,7 @@ class _Watchdog:
         self._started = threading.Lock()
 
     def add(self, deadline: Deadline) -> None:
+        notice_fork()
         self.deadlines.add(deadline)
         if not self._has_deadlines.is_set():
             self._has_deadlines.set()
@@ -358,8 +359,7 @@ class _Watchdog:
 
 
 _WATCHDOG: Final = _Watchdog()
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_WATCHDOG.reset)
+on_fork(_WATCHDOG.reset)
 
 
 @contextmanager

@@ -32,7 +32,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal.config import INVALID_URL, redacted
 from landed._internal.errors import ConfigurationError, StorageError, install_hint
-from landed._internal.process import running_loop
+from landed._internal.process import notice_fork, running_loop
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.connection import (
     configure_sqlite,
@@ -225,6 +225,7 @@ def close_engine(engine: Engine) -> None:
 
     ``Engine.dispose`` alone would leave the connections that other threads are using open.
     """
+    notice_fork()
     if not isinstance(engine, _LoopEngine):
         return _close_pool(engine)
     for one in filter(None, (engine, engine.twin)):
@@ -530,6 +531,7 @@ def _start_threads(_pid: int) -> ThreadPoolExecutor:
 
 def run_sync(engine: Engine, function: Callable[[Engine], R]) -> R:
     """Call ``function`` with an engine that it can use, and block until it has returned."""
+    notice_fork()
     if not isinstance(engine, _LoopEngine):
         return function(engine)
     engine = engine.choose(is_blocking=True)
@@ -538,6 +540,7 @@ def run_sync(engine: Engine, function: Callable[[Engine], R]) -> R:
 
 async def run_async(engine: Engine, function: Callable[[Engine], R]) -> R:
     """Call ``function`` like ``run_sync``, without blocking the caller's event loop."""
+    notice_fork()
     if not isinstance(engine, _LoopEngine):
         threads, context = _start_threads(os.getpid()), contextvars.copy_context()
         loop = asyncio.get_running_loop()
@@ -553,6 +556,7 @@ async def run_on_this_loop(engine: Engine, function: Callable[[Engine], R]) -> R
     That saves two thread switches. The function can be cancelled or delayed by the application, so it
     should hold no lock. The loop must run until the engine is closed.
     """
+    notice_fork()
     if not isinstance(engine, _LoopEngine) or engine.needs_twin:
         return await run_async(engine, function)
     return await greenlet_spawn(function, engine.twin_on(asyncio.get_running_loop()))

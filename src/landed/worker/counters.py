@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import atexit
 import logging
-import os
 import threading
 from bisect import bisect_left
 from collections.abc import Callable, Mapping
@@ -18,6 +17,7 @@ from weakref import WeakSet
 from sqlalchemy import Connection, delete, func, select
 
 from landed._internal.errors import StorageError
+from landed._internal.process import notice_fork, on_fork
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import Database
 from landed.db.tables import stats
@@ -122,6 +122,7 @@ class Counters:
     def _add(self, key: Key, duration_us: int) -> None:
         if not self.is_enabled():
             return
+        notice_fork()
         with self._lock:
             _accumulate(self._counts, key, 1, duration_us)
             if self._thread is None:
@@ -133,6 +134,7 @@ class Counters:
 
     def close(self) -> None:
         """Write the remaining counts, waiting two seconds at most. Counting may continue afterwards."""
+        notice_fork()
         with self._lock:
             thread = self._thread
             self._closing.set()
@@ -196,8 +198,7 @@ def discard_all() -> None:
         counters._reset()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=discard_all)
+on_fork(discard_all)
 
 
 def _accumulate(counts: dict[K, tuple[int, int]], key: K, count: int, duration_us: int) -> None:

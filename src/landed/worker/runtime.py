@@ -346,6 +346,8 @@ class Runtime:
             self.open(auto_migrate=self.auto_migrate)
             with self._closing_on_error():
                 run_at_startup(self.engine, partial(self._run_callbacks, self.on_prepare))
+            if not is_postgres(self.engine.dialect):
+                close_engine(self.engine)  # the server may fork next. See `forbid_use_after_fork`
             self._is_prepared = True
 
     def close(self) -> None:
