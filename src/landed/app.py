@@ -28,9 +28,9 @@ from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
 
+from landed._internal.blocking import reject_running_loop, run_blocking
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
-from landed._internal.process import run_coroutine
 from landed.effects.declaration import EffectOptions
 from landed.effects.effect import Effect
 from landed.frameworks.views import create_once, find_attempt, find_key
@@ -497,7 +497,8 @@ class Landed:
 
     def close_sync(self) -> None:
         """Close Landed's connections. This is the blocking form of ``close``."""
-        run_coroutine(self.close())
+        reject_running_loop("landed.close")
+        run_blocking(self.close())
 
     async def start(self) -> None:
         """Load secrets, validate the registered functions, and create missing tables.

@@ -19,6 +19,7 @@ from weakref import WeakSet
 from sqlalchemy import Engine
 from sqlalchemy.ext.asyncio import AsyncEngine
 
+from landed._internal import blocking
 from landed._internal.annotations import is_instance_of
 from landed._internal.config import ENVIRON, is_django_project
 from landed._internal.errors import ConfigurationError
@@ -394,7 +395,7 @@ class Resources:
             await self.intake.close()
             for api in {effect.api for effect in self.effects.values() if effect.api}:
                 await api.pools.aclose()
-            await asyncio.to_thread(self.runtime.close)
+            await blocking.to_thread(self.runtime.close)
 
     def _reopen(self) -> None:
         if self.has_runtime:

@@ -15,7 +15,9 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Coroutine
+from concurrent.futures import Future
 from contextlib import suppress
+from importlib import import_module
 from typing import Any, Final, TypeVar
 from weakref import WeakSet
 
@@ -151,6 +153,36 @@ async def on_thread(
     return await future
 
 
+def start_loop(
+    create: Callable[[], asyncio.AbstractEventLoop], name: str
+) -> asyncio.AbstractEventLoop:
+    """Run a new event loop on a thread of the operating system, until the loop is stopped."""
+    started: Future[asyncio.AbstractEventLoop] = Future()
+
+    def run() -> None:
+        try:
+            loop = create()
+        except Exception as e:  # noqa: BLE001  # raised in the caller
+            started.set_exception(e)
+            return
+        started.set_result(loop)
+        with asyncio.Runner(loop_factory=lambda: loop):  # cancels what is left
+            loop.run_forever()
+
+    if _is_patched_by_gevent():
+        # A `Thread` would be a greenlet, and its loop would seem to run in all of the server's requests.
+        create = asyncio.SelectorEventLoop  # uvloop would block this thread's own greenlets
+        import_module("gevent.monkey").get_original("_thread", "start_new_thread")(run, ())
+    else:
+        threading.Thread(target=run, name=name, daemon=True).start()
+    return started.result()
+
+
+def _is_patched_by_gevent() -> bool:
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey is not None and bool(monkey.is_module_patched("threading"))
+
+
 def running_loop() -> asyncio.AbstractEventLoop | None:
     """Return the event loop that runs in this thread, if there is one."""
     try:
@@ -163,15 +195,11 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
 
 
 def run_coroutine(main: Coroutine[Any, Any, R]) -> R:
-    """Run a coroutine like ``asyncio.run``, on a loop that every database driver supports.
-
-    psycopg rejects the default event loop of Windows.
-    """
-    if sys.platform == "win32":
-        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:
-            return runner.run(main)
-    else:
-        return asyncio.run(main)
+    """Run a coroutine like ``asyncio.run``, but leave the process's handler of SIGINT alone."""
+    # psycopg rejects the default event loop of Windows.
+    loop_factory = asyncio.SelectorEventLoop if sys.platform == "win32" else None
+    with asyncio.Runner(loop_factory=loop_factory) as runner:
+        return runner.get_loop().run_until_complete(main)
 
 
 def on_stop_signal(callback: Callable[[signal.Signals], object]) -> None:

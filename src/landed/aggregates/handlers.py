@@ -40,7 +40,7 @@ from landed.inbox.classification import Invalid, SourceConfig
 from landed.inbox.events import Verified
 from landed.inbox.receipts import NewReceipt, new_receipt, store_receipts
 from landed.inbox.registry import add_source, routes_of, sources_of
-from landed.log.client.base import Log, LogInfo
+from landed.log.client.base import LogInfo
 from landed.log.errors import NoFeedError, UndecodableEventError
 from landed.log.ids import AggregateKey
 from landed.log.model import Batch, FeedEntry, FeedPage, FeedRead
@@ -192,7 +192,7 @@ class AggregateHandlers:
         )
         return cursor.after < info.position
 
-    async def _open_cursor(self, log: Log) -> None:
+    async def _open_cursor(self) -> None:
         """Make ``@store.on`` handlers start at the log's current end, on first deployment.
 
         A position that is already stored in the database is kept. Call this before the process
@@ -202,7 +202,7 @@ class AggregateHandlers:
         if runtime.is_in_harness:
             return
         try:
-            info = await log.info()
+            info = await self._log.read_info()
         except NoFeedError:
             raise ConfigurationError(
                 "@store.on needs the log's feed of changes to all aggregates, but this log "

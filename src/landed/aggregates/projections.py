@@ -11,8 +11,9 @@ from functools import partial
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
+from landed._internal import blocking
 from landed._internal.errors import ConfigurationError, Problem, StorageError, StorageInUseError
-from landed._internal.process import run_coroutine, running_loop
+from landed._internal.process import run_coroutine
 from landed.aggregates.events import check_events, select_events
 from landed.aggregates.model import ERASING, Address, Aggregate, Names, Ref, create_context
 from landed.aggregates.projector import ERASED, Definition, Projector
@@ -143,8 +144,8 @@ class TableProjection:
 
     def wait_sync(self, ref: Ref[Any, Any], /, *, timeout: float = WAIT_S) -> None:
         """Wait until the tables contain a write. This is the blocking form of ``wait``."""
-        reject_running_loop(f"{self.name}.wait")
-        run_coroutine(self.wait(ref, timeout=timeout))
+        blocking.reject_running_loop(f"{self.name}.wait")
+        self._runtime.block_on(self.wait(ref, timeout=timeout))
 
     async def _wait(self, key: AggregateKey, version: int | None, timeout_s: float) -> None:
         runtime, pause_s = self._runtime, _POLL_FIRST_S
@@ -165,7 +166,7 @@ class TableProjection:
             if time.monotonic() >= notify_at_s:  # again, since PostgreSQL may have hidden the write
                 runtime.notify()
                 notify_at_s = time.monotonic() + _NOTIFY_S
-            await asyncio.sleep(min(pause_s, left_s))
+            await blocking.sleep(min(pause_s, left_s))
             pause_s = min(_POLL_MAX_S, pause_s * 1.25)
 
     def _has_applied(self, key: AggregateKey, version: int | None, db: AppConnection) -> bool:
@@ -224,7 +225,7 @@ class TableProjection:
 
     def rebuild_sync(self, progress: Callable[[RebuildProgress], object] | None = None) -> int:
         """Reset the tables and apply the whole log again. This is the blocking form of ``rebuild``."""
-        reject_running_loop(f"{self.name}.rebuild")
+        blocking.reject_running_loop(f"{self.name}.rebuild")
         return run_coroutine(self.rebuild(progress))
 
 
@@ -299,10 +300,10 @@ class Projections:
                     db, name, one._definition.version, one._definition.handled
                 )
 
-    async def _record_before_writing(self, _log: Log) -> None:
+    async def _record_before_writing(self) -> None:
         """Record this release's event types before it writes any, or an older worker would skip them."""
         if not self.runtime.is_prepared:
-            await asyncio.to_thread(self.runtime.prepare)
+            await blocking.to_thread(self.runtime.prepare)
 
 
 async def _current_version(key: AggregateKey, timeout_s: float, log: Log) -> int | None:
@@ -335,11 +336,3 @@ def _inspect(runtime: Runtime, function: Callable[..., Any], before: list[str]) 
         )
     runtime.wrap_handler(spec, spec.call)  # rejects the wrong kind of session
     return spec
-
-
-def reject_running_loop(method: str) -> None:
-    """Raise ``ConfigurationError`` if the blocking form of ``method`` is called on an event loop."""
-    if running_loop() is not None:
-        raise ConfigurationError(
-            f"{method}_sync would block the event loop. Write `await {method}(...)`."
-        )

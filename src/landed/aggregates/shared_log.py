@@ -11,11 +11,12 @@ import asyncio
 import logging
 import os
 import threading
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from concurrent.futures import Future
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, contextmanager
 from typing import Any, Final, TypeVar
 
+from landed._internal import blocking
 from landed._internal.errors import (
     ConfigurationError,
     IncompatibleStorageError,
@@ -26,8 +27,9 @@ from landed._internal.errors import (
     StorageRejectedError,
     import_optional,
 )
+from landed._internal.process import running_loop, start_loop
 from landed.aggregates.commands import Executor, unavailable
-from landed.log.client.base import Log
+from landed.log.client.base import Log, LogInfo
 from landed.log.commands.transitions import StepResult, after_read
 from landed.log.factory import connect
 from landed.log.postgres.dsn import require_driver
@@ -74,12 +76,14 @@ class SharedLog:
         self._auto_migrate = auto_migrate
         self._starting = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._thread: threading.Thread | None = None
         self._pid = 0
         self._is_hosted = False
         """True if the log runs on a server's event loop instead of its own."""
-        self.on_first_use: list[Callable[[Log], Coroutine[Any, Any, None]]] = []
-        """Each runs before any work, until it has succeeded once."""
+        self.on_first_use: list[Callable[[], Coroutine[Any, Any, None]]] = []
+        """Each runs before any work, until it has succeeded once.
+
+        The caller runs them, because the application's database must not be used on the log's thread.
+        """
         self._tasks: set[asyncio.Future[Any]] = set()
 
     @asynccontextmanager
@@ -94,7 +98,7 @@ class SharedLog:
             return
         await self.close()
         with self._starting:
-            self._begin(asyncio.get_running_loop(), threading.current_thread())
+            self._begin(asyncio.get_running_loop())
             self._is_hosted = True
         try:
             yield
@@ -112,6 +116,20 @@ class SharedLog:
             LandedError: The log cannot be opened for another reason, or ``problem`` is ``None``.
             Exception: Any exception that ``work`` raises.
         """
+        if self.on_first_use:
+            with _reporting_outages(problem):
+                for callback in self.on_first_use:
+                    await callback()
+            self.on_first_use = []
+        return await self._run(work, problem)
+
+    async def read_info(self) -> LogInfo:
+        """Return the log's identity and position. Unlike ``run``, this works within ``on_first_use``."""
+        return await self._run(lambda executor: executor.log.info(), None)
+
+    async def _run(self, work: Work[T], problem: type[Problem] | None) -> T:
+        if blocking.is_blocking():
+            return self._submit(work, problem).result()
         running: asyncio.Future[T]
         if self._is_hosted and asyncio.get_running_loop() is self._loop:
             running = asyncio.ensure_future(self._with_executor(work, problem))
@@ -131,7 +149,8 @@ class SharedLog:
 
         ``work`` receives the application's ``Executor``.
         """
-        return self._submit(work, problem).result()
+        self._reject_own_thread()
+        return blocking.run_blocking(self.run(work, problem))
 
     async def close(self) -> None:
         """Close the log. The next operation reopens it."""
@@ -140,64 +159,50 @@ class SharedLog:
             was_hosted, self._is_hosted = self._is_hosted, False
         if loop is None or loop.is_closed() or self._pid != os.getpid():
             return
-        if loop is asyncio.get_running_loop():
+        if loop is running_loop():
             await self._close_log()
         else:
-            await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self._close_log(), loop))
+            await blocking.result_of(asyncio.run_coroutine_threadsafe(self._close_log(), loop))
         if not was_hosted:
             loop.call_soon_threadsafe(loop.stop)
 
-    def _submit(self, work: Work[T], problem: type[Problem] | None) -> Future[T]:
-        if self._loop is not None and threading.current_thread() is self._thread:
+    def _reject_own_thread(self) -> None:
+        if self._loop is not None and running_loop() is self._loop:
             raise ConfigurationError(
                 "A blocking call would stop the event loop that the log runs on. In an `async def`, "
                 "write `await store.execute(...)` or `await store.load(...)`. A command cannot use the "
                 "store, so pass it all of its aggregates."
             )
+
+    def _submit(self, work: Work[T], problem: type[Problem] | None) -> Future[T]:
+        self._reject_own_thread()
         with self._starting:
             # The thread does not survive a fork, and a server's loop may close without notice.
             is_there = self._loop is not None and not self._loop.is_closed()
             if not is_there or self._pid != os.getpid():
-                loop, self._is_hosted = _LOOPS.new_event_loop(), False
-                thread = threading.Thread(
-                    target=_run_event_loop,
-                    args=(loop,),
-                    name="landed log",
-                    daemon=True,
-                )
-                self._begin(loop, thread)
-                thread.start()
+                self._is_hosted = False
+                self._begin(start_loop(_LOOPS.new_event_loop, "landed log"))
             assert self._loop is not None
             return asyncio.run_coroutine_threadsafe(self._with_executor(work, problem), self._loop)
 
-    def _begin(self, loop: asyncio.AbstractEventLoop, thread: threading.Thread) -> None:
-        self._loop, self._thread, self._pid = loop, thread, os.getpid()
+    def _begin(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._pid = os.getpid()
         self._log: Log | None = None
         self._opening = asyncio.Lock()
 
     async def _with_executor(self, work: Work[T], problem: type[Problem] | None) -> T:
-        try:
-            await self._open()
-        except LandedError as error:
-            is_transient = after_read(error) is StepResult.READ_FAILED
-            if problem is None or not is_transient or isinstance(error, _NEEDS_OPERATOR):
-                raise
-            # The response does not have the reason, which may also be a wrong address.
-            _LOG.warning("The event log cannot be opened: %s", error)
-            raise unavailable(str(error), problem) from error
+        if self._log is None:
+            with _reporting_outages(problem):
+                await self._open()
         return await work(self._executor)
 
     async def _open(self) -> None:
-        if self._log is None:
-            async with self._opening:
-                if self._log is None:
-                    log = await self._connect()
-                    self._executor = self._create_executor(log)
-                    self._log = log
-        if self.on_first_use:
-            for callback in self.on_first_use:
-                await callback(self._executor.log)
-            self.on_first_use = []
+        async with self._opening:
+            if self._log is None:
+                log = await self._connect()
+                self._executor = self._create_executor(log)
+                self._log = log
 
     def resolve_url(self) -> str:
         """Return the log's URL."""
@@ -220,6 +225,15 @@ def _retrieve_exception(ended: asyncio.Future[Any]) -> None:
         ended.exception()
 
 
-def _run_event_loop(loop: asyncio.AbstractEventLoop) -> None:
-    with asyncio.Runner(loop_factory=lambda: loop):  # cancels what is left, such as a watch
-        loop.run_forever()
+@contextmanager
+def _reporting_outages(problem: type[Problem] | None) -> Iterator[None]:
+    """Convert an error that a retry may overcome to ``problem``, unless that is ``None``."""
+    try:
+        yield
+    except LandedError as error:
+        is_transient = after_read(error) is StepResult.READ_FAILED
+        if problem is None or not is_transient or isinstance(error, _NEEDS_OPERATOR):
+            raise
+        # The response does not have the reason, which may also be a wrong address.
+        _LOG.warning("The event log cannot be opened: %s", error)
+        raise unavailable(str(error), problem) from error

@@ -20,6 +20,7 @@ from typing import (
 )
 from uuid import UUID
 
+from landed._internal.blocking import reject_running_loop, run_blocking
 from landed._internal.config import is_django_project
 from landed._internal.errors import ConfigurationError, KeyProblem, Rejected
 from landed._internal.fingerprint import digest_parts
@@ -28,7 +29,7 @@ from landed.aggregates.commands import AnyTarget, Call, Executor, Group, erased,
 from landed.aggregates.events import AggregateEvent, read_events
 from landed.aggregates.handlers import AggregateHandlers
 from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
-from landed.aggregates.projections import Projections, TableProjection, reject_running_loop
+from landed.aggregates.projections import Projections, TableProjection
 from landed.aggregates.shared_log import SharedLog, Work
 from landed.aggregates.urls import NO_LOG, default_django_log_url, default_log_url
 from landed.aggregates.values import Event
@@ -373,7 +374,7 @@ class Store:
     def erase_sync(self, ref: Ref[Any, Any], /) -> bool:
         """Delete an aggregate permanently. This is the blocking form of ``erase``."""
         reject_running_loop("store.erase")
-        return run_coroutine(self.erase(ref))
+        return run_blocking(self.erase(ref))
 
     # --- Handlers and projections
 

@@ -408,7 +408,7 @@ class Dashboard:
         """
         if 0 < len(why) < WHY_CHARS_MIN:
             return 422, {"title": REASON_MISSING}
-        await asyncio.to_thread(self._runtime.prepare)
+        await self._runtime.off_loop(self._runtime.prepare)
         runtime = self._runtime
         action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=why)
         try:

@@ -5,7 +5,6 @@ It is available only in development.
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -14,6 +13,7 @@ from uuid import UUID
 
 from sqlalchemy import Connection, Row, select
 
+from landed._internal import blocking
 from landed._internal.keys import StoredPayload, UnreadablePayload, if_readable
 from landed.db.connection import AppConnection
 from landed.db.tables import attempts, effect_causes, receipts
@@ -146,8 +146,10 @@ class Events:
                 type, payload, first.event_id if is_same else id, body=sent
             )
         lines = {name.lower(): [value] for name, value in headers.items()}
-        # Under WSGI, this event loop ends with the request, and the receiver's tasks would too.
-        response = await asyncio.to_thread(receiving.intake.receive_sync, name, lines, body)
+        # Under WSGI, there is no event loop for the receiver's tasks.
+        response = await blocking.to_thread(
+            lambda: receiving.intake.receive_sync(name, lines, body)
+        )
         if isinstance(response, RejectedDelivery):
             return response.status, {"title": response.detail}
         (item,) = response.items
@@ -186,7 +188,7 @@ class Events:
         for _ in range(HANDLED_TRIES):
             if event["state"] != "waiting":
                 break
-            await asyncio.sleep(HANDLED_EACH_S)
+            await blocking.sleep(HANDLED_EACH_S)
             (event,) = await self.read([id])
         return event
 

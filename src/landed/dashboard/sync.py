@@ -7,6 +7,8 @@ from collections.abc import Callable, MutableMapping
 from http import HTTPStatus
 from typing import Any, Final, Literal, NamedTuple
 
+from sqlalchemy.ext.asyncio import async_sessionmaker
+
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
 from landed.dashboard.app import BODY_BYTES_MAX, METHODS, Dashboard, is_monitoring, is_static
@@ -82,7 +84,10 @@ def respond(
         return user
 
     dashboard = Dashboard(intake, auth=auth, only="dashboard")
-    return run_coroutine(_call_asgi(dashboard, request, bytes(body)))
+    responding = _call_asgi(dashboard, request, bytes(body))
+    if isinstance(intake.runtime.sessions, async_sessionmaker):  # a dry run calls async handlers
+        return run_coroutine(responding)
+    return intake.runtime.block_on(responding)
 
 
 async def _call_asgi(app: Dashboard, request: HttpRequest, body: bytes) -> WebhookResponse:

@@ -30,6 +30,7 @@ from sqlalchemy.ext.asyncio import AsyncEngine
 from sqlalchemy.pool import ConnectionPoolEntry
 from sqlalchemy.util import await_only, greenlet_spawn
 
+from landed._internal import blocking
 from landed._internal.config import INVALID_URL, redacted
 from landed._internal.errors import ConfigurationError, StorageError, install_hint
 from landed._internal.process import notice_fork, running_loop
@@ -543,8 +544,12 @@ async def run_async(engine: Engine, function: Callable[[Engine], R]) -> R:
     notice_fork()
     if not isinstance(engine, _LoopEngine):
         threads, context = _start_threads(os.getpid()), contextvars.copy_context()
+        if blocking.is_blocking():
+            return threads.submit(context.run, function, engine).result()
         loop = asyncio.get_running_loop()
         return await loop.run_in_executor(threads, context.run, function, engine)
+    if blocking.is_blocking():
+        return run_sync(engine, function)
     if engine.needs_twin:
         use_running_loop(engine.source)
     return await asyncio.wrap_future(engine.choose(is_blocking=False).submit(function))

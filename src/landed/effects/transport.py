@@ -31,7 +31,7 @@ import httpx
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError, NotSentError, install_hint
-from landed._internal.process import on_thread
+from landed._internal.process import on_thread, running_loop
 
 # --- Public addresses
 
@@ -249,7 +249,7 @@ class ConnectionPools:
 
         Later requests open new connections.
         """
-        owners = (os.getpid(), asyncio.get_running_loop())
+        owners = (os.getpid(), running_loop())
         with self._lock:
             pools = [self._pools.pop(key) for key in list(self._pools) if key[0] in owners]
         for pool in pools:

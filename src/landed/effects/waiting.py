@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Coroutine
-from contextlib import nullcontext, suppress
-from contextvars import ContextVar
+from contextlib import nullcontext
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from uuid import UUID
 
 from sqlalchemy import false, select, true
 
+from landed._internal import blocking
 from landed._internal.errors import ConfigurationError
-from landed._internal.process import run_coroutine
 from landed.db.connection import AppConnection
 from landed.db.tables import effects, tasks
 from landed.effects.models import TERMINAL
@@ -24,8 +22,6 @@ from landed.worker.tenants import choose_tenant
 from landed.worker.transactions import is_open
 
 R = TypeVar("R")
-_IS_BLOCKING: Final = ContextVar("landed_is_blocking", default=False)
-"""The request's thread waits in ``block_on``, and has released its connection."""
 
 
 class Subject(NamedTuple):
@@ -59,17 +55,16 @@ async def wait_for_effect(
     async def find_unfinished(subjects: list[Any]) -> set[Subject]:
         return await runtime.database.read(partial(_unfinished, subjects))
 
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + timeout_s
+    deadline = blocking.now_s() + timeout_s
     found, is_finished = await runtime.database.read(read)
     if not is_finished and runtime.run_queue is not None:  # a test without a worker
         await runtime.run_queue(effect_queue(found.api))
         if includes_done:
             await runtime.run_queue(HANDLE_QUEUE)
         return await runtime.database.read(read)
-    if not is_finished and not _IS_BLOCKING.get():
+    if not is_finished and not blocking.is_blocking():
         await runtime.before_async_wait()
-    while not is_finished and loop.time() < deadline:
+    while not is_finished and blocking.now_s() < deadline:
         subject = Subject(found.effect_id, includes_done)
         await runtime.waiters.wait(subject, find_unfinished, runtime.engine, deadline=deadline)
         found, is_finished = await runtime.database.read(read)
@@ -102,11 +97,7 @@ def block_on(
     runtime: Runtime, name: str, tenant: str | None, call: Callable[[], Coroutine[Any, Any, R]]
 ) -> R:
     """Run ``call``, the async method ``name`` of an effect, and block this thread until it returns."""
-    with suppress(RuntimeError):
-        asyncio.get_running_loop()
-        raise ConfigurationError(
-            f"{name}_sync would block the event loop. Write `await {name}(...)`."
-        )
+    blocking.reject_running_loop(name)
     if runtime.has_implicit_transaction(include_tests=not runtime.is_in_harness):
         raise ConfigurationError(
             f"{name}_sync waits for another system, and a transaction is open. Call it after the "
@@ -114,11 +105,6 @@ def block_on(
             "@transaction.non_atomic_requests. In a test, use harness_sync."
         )
     runtime.before_wait()
-
-    async def run() -> R:
-        _IS_BLOCKING.set(True)
-        return await call()
-
-    # Inside an event loop, Django's `connection` is another object, which has no tenant.
+    # Inside a test's event loop, Django's `connection` is another object, which has no tenant.
     with nullcontext() if runtime.tenants is None else choose_tenant(runtime.tenants, tenant):
-        return run_coroutine(run())
+        return runtime.block_on(call())

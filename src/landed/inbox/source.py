@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
 import logging
 import math
@@ -22,6 +21,7 @@ import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed._internal import blocking
 from landed._internal.config import ENVIRON, prepare_error
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
@@ -767,7 +767,7 @@ class Intake:
         """
         if self._app is not None:
             return self._app
-        return await asyncio.to_thread(self.app_sync)
+        return await blocking.to_thread(self.app_sync)
 
     def app_sync(self) -> WebhookApp:
         """Return the ASGI application that receives webhooks.

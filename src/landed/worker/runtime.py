@@ -5,10 +5,9 @@ The runtime knows none of these features. Each adds its own callbacks to it.
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cached_property, partial
 from threading import Lock
@@ -19,11 +18,13 @@ from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine
 from sqlalchemy.orm import Session
 from sqlalchemy.util import await_only
 
+from landed._internal import blocking
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import environment_flag
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.instrumentation import EventCallback
 from landed._internal.keys import load_digest_key
+from landed._internal.process import run_coroutine
 from landed.db import migrations
 from landed.db.connection import AppConnection, AppContext, is_postgres
 from landed.db.database import Database
@@ -591,7 +592,12 @@ class Runtime:
     async def off_loop(self, function: Callable[[], R]) -> R:
         """Call a function that blocks on the database in a thread, and return its result."""
         self.use_running_loop()
-        return await asyncio.to_thread(function)
+        return await blocking.to_thread(function)
+
+    def block_on(self, coroutine: Coroutine[Any, Any, R]) -> R:
+        """Run a coroutine for a synchronous caller. Only a test's worker needs an event loop for that."""
+        has_test_worker = self.is_in_harness or self.run_queue is not None
+        return run_coroutine(coroutine) if has_test_worker else blocking.run_blocking(coroutine)
 
     def use_running_loop(self) -> None:
         """Make other threads run an async engine's I/O on the caller's event loop."""

@@ -11,13 +11,14 @@ import asyncio
 import math
 import os
 import threading
+from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Hashable
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass, field
 from typing import Final
 
 from sqlalchemy import Engine
 
+from landed._internal import blocking
 from landed.db.notifications import Notifier, listen
 from landed.worker.loops import DEBOUNCE_S
 
@@ -29,26 +30,53 @@ POLL_S: Final = 0.25
 FindUnfinished = Callable[[list[Hashable]], Awaitable[Collection[Hashable]]]
 
 
-@dataclass(eq=False)
-class _Waiter:
-    subject: Hashable
-    deadline: float
-    loop: asyncio.AbstractEventLoop = field(default_factory=asyncio.get_running_loop)
-    woken: asyncio.Event = field(default_factory=asyncio.Event)
-    is_finished: bool = False
+class _Waiter(ABC):
+    def __init__(self, subject: Hashable, deadline: float) -> None:
+        self.subject = subject
+        self.deadline = deadline
+        self.is_finished = False
+
+    def is_waiting(self) -> bool:
+        return not self.is_finished and blocking.now_s() < self.deadline
+
+    async def sleep(self, at_most_s: float = math.inf) -> None:
+        await self._wait_until_woken(min(at_most_s, self.deadline - blocking.now_s()))
+
+    @abstractmethod
+    def wake(self) -> None: ...
+
+    @abstractmethod
+    async def _wait_until_woken(self, timeout_s: float) -> None: ...
+
+
+class _WaitingTask(_Waiter):
+    def __init__(self, subject: Hashable, deadline: float) -> None:
+        super().__init__(subject, deadline)
+        self._loop = asyncio.get_running_loop()
+        self._woken = asyncio.Event()
 
     def wake(self) -> None:
         with suppress(RuntimeError):  # it has just left, and its loop is closed
-            self.loop.call_soon_threadsafe(self.woken.set)
+            self._loop.call_soon_threadsafe(self._woken.set)
 
-    def is_waiting(self) -> bool:
-        return not self.is_finished and self.loop.time() < self.deadline
-
-    async def sleep(self, at_most_s: float = math.inf) -> None:
+    async def _wait_until_woken(self, timeout_s: float) -> None:
         with suppress(TimeoutError):
-            async with asyncio.timeout(min(at_most_s, self.deadline - self.loop.time())):
-                await self.woken.wait()
-        self.woken.clear()
+            async with asyncio.timeout(timeout_s):
+                await self._woken.wait()
+        self._woken.clear()
+
+
+class _WaitingThread(_Waiter):
+    def __init__(self, subject: Hashable, deadline: float) -> None:
+        super().__init__(subject, deadline)
+        self._woken = threading.Event()
+
+    def wake(self) -> None:
+        self._woken.set()
+
+    async def _wait_until_woken(self, timeout_s: float) -> None:
+        self._woken.wait(min(timeout_s, threading.TIMEOUT_MAX))
+        self._woken.clear()
 
 
 class Waiters:
@@ -69,8 +97,9 @@ class Waiters:
     async def wait(
         self, subject: Hashable, find_unfinished: FindUnfinished, engine: Engine, *, deadline: float
     ) -> None:
-        """Return when ``find_unfinished`` omits ``subject``, or at ``deadline`` on the loop's clock."""
-        own, announce_at = _Waiter(subject, deadline), 0.0
+        """Return when ``find_unfinished`` omits ``subject``, or at ``deadline``, a time like ``now_s``."""
+        own = (_WaitingThread if blocking.is_blocking() else _WaitingTask)(subject, deadline)
+        announce_at = 0.0
         with self._lock:
             self._waiters.append(own)
         self.wake()
@@ -78,12 +107,12 @@ class Waiters:
             while own.is_waiting() and self._waiters[0] is not own:
                 await own.sleep()
             while own.is_waiting():
-                if engine.dialect.name == "postgresql" and own.loop.time() >= announce_at:
-                    announce_at = own.loop.time() + POLL_S
+                if engine.dialect.name == "postgresql" and blocking.now_s() >= announce_at:
+                    announce_at = blocking.now_s() + POLL_S
                     self._announce(engine)
                 await self._query(find_unfinished)
                 if own.is_waiting():
-                    await asyncio.sleep(DEBOUNCE_S)  # a busy worker reports all the time
+                    await blocking.sleep(DEBOUNCE_S)  # a busy worker reports all the time
                     await own.sleep(POLL_S)
         finally:
             with self._lock:

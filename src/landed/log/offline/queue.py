@@ -12,6 +12,7 @@ from typing import Any, Self, TypeVar
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.instrumentation import EventCallback, ignore_event
+from landed._internal.process import run_coroutine
 from landed.log.client.base import Log, for_decisions
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.offline.models import QueuedEvent, QueueLimits, Saved, Status
@@ -313,7 +314,7 @@ class DeviceQueue:
 
         self._store.raise_if_inherited("this queue")
         with self._one_sender:
-            return asyncio.run(opened())
+            return run_coroutine(opened())
 
     def pending(
         self, key: AggregateKey | None = None
