@@ -17,12 +17,14 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
+from uuid import uuid4
 
 import psycopg
 import pytest
 from fastapi import FastAPI, Response
 from fastapi.testclient import TestClient
-from sqlalchemy import create_engine, text
+from sqlalchemy import NullPool, create_engine, text
+from sqlalchemy.ext.asyncio import create_async_engine
 from sqlalchemy.orm import Session
 
 from landed import Landed
@@ -164,3 +166,38 @@ def test_concurrent_retries_of_a_repeatable_route_run_once_behind_pgbouncer(
             assert [http.post("/").status_code for _ in range(8)] == [503] * 8
             assert list(pool.map(lambda _: http.post("/").status_code, range(6))) == [201] * 6
         engine.dispose()
+
+
+@pytest.mark.skipif(PGBOUNCER is None, reason="no pgbouncer here: apt-get install pgbouncer")
+def test_asyncpg_works_behind_pgbouncer_with_the_settings_that_the_application_needs_anyway(
+    postgres_place: LogDatabase, tmp_path: Path
+) -> None:
+    database = postgres_place.new_database()
+    without_cache = {
+        "statement_cache_size": 0,
+        "prepared_statement_cache_size": 0,
+        "prepared_statement_name_func": lambda: uuid4().hex,
+    }
+    with pooler(postgres_place, "postgres", tmp_path, database) as port:
+        url = f"postgresql+asyncpg://postgres@127.0.0.1:{port}/{database}"
+        engine = create_async_engine(url, poolclass=NullPool, connect_args=without_cache)
+        landed = Landed("tests", engine, caller="ann")
+        app = FastAPI()
+
+        @landed.effect(key="{order}", on_unknown="incident")
+        async def charge(api, order: int) -> int:
+            return order
+
+        @app.post("/{order}")
+        @landed.once
+        async def pay(order: int) -> int:
+            return (await charge.options(wait=60).now(order)).value
+
+        def post(order: int) -> int:
+            return http.post(f"/{order}", headers={"idempotency-key": f"order-{order}"}).json()
+
+        install(landed, app)
+        with TestClient(app) as http, ThreadPoolExecutor(8) as pool:
+            assert post(0) == 0
+            for _ in ("first requests", "retries"):
+                assert list(pool.map(post, range(24))) == list(range(24))

@@ -31,7 +31,7 @@ from landed.db.connection import (
     is_retryable,
 )
 from landed.db.deadlines import Deadline, server_of
-from landed.db.engines import run_async, run_on_this_loop, run_sync
+from landed.db.engines import NEEDS_TRANSACTION, run_async, run_on_this_loop, run_sync
 
 T = TypeVar("T")
 Work = Callable[[AppConnection], T]
@@ -201,7 +201,8 @@ class Database:
                     if is_reading and not self.is_postgres:
                         conn.execution_options(**{READ_ONLY: True})
                     with conn.begin() as transaction:
-                        if self.is_postgres and is_autocommit:
+                        needs_transaction = conn.info.get(NEEDS_TRANSACTION)
+                        if self.is_postgres and is_autocommit and not needs_transaction:
                             is_committing = not is_reading
                             return _autocommit(work, context.on(conn))
                         if self.is_postgres and is_read_committed:

@@ -54,6 +54,13 @@ Loop = asyncio.AbstractEventLoop
 POOL_SIZE_MIN: Final = 5
 """The least size and overflow of the pool: a slow handler must not block webhooks or lease renewals."""
 
+NEEDS_TRANSACTION: Final = "landed_needs_transaction"
+"""The entry in a connection's ``info`` that rules out autocommit mode.
+
+asyncpg prepares a statement and executes it in separate round trips. Outside a transaction, a pooler may
+send them to different connections.
+"""
+
 _THREADS_MAX: Final = 64
 """More than a pool has connections, so that calls wait for the pool, where a wait has a timeout."""
 _LOOP_CHECK_S: Final = 0.25
@@ -367,6 +374,8 @@ def _create_loop_engine(source: Engine, options: dict[str, Any]) -> _LoopEngine:
             source.pool.dispatch.connect(adapted, rec)
             if is_postgres(source.dialect):
                 source.dialect.set_isolation_level(adapted, "READ COMMITTED")
+                if source.dialect.driver == "asyncpg":
+                    rec.info[NEEDS_TRANSACTION] = _is_behind_pooler(adapted)
                 adapted.commit()
         except BaseException:
             rec.dbapi_connection = None
@@ -379,6 +388,13 @@ def _create_loop_engine(source: Engine, options: dict[str, Any]) -> _LoopEngine:
     engine.source = source
     adopt(engine)
     return engine
+
+
+def _is_behind_pooler(connection: Any) -> bool:
+    """Return whether an asyncpg connection was given an invented process id, as poolers do."""
+    with closing(connection.cursor()) as cursor:
+        cursor.execute("SELECT pg_catalog.pg_backend_pid()")
+        return bool(cursor.fetchone()[0] != connection.driver_connection.get_server_pid())
 
 
 def _schemas_of(source: Engine) -> dict[str, Any]:

@@ -111,12 +111,13 @@ class Notifier:
 
 
 def _execute(connection: Any, statement: str) -> Any:
-    """Run one statement in autocommit mode, and return its first value."""
+    """Run one statement in a transaction of its own, and return its first value. See ``NEEDS_TRANSACTION``."""
     connection.commit()  # a checkout listener may have begun a transaction
-    was_autocommit, connection.autocommit = connection.autocommit, True
+    was_autocommit, connection.autocommit = connection.autocommit, False
     with closing(connection.cursor()) as cursor:
         cursor.execute(statement)
         value = cursor.fetchone()[0] if cursor.description else None
+    connection.commit()
     connection.autocommit = was_autocommit
     return value
 
