@@ -41,6 +41,7 @@ from landed.dashboard import activity
 from landed.dashboard.activity import InvalidRequestError, check_text
 from landed.dashboard.events import Events
 from landed.db.connection import AppConnection
+from landed.inbox.asgi import WebhookApp
 from landed.inbox.source import Intake
 from landed.ops import endpoints, unknown_requests
 from landed.ops.audit import Action, audit_timelines
@@ -221,8 +222,7 @@ class Dashboard:
         scope = with_full_path(scope)
         path = scope["path"].removeprefix(scope.get("root_path", "")).strip("/")
         if path in self._intake.sources and self._only != "dashboard":
-            receiving = await self._intake.app()
-            await receiving(scope, receive, send)
+            await (await self._receiver())(scope, receive, send)
         elif is_monitoring(path, self._only):
             await (await self._monitor(Request(scope), path))(scope, receive, send)
         elif self._only == "webhooks":
@@ -236,6 +236,15 @@ class Dashboard:
                 return  # there is no client to respond to
             response.headers.update(PAGE_HEADERS)
             await response(scope, receive, send)
+
+    async def _receiver(self) -> WebhookApp | Response:
+        try:
+            return await self._intake.app()
+        except StorageError as e:
+            status, headers, body = self._intake.report_outage(e)
+            return Response(
+                body, status, {name.decode(): value.decode() for name, value in headers}
+            )
 
     async def _monitor(self, request: Request, path: str) -> Response:
         authorization = request.headers.get("authorization", "")

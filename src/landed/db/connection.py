@@ -415,6 +415,23 @@ def failure_of(
     return StorageError(f"the database failed: {_first_line(error)}", is_outcome_known=is_known)
 
 
+@contextmanager
+def connecting(engine: Engine) -> Iterator[None]:
+    """Make any failure to connect to PostgreSQL in the block count as an outage, with every driver.
+
+    asyncpg raises a socket's error as it is, and reports a server's refusal like a failed statement.
+    """
+    try:
+        yield
+    except DBAPIError as e:
+        e.connection_invalidated |= is_postgres(engine.dialect)
+        raise
+    except OSError as e:
+        raise failure_of(
+            ConnectionError(f"no usable connection ({e!r})"), is_committing=False
+        ) from e
+
+
 def is_outage(error: BaseException | None) -> bool:
     """Return whether an error means that the database was unavailable, and not that the work is wrong.
 

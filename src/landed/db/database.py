@@ -255,6 +255,9 @@ class Database:
 def _check_out(engine: Engine) -> Connection:
     try:
         return engine.connect()
+    except DBAPIError as e:
+        e.connection_invalidated |= is_postgres(engine.dialect)  # see `connecting`
+        raise
     except (PoolTimeoutError, InvalidRequestError, TimeoutError) as e:
         # The pool is exhausted, or a pooler accepts connections while its server is down.
         raise ConnectionError(f"no usable connection ({e.args[0]})") from e

@@ -27,6 +27,7 @@ from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, KeyProblem
 from landed._internal.rejections import as_subclass, subclass_name
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.commit_guard import CommitGuard, is_guarded
+from landed.db.connection import connecting
 from landed.db.deadlines import Deadline, deadline_for, end_stuck_sessions
 from landed.db.engines import reject_autocommit
 from landed.db.sessions import write_bind
@@ -342,7 +343,8 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
         with reporting_outages(), Deadline(bind.engine) as deadline:
             if not session.in_transaction():  # it may have autobegin=False
                 session.begin()
-            conn = session.connection(bind_arguments={"bind": bind})
+            with connecting(bind.engine):
+                conn = session.connection(bind_arguments={"bind": bind})
             deadline.is_fixed = True
             _prepare(store, bind, conn)
         if call.take(conn, sleep):

@@ -22,6 +22,7 @@ from sqlalchemy import (
 )
 
 from landed._internal.keys import get_encryption_keys
+from landed.db.connection import failure_of
 from landed.db.deadlines import Deadline
 from landed.db.migrations import TableSet, check_version, migrate_within
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, SCHEMA, only
@@ -115,7 +116,7 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
         return
     pool = engine.pool.recreate()
     try:
-        with Deadline(engine), Connection(engine, pool.connect()) as separate:
+        with Deadline(engine), _connect(engine, pool) as separate:
             # Not as an option: SQLAlchemy fails to restore a level spelled like "REPEATABLE_READ".
             driver: Any = separate.connection.dbapi_connection
             engine.dialect.set_isolation_level(driver, "READ COMMITTED")
@@ -124,6 +125,14 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
     finally:
         pool.dispose()
     remember_tables(engine)
+
+
+def _connect(engine: Engine, pool: Pool) -> Connection:
+    try:
+        return Connection(engine, pool.connect())
+    except (engine.dialect.loaded_dbapi.Error, OSError) as e:  # a pool does not wrap them
+        failure = ConnectionError(f"no usable connection ({e!r})")
+        raise failure_of(failure, is_committing=False) from failure
 
 
 def remember_tables(engine: Engine) -> None:

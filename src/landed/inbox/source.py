@@ -394,7 +394,10 @@ class Source:
         """
         if db is not None and not isinstance(db, AsyncSession):
             raise TypeError("receive() takes an AsyncSession. With a Session, call receive_sync().")
-        receiver = (await self._intake.app()).intake
+        try:
+            receiver = (await self._intake.app()).intake
+        except StorageError as e:
+            return _response(self._intake.report_outage(e))
         if db is not None:
             return await db.run_sync(
                 lambda sync: self.receive_sync(headers, body, sync, query=query)
@@ -436,19 +439,25 @@ class Source:
         try:
             app = self._intake.app_sync()
         except StorageError as e:
-            self._intake.runtime.on_event("intake.failed", {"error": str(e), "members": 1})
-            return _response(problem(unavailable()))
+            return _response(self._intake.report_outage(e))
         return _response(
             app.respond_sync(self.name, method, headers.items(), query, read, self._receive_sync)
         )
 
     def _receive_sync(self, lines: Headers, body: bytes, db: Session | None = None) -> HttpResponse:
-        receiver, runtime = self._intake.app_sync().intake, self._intake.runtime
+        try:
+            receiver = self._intake.app_sync().intake
+        except StorageError as e:
+            return self._intake.report_outage(e)
+        runtime = self._intake.runtime
         if (challenge := respond_to_challenge(receiver, self.name, lines, body)) is not None:
             return challenge
         receive = partial(receiver.receive_sync, self.name, lines, body)
         if db is None and not runtime.has_implicit_transaction():
-            return respond(receiver, self.name, receive())
+            try:
+                return respond(receiver, self.name, receive())
+            except StorageError as e:  # the first delivery also stores the source's settings
+                return self._intake.report_outage(e)
         return respond(receiver, self.name, runtime.within(db, lambda tx: receive(tx.conn)))
 
     @property
@@ -779,6 +788,11 @@ class Intake:
         self.load_secrets()
         self.runtime.prepare()
         return self.open()
+
+    def report_outage(self, error: StorageError) -> HttpResponse:
+        """Log that the database failed before a webhook was stored, and return the 503 for a webhook's sender."""
+        self.runtime.on_event("intake.failed", {"error": str(error), "members": 1})
+        return problem(unavailable())
 
     def load_secrets(self) -> None:
         """Load the signing secrets, unless webhooks are already being received.

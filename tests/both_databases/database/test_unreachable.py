@@ -1,0 +1,95 @@
+"""A request gets a 503 while PostgreSQL cannot be reached, with every driver."""
+
+from __future__ import annotations
+
+import pytest
+from fastapi import FastAPI
+from fastapi.testclient import TestClient
+from sqlalchemy import NullPool, create_engine, make_url
+from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
+from sqlalchemy.orm import Session, sessionmaker
+
+from landed import Key, Landed, Operator
+from landed.fastapi import install
+from landed.providers import Webhook
+
+
+def create_app(url: str, driver: str) -> tuple[FastAPI, Landed]:
+    address = make_url(url).set(drivername=f"postgresql+{driver}")
+    if is_async := driver in ("psycopg_async", "asyncpg"):
+        sessions = async_sessionmaker(create_async_engine(address, poolclass=NullPool))
+    else:
+        sessions = sessionmaker(create_engine(address, poolclass=NullPool))
+    landed = Landed("shop", sessions, caller="anonymous")
+    source = landed.webhooks(Webhook("acme", verify=lambda *_: True, read=lambda *_: ("1", "paid")))
+    source.on("paid", name="paid", atomic=False)(lambda event: None)
+    app = FastAPI()
+
+    def place(db: Session) -> None:
+        pass
+
+    async def place_async(db: AsyncSession) -> None:
+        pass
+
+    def run(key: Key = landed.idempotency_key()) -> None:
+        with sessions() as db:
+            landed.run_sync(place, key, db)
+
+    async def run_async(key: Key = landed.idempotency_key()) -> None:
+        async with sessions() as db:
+            await landed.run(place_async, key, db)
+
+    app.post("/run")(run_async if is_async else run)
+
+    @app.post("/once")
+    @landed.once
+    async def once() -> None:
+        pass
+
+    @app.post("/receive")
+    async def receive() -> int:
+        return (await source.receive({}, b"{}")).status_code
+
+    @app.post("/receive-sync")
+    def receive_sync() -> int:
+        return source.receive_sync({}, b"{}").status_code
+
+    install(landed, app, auth=lambda _: Operator("ann"), worker=False)
+    return app, landed
+
+
+def send_each_request(client: TestClient) -> dict[str, int]:
+    options = {"json": {}, "headers": {"idempotency-key": "1"}}
+    return {
+        **{
+            path: client.post(path, **options).status_code
+            for path in ("/once", "/run", "/landed/acme")
+        },
+        **{path: client.post(path).json() for path in ("/receive", "/receive-sync")},
+        "dashboard": client.get("/landed/api/incidents").status_code,
+    }
+
+
+DRIVERS = pytest.mark.parametrize("driver", ["psycopg", "psycopg2", "psycopg_async", "asyncpg"])
+
+
+@DRIVERS
+def test_a_process_that_has_never_reached_its_database_responds_with_503(driver):
+    app, landed = create_app("postgresql://shop@127.0.0.1:1/shop", driver)
+    statuses = send_each_request(TestClient(app))
+    landed.close_sync()
+    assert statuses == dict.fromkeys(statuses, 503)
+
+
+@DRIVERS
+def test_requests_get_503_if_the_server_refuses_new_connections(postgres_cluster, driver):
+    name = postgres_cluster.create()
+    app, _ = create_app(postgres_cluster.url(name), driver)
+    with TestClient(app) as client:
+        postgres_cluster.execute(f"ALTER DATABASE {name} ALLOW_CONNECTIONS false")
+        postgres_cluster.execute(
+            f"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = '{name}'"
+        )
+        statuses = send_each_request(client)
+    postgres_cluster.drop(name)
+    assert statuses == dict.fromkeys(statuses, 503)
