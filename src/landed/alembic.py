@@ -1,7 +1,8 @@
 """Alembic support: ``upgrade`` creates Landed's tables, and a plugin keeps autogenerate from dropping them.
 
-Alembic 1.18 and later load the plugin automatically. An older version is protected if it is imported
-before your ``Landed`` object is created. Otherwise, pass ``include_name`` to ``context.configure``.
+Alembic 1.18 and later load the plugin automatically. An older version is protected once your
+``Landed`` object exists. If ``env.py`` does not import that object, pass ``include_name`` to
+``context.configure``.
 """
 
 from __future__ import annotations
@@ -9,11 +10,13 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Iterator, Mapping
+from importlib import import_module
 from types import ModuleType
 from typing import Any, Final, Literal
 
 from sqlalchemy import text
 
+from landed._internal.packages import is_older_than
 from landed.db import migrations, scripts, tables
 from landed.db.types import SCHEMA
 from landed.idempotency.tables import metadata as key_metadata
@@ -75,17 +78,19 @@ def setup(plugin: Any) -> None:
     )
 
 
+@functools.cache
 def install_without_plugins() -> None:
     """Do the same as ``setup`` for a version of Alembic before 1.18, which loads no plugins.
 
     :meta private:
     """
-    if "alembic.autogenerate" in sys.modules and "alembic.runtime.plugins" not in sys.modules:
-        _register_once(sys.modules["alembic.autogenerate"].comparators)
-
-
-@functools.cache
-def _register_once(comparators: Any) -> None:
+    if not is_older_than("alembic", 1, 18):
+        return
+    # Nothing reports a later import, so Alembic is imported even if this process never migrates.
+    try:
+        comparators = import_module("alembic.autogenerate").comparators
+    except ImportError:  # shadowed by the application's own `alembic` package, or broken
+        return
     comparators.dispatch_for("schema")(_discard_operations)
 
 

@@ -11,6 +11,7 @@ import sys
 import traceback
 from collections.abc import Iterable, Iterator, Mapping
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote
@@ -24,12 +25,13 @@ _FALSE: Final = ("", "0", "false", "no", "off")
 
 
 def is_django_project() -> bool:
-    """Return whether Django is imported and has settings."""
-    if "django" not in sys.modules:
-        return False
-    return "DJANGO_SETTINGS_MODULE" in os.environ or (
-        "django.conf" in sys.modules and sys.modules["django.conf"].settings.configured
-    )
+    """Return whether Django has settings, or will load them when it is imported."""
+    if settings := os.environ.get("DJANGO_SETTINGS_MODULE"):
+        # Another project may have left the variable in the shell.
+        packages = ("django", settings.partition(".")[0])
+        return all(sys.modules.get(name) or find_spec(name) for name in packages)
+    # Only code that has imported this module can have called settings.configure().
+    return "django.conf" in sys.modules and sys.modules["django.conf"].settings.configured
 
 
 _FLASK_CONFIG: Final[list[Mapping[str, object]]] = []

@@ -118,6 +118,8 @@ def _take_request(kwargs: dict[str, Any]) -> tuple[Attempt, KeyedRequest] | None
 
 def _may_be_endpoint(function: Callable[..., Any]) -> bool:
     """Return whether FastAPI may read a function's signature. django-ninja must not see its dependency."""
+    # An installed FastAPI is not enough, because a task that is taken for a route would run without a
+    # key. If FastAPI is imported too late, check_app fails at startup.
     if sys.modules.get("fastapi") is None:
         return False
     parameters = signature_of(function).parameters
@@ -186,7 +188,7 @@ def find_key(request: object, caller: Caller) -> Any:
 
         return key_dependency(caller)
     raise ConfigurationError(
-        "idempotency_key found no request. In FastAPI, add the parameter `key: Key = "
+        "idempotency_key found no request. In FastAPI, import fastapi and add the parameter `key: Key = "
         "landed.idempotency_key()`. In Flask, call it in a view. In Django, pass the request."
     )
 

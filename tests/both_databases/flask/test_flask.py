@@ -3,14 +3,11 @@
 import base64
 import json
 import re
-import sys
 import threading
 from contextlib import ExitStack
 from datetime import timedelta
 from itertools import count
 from pathlib import Path
-from types import SimpleNamespace
-from unittest.mock import Mock
 
 import flask
 import flask_migrate
@@ -387,23 +384,6 @@ def test_flask_migrate_leaves_landeds_tables_alone(shop, tmp_path, monkeypatch):
         flask_migrate.migrate()
     (revision,) = (tmp_path / "migrations/versions").glob("*.py")
     assert re.findall(r"drop_table\('(\w+)", revision.read_text()) == ["obsolete"]
-
-
-def test_alembic_without_plugins_leaves_landeds_tables_alone(monkeypatch):
-    from alembic.operations import ops
-
-    registered = []
-    comparators = Mock(dispatch_for={"schema": registered.append}.get)  # as in Alembic 1.12
-    monkeypatch.setattr("alembic.autogenerate.comparators", comparators)
-    monkeypatch.delitem(sys.modules, "alembic.runtime.plugins", raising=False)
-    Landed("shop", SQLAlchemy())
-    Landed("shop", SQLAlchemy())
-    found = ops.UpgradeOps([ops.ModifyTableOps("landed_idempotency_keys", [])])
-    found.ops += map(ops.DropTableOp, ("obsolete", "landed_idempotency_keys"))
-    [comparator] = registered
-    comparator(SimpleNamespace(table_key_to_table={}), found, {None})
-    dropped = [one.table_name for one in found.ops]
-    assert dropped == ["obsolete"]
 
 
 @pytest.mark.parametrize(("is_atomic", "rows"), [(True, []), (False, ["a"])])

@@ -47,7 +47,8 @@ def check_app(app: object) -> None:
         if FASTAPI_PARAMETER not in signature_of(endpoint).parameters:
             raise ConfigurationError(
                 f"FastAPI does not see the dependency that @landed.once adds to {endpoint.__name__}. "
-                "Write @landed.once directly below the route's decorator."
+                "Write @landed.once directly below the route's decorator. If the route is added in "
+                "another module, write `import fastapi` in the module that has @landed.once."
             )
         if Problem not in app.exception_handlers:
             raise missing_install()
