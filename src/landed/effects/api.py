@@ -282,6 +282,13 @@ class Api:
                 "effect with async def, or remove http=."
             )
 
+    def list_warnings(self) -> list[str]:
+        """Return the problems of this API that are reported at startup, but do not prevent it.
+
+        :meta private:
+        """
+        return []
+
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
         """Create the Stripe SDK client that an effect function uses as ``api.stripe``.
 

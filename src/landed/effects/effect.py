@@ -572,7 +572,7 @@ class Effect(Task[Result], Generic[P]):
         warnings = check_contract(self.adjust(contract), api=self.api_name)
         self._check_options(contract, effects_of(registry).apis.setdefault(self.api_name, shared))
         self._check_order(effects_of(registry).definitions_of(self.api_name))
-        add_definition(registry, self, warnings)
+        add_definition(registry, self, (*warnings, *self._api.list_warnings()))
         self.done_handlers = {}
         registry.names[self.name] = self._names
         registry.arguments[self.name] = self._arguments

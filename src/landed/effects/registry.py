@@ -68,4 +68,6 @@ def add_definition(registry: Registry, effect: Definition, warnings: tuple[str, 
     if not section.definitions:
         registry.on_freeze.append(section.freeze)
     section.definitions[name] = effect
-    registry.warnings += [f"{effect.api_name}: {warning}" for warning in warnings]
+    named = [f"{effect.api_name}: {warning}" for warning in warnings]
+    # The effects of one API share its warnings.
+    registry.warnings += [warning for warning in named if warning not in registry.warnings]

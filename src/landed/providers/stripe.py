@@ -15,6 +15,7 @@ import httpx
 
 from landed._internal.config import clean_credential
 from landed._internal.errors import ConfigurationError
+from landed._internal.packages import is_older_than
 from landed.effects.api import Api, apply_limits
 from landed.effects.contracts import (
     Contract,
@@ -89,6 +90,19 @@ class StripeApi(Api):
                 f"effect {name} uses the Stripe SDK, which is not installed. Run: pip install "
                 "stripe"
             )
+
+    def list_warnings(self) -> list[str]:
+        """Return a warning if the installed SDK lacks ``v1``, which the guides use."""
+        if not is_older_than("stripe", 12, 5):
+            return []
+        if is_older_than("stripe", 8):
+            problem = "older than 8.0, so api.stripe does not work. Write api.post(...)"
+        else:
+            problem = (
+                "older than 12.5, so api.stripe.v1 does not exist. Omit `.v1`, as in "
+                "api.stripe.refunds.create(...)"
+            )
+        return [f"the installed Stripe SDK is {problem}, or run: pip install 'stripe>=12.5'"]
 
     def create_stripe_client(self, client: httpx.Client | httpx.AsyncClient) -> Any:
         """Return a ``stripe.StripeClient`` that uses the httpx client ``client`` and never retries."""

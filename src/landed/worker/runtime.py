@@ -610,7 +610,7 @@ class Runtime:
 
 
 def _log_event(name: str, fields: Mapping[str, Any]) -> None:
-    """Log handler, webhook and worker failures to the ``landed`` logger. Ignore other events."""
+    """Log failures and startup warnings to the ``landed`` logger. Ignore other events."""
     if name == "handling.failed":
         fields["error"].log(_LOG, fields["handler"])
     elif name == "intake.failed" and fields.get("members") == 0:
@@ -623,5 +623,7 @@ def _log_event(name: str, fields: Mapping[str, Any]) -> None:
         _LOG.warning(
             "A database call of the worker's loop %s failed: %s", fields["queue"], fields["detail"]
         )
+    elif name == "app.warned":
+        _LOG.warning("%s", fields["message"])
     elif name == "worker.loop_failed":
         _LOG.warning("%s", fields)
