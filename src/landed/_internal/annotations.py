@@ -6,8 +6,11 @@ annotations in the usual way raises ``NameError``.
 
 import inspect
 import sys
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Mapping
+from types import SimpleNamespace
+from typing import Any, get_type_hints
+
+from landed._internal.errors import ConfigurationError
 
 if sys.version_info >= (3, 14):
     from annotationlib import Format, ForwardRef, get_annotations
@@ -26,6 +29,44 @@ if sys.version_info >= (3, 14):
 else:
     annotations_of = inspect.get_annotations
     signature_of = inspect.signature
+
+
+def resolve_annotation(
+    function: Callable[..., Any],
+    annotation: object,
+    *,
+    include_extras: bool = False,
+    known: Mapping[str, type] | None = None,
+) -> Any:
+    """Evaluate one annotation of a function, whether or not its other annotations can be evaluated.
+
+    Args:
+        function: The function whose module defines the names.
+        annotation: An annotation from ``signature_of``. A missing one results in ``Any``.
+        include_extras: Whether to retain ``Annotated``.
+        known: The types to use for names that the module does not define.
+
+    Raises:
+        NameError: The annotation has an undefined name.
+    """
+    if annotation is inspect.Signature.empty:
+        return Any
+    inner = inspect.unwrap(function)
+    defined = getattr(inner, "__globals__", {})
+    missing = {name: kind for name, kind in (known or {}).items() if name not in defined}
+    holder = SimpleNamespace(
+        __annotations__={"value": annotation},
+        __type_params__=getattr(inner, "__type_params__", ()),
+    )
+    return get_type_hints(holder, defined, missing, include_extras=include_extras)["value"]
+
+
+def undefined_type(need: str, error: NameError) -> ConfigurationError:
+    """Return the error for an annotation that Landed needs and cannot evaluate. ``need`` says why."""
+    return ConfigurationError(
+        f"{need}, but {error}. Import it in the function's module, outside `if TYPE_CHECKING:`, or "
+        "define it above the function."
+    )
 
 
 def is_instance_of(value: object, package: str, name: str) -> bool:

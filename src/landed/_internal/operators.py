@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import get_args, get_type_hints
+from typing import get_args
 
-from landed._internal.annotations import is_instance_of, signature_of
+from landed._internal.annotations import is_instance_of, resolve_annotation, signature_of
 from landed._internal.errors import ConfigurationError
 
 
@@ -42,10 +42,11 @@ def check_auth(auth: Callable[..., object] | None) -> None:
     """
     if auth is None:
         return
-    markers = [one.default for one in signature_of(auth).parameters.values()]
-    with suppress(NameError, TypeError):  # an annotation that only a type checker can resolve
-        hints = get_type_hints(auth, include_extras=True)
-        markers += [one for hint in hints.values() for one in get_args(hint)]
+    markers = []
+    for parameter in signature_of(auth).parameters.values():
+        markers.append(parameter.default)
+        with suppress(NameError, TypeError):  # an annotation that only a type checker can resolve
+            markers += get_args(resolve_annotation(auth, parameter.annotation, include_extras=True))
     if any(is_instance_of(one, "fastapi", "Depends") for one in markers):
         raise ConfigurationError(
             f"auth={getattr(auth, '__name__', auth)} uses Depends, but the dashboard calls it with only "

@@ -124,7 +124,9 @@ class AggregateHandlers:
         former = check_strings("store.on", "aliases", aliases)
 
         def register(function: F) -> F:
-            spec = self._runtime.inspect_task(function, name, options)
+            spec = self._runtime.inspect_task(
+                function, name, options, [AggregateEvent, ReceivedEvent]
+            )
             self._runtime.check_not_started(spec.name)
             types = [f"{aggregate.name}.{one}" for one in select_events(aggregate, kinds, spec)]
             self._handlers += [_Handler(spec, aggregate, one, former) for one in types]

@@ -6,7 +6,6 @@ import copy
 import decimal
 import inspect
 import re
-import typing
 from collections.abc import Callable, Iterable, Mapping
 from contextvars import Context
 from dataclasses import dataclass
@@ -16,6 +15,7 @@ from uuid import UUID, uuid5
 
 import msgspec
 
+from landed._internal.annotations import resolve_annotation, signature_of, undefined_type
 from landed._internal.errors import ConfigurationError, Rejected
 from landed.aggregates.values import (
     IS_REPLAYING,
@@ -255,14 +255,21 @@ class Aggregate(Generic[S, E]):
 
 def _inspect_evolve(name: str, evolve: Callable[..., Any]) -> tuple[Any, dict[str, Any]]:
     """Return the annotation of the state, and the event classes by their stored names."""
-    parameters = list(inspect.signature(evolve).parameters)
+    signature = signature_of(evolve)
+    parameters = list(signature.parameters.values())
+    event = parameters[1].annotation if len(parameters) == 2 else signature.empty
     try:
-        hints = typing.get_type_hints(evolve)
+        kinds = members_of(resolve_annotation(evolve, event))
+        state = resolve_annotation(evolve, signature.return_annotation)
     except NameError as error:
-        raise ConfigurationError(f"The annotations of {name}'s evolve: {error}.") from None
-    kinds = members_of(hints.get(parameters[1])) if len(parameters) == 2 else ()
+        need = f"The types in {name}'s evolve are needed to decode its events and its state"
+        raise undefined_type(need, error) from None
     is_typed = kinds and all(isinstance(one, type) and issubclass(one, Event) for one in kinds)
-    if not is_typed or "return" not in hints or inspect.iscoroutinefunction(evolve):
+    if (
+        not is_typed
+        or signature.return_annotation is signature.empty
+        or inspect.iscoroutinefunction(evolve)
+    ):
         raise ConfigurationError(
             f"The annotations of {name}'s evolve must name its state and all of its events. Write "
             "`def evolve(card: Card, event: Issued | Redeemed) -> Card`."
@@ -280,7 +287,7 @@ def _inspect_evolve(name: str, evolve: Callable[..., Any]) -> tuple[Any, dict[st
                 f"{other.__name__} and {kind.__name__} of {name} are both stored as "
                 f"{kind.__landed_name__!r}. Give the one without stored events another name."
             )
-    return hints["return"], events
+    return state, events
 
 
 def _suggest_upcast(kind: type[Event], data: object) -> str:

@@ -14,7 +14,7 @@ from uuid import UUID
 from landed._internal import blocking
 from landed._internal.errors import ConfigurationError, Problem, StorageError, StorageInUseError
 from landed._internal.process import run_coroutine
-from landed.aggregates.events import check_events, select_events
+from landed.aggregates.events import AggregateEvent, check_events, select_events
 from landed.aggregates.model import ERASING, Address, Aggregate, Names, Ref, create_context
 from landed.aggregates.projector import ERASED, Definition, Projector
 from landed.aggregates.shared_log import SharedLog
@@ -322,7 +322,7 @@ async def _current_version(key: AggregateKey, timeout_s: float, log: Log) -> int
 
 def _inspect(runtime: Runtime, function: Callable[..., Any], before: list[str]) -> FunctionSpec:
     """Return the spec of a projection's function, which takes the parameters ``before`` and a session."""
-    spec = inspect_function(function)
+    spec = inspect_function(function, receives=[AggregateEvent])
     runtime.check_not_started(spec.name)
     needs_session = spec.session is None and not runtime.has_implicit_session
     if needs_session and len(spec.parameters) == len(before) + 1:  # such as a lambda

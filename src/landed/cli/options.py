@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import importlib
-import inspect
 import re
 import sys
 import traceback
@@ -15,6 +14,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from landed._internal.annotations import signature_of
 from landed._internal.config import INVALID_URL
 from landed._internal.errors import ConfigurationError, install_hint
 
@@ -124,7 +124,7 @@ def load_app(target: str) -> Landed:
         (found,) = beside.values()
     elif callable(found):
         try:
-            inspect.signature(found).bind()
+            signature_of(found).bind()
         except (TypeError, ValueError):
             raise ConfigurationError(
                 f"{target} cannot be called without arguments. Name your Landed object, or a "

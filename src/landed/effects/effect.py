@@ -151,7 +151,7 @@ class Effect(Task[Result], Generic[P]):
         **limits: Unpack[LimitOptions],
     ) -> None:
         self._names = list_names(function, name, aliases)
-        spec = inspect_function(function, name=self._names[0], limits=limits)
+        spec = inspect_function(function, name=self._names[0], limits=limits, takes_client=True)
         if spec.session is not None:
             raise ConfigurationError(
                 f"effect {spec.name} takes a session, but no transaction may be open while another system "
@@ -508,7 +508,7 @@ class Effect(Task[Result], Generic[P]):
         self._runtime.check_not_started(f"@{self.name}.{role}")
         if known is not None:
             raise ConfigurationError(f"@{self.name}.{role} is used twice. Remove one.")
-        found = inspect_function(function)
+        found = inspect_function(function, takes_client=True)
         self._runtime.check_effect(found)
         own = [parameter.name for parameter in self.function.parameters]
         if found.session is not None or [p.name for p in found.parameters[1:]] != own[1:]:
@@ -550,7 +550,7 @@ class Effect(Task[Result], Generic[P]):
 
         def register(found: F) -> F:
             self._runtime.check_not_started(f"@{self.name}.done")
-            self._done.append((self._runtime.inspect_task(found, name, options), former))
+            self._done.append((self._runtime.inspect_task(found, name, options, [Result]), former))
             return found
 
         return register if function is None else register(function)

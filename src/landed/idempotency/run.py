@@ -8,8 +8,6 @@ import inspect
 import json
 import logging
 import time
-import types
-import typing
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final
@@ -21,7 +19,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, SessionTransactionOrigin, scoped_session
 from sqlalchemy.util import await_only
 
-from landed._internal.annotations import signature_of
+from landed._internal.annotations import resolve_annotation, signature_of, undefined_type
 from landed._internal.config import prepare_error
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, KeyProblem, Rejected
 from landed._internal.rejections import as_subclass, subclass_name
@@ -213,18 +211,12 @@ class Call:
         return self._codec.decode(Encoded(json.loads(response.body), unset))
 
 
-def _codec_of(name: str, annotation: Any, function: object) -> Codec:
-    if annotation is inspect.Signature.empty:
-        annotation = Any
-    holder = types.SimpleNamespace(__annotations__={"return": annotation})
+def _codec_of(name: str, annotation: Any, function: Callable[..., Any]) -> Codec:
     try:
-        names = getattr(function, "__globals__", {})
-        annotation = typing.get_type_hints(holder, names, include_extras=True)["return"]
+        annotation = resolve_annotation(function, annotation, include_extras=True)
     except NameError as e:
-        raise ConfigurationError(
-            f"The return type of {name} is needed to decode its stored result, but {e}. Import it in "
-            "the function's module, outside `if TYPE_CHECKING:`."
-        ) from None
+        need = f"The return type of {name} is needed to decode its stored result"
+        raise undefined_type(need, e) from None
     try:
         return _create_codec(annotation)
     except TypeError:  # it is not hashable

@@ -355,7 +355,7 @@ class Source:
             )
 
         def declare(function: F) -> F:
-            spec = self._intake.runtime.inspect_task(function, name, options)
+            spec = self._intake.runtime.inspect_task(function, name, options, [ReceivedEvent])
             self._intake.runtime.check_not_started(spec.name)
             if len(spec.parameters) != 1:
                 raise ConfigurationError(

@@ -13,6 +13,7 @@ from typing import Any, Final, Literal
 
 from sqlalchemy.exc import DBAPIError
 
+from landed._internal.annotations import signature_of
 from landed._internal.config import log_exception, prepare_error, printable
 from landed._internal.errors import ConfigurationError, LandedError
 
@@ -75,7 +76,7 @@ def parse_hook(function: Callable[..., Any]) -> AroundHook:
             f"The around hook {name} is async, so it could not surround a function on a thread. {fix}"
         )
     try:
-        inspect.signature(function).bind("attempt")
+        signature_of(function).bind("attempt")
     except TypeError:
         raise ConfigurationError(f"The around hook {name} must take one argument. {fix}") from None
     return contextmanager(function) if inspect.isgeneratorfunction(function) else function

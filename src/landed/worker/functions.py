@@ -28,6 +28,12 @@ import msgspec
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import Session, scoped_session
 
+from landed._internal.annotations import (
+    annotations_of,
+    resolve_annotation,
+    signature_of,
+    undefined_type,
+)
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json
 from landed._internal.json_values import accepts_field_names, is_model, to_plain
@@ -70,6 +76,11 @@ class Codec:
                 restored = self.decode(
                     Encoded(json.loads(canonical_json(encoded.value)), encoded.unset)
                 )
+            except NameError as e:
+                raise TypeError(
+                    f"The types of the fields in this {type(value).__name__} are needed to store it, but "
+                    f"{e}. Import it in the module of the field's class, outside `if TYPE_CHECKING:`."
+                ) from None
             except (TypeError, ValueError, ConfigurationError) as e:
                 problem = problem or f"cannot be stored as JSON ({describe(e)})"
                 continue
@@ -124,7 +135,7 @@ class Codec:
     def example(self) -> str:
         """Return an empty string that has the annotated type's fields, with which to check a template."""
         bases = getattr(self._annotation, "__mro__", ())
-        fields = {name: "" for base in bases for name in inspect.get_annotations(base)}
+        fields = {name: "" for base in bases for name in annotations_of(base)}
         example: str = type("Example", (str,), {n: "" for n in fields if n[0] != "_"})()
         return example
 
@@ -411,18 +422,24 @@ def inspect_function(
     *,
     name: str | None = None,
     limits: Mapping[str, object] | None = None,
+    receives: Iterable[type] = (),
+    takes_client: bool = False,
 ) -> FunctionSpec:
     """Return a ``FunctionSpec`` with a function's parameters and validated ``limits``.
 
+    Args:
+        function: The application's function.
+        name: Its registered name, if that is not its own.
+        limits: The ``**limits`` of its decorator.
+        receives: The classes that Landed passes to it. Like a session or a batch, they are recognized
+            by name if its module imports them only for a type checker.
+        takes_client: Whether its first parameter is an HTTP client, whose annotation is not needed.
+
     Raises:
         ConfigurationError: The function is a generator, it is async and its session is not (or the
-            reverse), or a limit is invalid.
+            reverse), the type of a parameter is undefined, or a limit is invalid.
     """
-    hints = typing.get_type_hints(function)
-    parameters = [
-        p.replace(annotation=hints.get(p.name, Any))
-        for p in inspect.signature(function).parameters.values()
-    ]
+    parameters = _resolve_parameters(function, receives, takes_client=takes_client)
     sessions = [p for p in parameters if session_class(p.annotation)]
     inner = inspect.unwrap(function)
     if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
@@ -449,6 +466,24 @@ def inspect_function(
         parameters=tuple(p for p in parameters if p not in sessions),
         limits=Limits.parse(name or function.__name__, limits or {}),
     )
+
+
+def _resolve_parameters(
+    function: Callable[..., Any], receives: Iterable[type], *, takes_client: bool
+) -> list[inspect.Parameter]:
+    known = {kind.__name__: kind for kind in (Session, AsyncSession, Batch, *receives)}
+    parameters: list[inspect.Parameter] = []
+    for parameter in signature_of(function).parameters.values():
+        try:
+            annotation = resolve_annotation(function, parameter.annotation, known=known)
+        except NameError as e:
+            is_client = takes_client and not parameters
+            if not is_client:
+                need = f"The type of `{parameter.name}` in {function.__name__} is needed to pass its argument"
+                raise undefined_type(need, e) from None
+            annotation = Any
+        parameters.append(parameter.replace(annotation=annotation))
+    return parameters
 
 
 def check_atomic(spec: FunctionSpec, atomic: object, *, has_implicit_session: bool) -> FunctionSpec:

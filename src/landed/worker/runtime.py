@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import random
-from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cached_property, partial
 from threading import Lock
@@ -409,7 +409,11 @@ class Runtime:
     # --- Extension points for web frameworks ------------------------------------------------------
 
     def inspect_task(
-        self, function: Callable[..., Any], name: str | None, options: Mapping[str, object]
+        self,
+        function: Callable[..., Any],
+        name: str | None,
+        options: Mapping[str, object],
+        receives: Iterable[type] = (),
     ) -> FunctionSpec:
         """Return the spec of a job, handler or ``done`` function with its ``TaskOptions``.
 
@@ -418,7 +422,7 @@ class Runtime:
         """
         limits = dict(options)
         atomic, batch = limits.pop("atomic", None), limits.pop("batch", None)
-        spec = inspect_function(function, name=name, limits=limits)
+        spec = inspect_function(function, name=name, limits=limits, receives=receives)
         spec = check_atomic(spec, atomic, has_implicit_session=self.has_implicit_session)
         return check_batch(spec, batch)
 

@@ -12,6 +12,7 @@ from typing import Any, Final, NamedTuple
 from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
 from sqlalchemy.orm import scoped_session
 
+from landed._internal.annotations import signature_of
 from landed._internal.config import log_exception, prepare_error
 from landed._internal.errors import ConfigurationError, TenantError
 from landed._internal.tenants import parse_tenant
@@ -80,7 +81,7 @@ class Tenants:
 
 def _positional(function: Callable[..., object]) -> list[inspect.Parameter]:
     try:
-        parameters = inspect.signature(function).parameters.values()
+        parameters = signature_of(function).parameters.values()
     except ValueError:  # a built-in, such as ContextVar.get
         return []
     return [p for p in parameters if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass
@@ -267,10 +267,14 @@ class DjangoRuntime(_ProjectRuntime):
     # --- The worker -------------------------------------------------------------------------------
 
     def inspect_task(
-        self, function: Callable[..., Any], name: str | None, options: Mapping[str, object]
+        self,
+        function: Callable[..., Any],
+        name: str | None,
+        options: Mapping[str, object],
+        receives: Iterable[type] = (),
     ) -> FunctionSpec:
         """Return the spec of a job, handler or ``done`` function, which Django must be able to run."""
-        spec = super().inspect_task(function, name, options)
+        spec = super().inspect_task(function, name, options, receives)
         if spec.is_atomic:
             _check_uses_orm(spec, ", or pass atomic=False and take no session")
         else:

@@ -5,11 +5,12 @@
 import inspect
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from types import NoneType
 from typing import Annotated, Any, Final
 
 from fastapi import Depends, Header, Request
 
-from landed._internal.annotations import signature_of
+from landed._internal.annotations import resolve_annotation, signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Problem
 from landed.frameworks.fastapi.middleware import AsgiAttempt
 from landed.idempotency.keys import Key, KeyedRequest, identify
@@ -68,13 +69,28 @@ def add_dependency(function: Callable[..., Any], route: Route) -> inspect.Signat
         return attempt, await _read(request, attempt, user)
 
     signature = signature_of(function)
-    with suppress(NameError):  # older FastAPI would look for the names in the wrapper's module
-        signature = inspect.signature(function, eval_str=True)
-    parameters = [one for one in signature.parameters.values() if one.name != FASTAPI_PARAMETER]
+    parameters = [
+        one.replace(annotation=_resolve(function, one.annotation))
+        for one in signature.parameters.values()
+        if one.name != FASTAPI_PARAMETER
+    ]
     added = inspect.Parameter(
         FASTAPI_PARAMETER, inspect.Parameter.KEYWORD_ONLY, default=Depends(read_key)
     )
-    return signature.replace(parameters=sorted([*parameters, added], key=lambda one: one.kind))
+    return signature.replace(
+        parameters=sorted([*parameters, added], key=lambda one: one.kind),
+        return_annotation=_resolve(function, signature.return_annotation),
+    )
+
+
+def _resolve(function: Callable[..., Any], annotation: object) -> object:
+    """Evaluate a string annotation, whose names older FastAPI would look for in the wrapper's module."""
+    if isinstance(annotation, str):
+        with suppress(NameError):  # FastAPI decides whether it needs the type
+            resolved = resolve_annotation(function, annotation, include_extras=True)
+            # FastAPI takes NoneType for a response model, which a 204 must not have.
+            return None if resolved is NoneType else resolved
+    return annotation
 
 
 def depend_on(caller: Caller) -> Any:
