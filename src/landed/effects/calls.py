@@ -99,10 +99,7 @@ async def invoke(
             if function.is_async:
                 returned = call()
             while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
-                try:
-                    returned = await returned
-                finally:
-                    runtime.after_async_call()
+                returned = await runtime.await_in_context(returned)
             return returned
     except ActivationError as e:
         if function.is_async:

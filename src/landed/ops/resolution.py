@@ -574,14 +574,14 @@ class IncidentHook:
             if entry["kind"] == unknown_requests.KIND:  # a caller or a path may be personal data
                 entry["details"] = []
             if inspect.iscoroutinefunction(self._function):
-                await self._function(entry)
+                await self._runtime.await_in_context(self._function(entry))
                 continue
             returned = await on_thread(
                 partial(self._runtime.call_in_context, self._function, entry),
                 name="landed incident",
             )
             if inspect.isawaitable(returned):  # an `async def` under a synchronous decorator
-                await returned
+                await self._runtime.await_in_context(returned)
         return Delivered({})
 
     async def close(self) -> None:

@@ -162,13 +162,20 @@ class AsyncSink(Protocol):
 class CustomSink:
     """A wrapper around a message destination that the application implements itself (a ``Sink``).
 
-    It validates the results of ``send``, and runs a synchronous ``send`` in a thread pool.
+    It validates the results of ``send``, and runs a synchronous ``send`` in a thread pool. ``call`` makes
+    that call, and ``finish`` awaits an async one, so that a framework can clean up after each.
     """
 
     def __init__(
-        self, sink: Sink, *, threads: int, call: Callable[..., Any] = operator.call
+        self,
+        sink: Sink,
+        *,
+        threads: int,
+        call: Callable[..., Any] = operator.call,
+        finish: Callable[[Awaitable[Any]], Awaitable[Any]] = lambda awaitable: awaitable,
     ) -> None:
         self._call_sync = call
+        self._finish = finish
         self._sink = sink
         self._threads = threads
         self._executor: ThreadPoolExecutor | None = None
@@ -208,13 +215,13 @@ class CustomSink:
 
     async def _call(self, method: Callable[..., Any], *args: Any) -> Any:
         if inspect.iscoroutinefunction(method):
-            return await method(*args)
+            return await self._finish(method(*args))
         if self._executor is None:
             self._executor = ThreadPoolExecutor(self._threads, thread_name_prefix="landed sink")
         result = await asyncio.get_running_loop().run_in_executor(
             self._executor, self._call_sync, method, *args
         )
-        return await result if inspect.isawaitable(result) else result
+        return await self._finish(result) if inspect.isawaitable(result) else result
 
 
 # --- HTTP endpoints

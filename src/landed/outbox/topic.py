@@ -105,7 +105,12 @@ class Topic:
             threads = self._limits.concurrency or 1  # few synchronous clients are thread-safe
             if not inspect.iscoroutinefunction(url_or_sink.send):
                 self._limits = replace(self._limits, concurrency=threads)
-            self.sink = CustomSink(url_or_sink, threads=threads, call=runtime.call_in_context)
+            self.sink = CustomSink(
+                url_or_sink,
+                threads=threads,
+                call=runtime.call_in_context,
+                finish=runtime.await_in_context,
+            )
 
     @overload
     def publish(

@@ -461,10 +461,17 @@ class Runtime:
             return function(*args)
 
     def after_async_call(self) -> None:
-        """Clean up after an async effect has run. By default this does nothing.
+        """Clean up after an async function has run. By default this does nothing.
 
         Framework integrations override it to release resources. It must not block.
         """
+
+    async def await_in_context(self, awaitable: Awaitable[R]) -> R:
+        """Await the result of an application's async function, and then call ``after_async_call``."""
+        try:
+            return await awaitable
+        finally:
+            self.after_async_call()
 
     def split_session(self, name: str, args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
         """Split the arguments of a call such as ``job.later(db, 7)`` into ``(db, (7,))``.

@@ -59,3 +59,10 @@ def test_the_django_shop_example_passes_its_own_tests(tmp_path):
     assert ran.returncode == 0, ran.stderr
     assert "no issues" in ran.stdout + ran.stderr
     assert "Ran 0" not in ran.stderr
+
+
+@pytest.mark.parametrize("writes_with", ["orm", "sync", "async"])
+def test_the_worker_closes_caches_and_clears_the_query_log_after_each_task(writes_with, tmp_path):
+    script = Path(__file__).with_name("cleanup.py")
+    ran = forked.run([sys.executable, str(script), writes_with], cwd=tmp_path, timeout=120)
+    assert ran.returncode == 0, ran.stderr

@@ -12,7 +12,15 @@ from weakref import WeakValueDictionary
 
 from asgiref.sync import sync_to_async
 from django.conf import settings
-from django.db import DEFAULT_DB_ALIAS, Error, close_old_connections, connections, transaction
+from django.core.cache import caches
+from django.db import (
+    DEFAULT_DB_ALIAS,
+    Error,
+    close_old_connections,
+    connections,
+    reset_queries,
+    transaction,
+)
 from django.urls import get_resolver
 from sqlalchemy import Connection, Engine, delete, false
 from sqlalchemy.exc import DBAPIError
@@ -20,6 +28,7 @@ from sqlalchemy.orm import sessionmaker
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import load_digest_key
+from landed._internal.process import running_loop
 from landed._internal.task_errors import RetryTransactionError
 from landed.db import migrations
 from landed.db.commit_guard import CommitGuard
@@ -47,6 +56,7 @@ from landed.worker.tenants import activate_tenant, read_tenant
 from landed.worker.transactions import (
     Sessions,
     Tx,
+    await_result,
     check_finished,
     in_managed_transaction,
     with_item_cause,
@@ -113,6 +123,44 @@ class _ProjectRuntime(Runtime):
         """Return the setting ``TIME_ZONE``."""
         name: str | None = settings.TIME_ZONE
         return name
+
+    def wrap_handler(
+        self, function: FunctionSpec, call: Callable[[Any, Any], Any]
+    ) -> Callable[..., Any]:
+        """Wrap a handler that takes a SQLAlchemy session. It may also use Django's ORM and caches."""
+
+        async def call_async(session: Any, argument: Any) -> object:
+            return await self.await_in_context(await_result(call(session, argument)))
+
+        if self.is_in_harness:  # there, handlers run on the test's own thread
+            return super().wrap_handler(function, call)
+        call_sync = partial(self.call_in_context, call)
+        return super().wrap_handler(function, call_async if function.is_async else call_sync)
+
+    # Django cleans up on its request signals. They are not sent here, because the application's own
+    # receivers expect a request.
+
+    @contextmanager
+    def application_context(self) -> Iterator[None]:
+        """Clean up as Django does between requests, after application code has run on a background thread."""
+        try:
+            yield
+        finally:
+            if running_loop() is None:  # otherwise after_async_call does it
+                reset_queries()
+                connections.close_all()  # the thread may end, and Django's pool would lose them
+                caches.close_all()
+
+    def after_async_call(self) -> None:
+        """Clean up as Django does between requests, after an async function has run."""
+        # Caches belong to the task. The async ORM runs on one shared thread, which never ends.
+        start_in_background(sync_to_async(_clean_up_connections)())
+        caches.close_all()
+
+
+def _clean_up_connections() -> None:
+    reset_queries()
+    close_old_connections()
 
 
 class DjangoRuntime(_ProjectRuntime):
@@ -302,24 +350,10 @@ class DjangoRuntime(_ProjectRuntime):
 
     @contextmanager
     def application_context(self) -> Iterator[None]:
-        """Manage Django's database connections while application code runs on a background thread.
-
-        During a test, the block shares the test's connection. The thread's connections are closed
-        when the block exits.
-        """
-        try:
-            with activate(self.test_connection[0]) if self.test_connection else nullcontext():
-                yield
-        finally:
-            connections.close_all()  # the thread may end, and Django's pool would lose them
-
-    def after_async_call(self) -> None:
-        """Close expired or broken database connections that an async function left open.
-
-        Only the connections of the thread on which Django runs async ORM queries are closed.
-        """
-        # The async ORM runs on one shared thread, where a broken connection would stay forever.
-        start_in_background(sync_to_async(close_old_connections)())
+        """Clean up after application code on a background thread. In a test, share the test's connection."""
+        test = self.test_connection
+        with super().application_context(), activate(test[0]) if test else nullcontext():
+            yield
 
 
 def _check_uses_orm(function: FunctionSpec, alternative: str = "") -> None:
@@ -376,6 +410,7 @@ class _Handler:
                 wrapper.needs_rollback = False  # the worker rolls back
                 if not test:
                     wrapper.queries_log.clear()
+                    caches.close_all()
                     for other in connections.all(initialized_only=True):
                         if other is not wrapper:
                             other.close()
