@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 OPEN_S: Final = 60.0
 """Transactions that are open for longer are reported, because they block PostgreSQL's vacuum."""
+_OLD_SNAPSHOT_TRANSACTIONS: Final = 50_000
+"""A snapshot is reported at this age. After 100,000 jobs under one, a job costs 2.6 times as much."""
 
 
 def _doctor(
@@ -44,7 +46,8 @@ def _doctor(
     list`).
 
     With --app, it also reports whether deploying that code would repeat or strand work. On PostgreSQL, it
-    reports long-running transactions, which block vacuum, and what `@landed.once` needs from PgBouncer.
+    reports long-running transactions and old snapshots, which block vacuum, and what `@landed.once` needs
+    from PgBouncer.
 
     Example: landed doctor --database sqlite:///app.db
     """
@@ -63,7 +66,7 @@ def _doctor(
     except ConfigurationError as e:
         settings.append(str(e))
     settings += db.read_sync(lambda tx: _long_open(tx.conn, open_s))
-    remarks: list[str] = []
+    remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn))
     stranded: list[str] = []
     deploy: list[str] = []
     contracts: dict[str, dict[str, str]] = {}
@@ -76,7 +79,7 @@ def _doctor(
             f"{effect.api_name}.{effect.name}": effect.contract.describe()
             for effect in effects_of(registry).definitions.values()
         }
-        remarks = list(registry.warnings)
+        remarks += registry.warnings
         if db.app._resources.has_once and db.read_sync(lambda tx: _is_behind_pooler(tx.conn)):
             remarks += _advise_on_pooler(db.app)
         stranded = db.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))
@@ -173,6 +176,39 @@ def _long_open(conn: Connection, seconds: float) -> list[str]:
         f"a transaction that has been open for {row.open_s:.0f} s"
         for row in rows
     ]
+
+
+# Ages count transactions, because a role cannot see when the transaction of another role began. A write
+# in any database holds back every later snapshot, so it precedes the sessions that only have its age.
+_OLDEST_SNAPSHOT: Final = """
+SELECT holder, pg_catalog.age(horizon) AS age FROM (
+    SELECT 1, 'session ' || pid || ' of ' || usename, backend_xid FROM pg_catalog.pg_stat_activity
+    UNION ALL
+    SELECT 1, 'the prepared transaction ' || gid, transaction FROM pg_catalog.pg_prepared_xacts
+    UNION ALL
+    SELECT 2, 'the replication slot ' || slot_name, xmin FROM pg_catalog.pg_replication_slots
+    UNION ALL
+    SELECT 3, 'session ' || pid || ' of ' || usename, backend_xmin FROM pg_catalog.pg_stat_activity
+    WHERE datname = pg_catalog.current_database() OR datname IS NULL
+) AS holders (precedence, holder, horizon)
+WHERE holder IS NOT NULL AND horizon IS NOT NULL
+ORDER BY age DESC, precedence LIMIT 1
+"""
+
+
+def _find_old_snapshot(conn: Connection) -> list[str]:
+    """Describe what has kept PostgreSQL from removing dead rows for many transactions, if anything has."""
+    if conn.dialect.name != "postgresql":
+        return []
+    oldest = conn.exec_driver_sql(_OLDEST_SNAPSHOT).first()
+    if oldest is None or oldest.age < _OLD_SNAPSHOT_TRANSACTIONS:
+        return []
+    remark = (
+        f"{oldest.holder} holds a snapshot that is {oldest.age:,} transactions old. PostgreSQL cannot "
+        "vacuum the rows of finished tasks, so workers slow down. End its transaction, or the long query "
+        "on its replica. See docs/operations/database.md."
+    )
+    return [remark]
 
 
 # --- ``landed explain``
