@@ -17,14 +17,14 @@ from demo.accounts.commands import Commands, OpenLog
 from demo.accounts.history import history_of
 from demo.accounts.problems import ProblemError, problem_error, problem_of
 from demo.accounts.settings import Settings
+from demo.banking.decide import AccountResponse, command_of, response_of
+from demo.banking.domain import BankOrder, account_key
 from landed import LandedError
 from landed._internal.clock import Clock
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log import Done
 from landed.log.commands.models import Fault, StateAt, Unavailable
 from landed.log.errors import AggregateMissingError
-from tests.simulation.fleet.bank.decide import AccountResponse, command_of, response_of
-from tests.simulation.fleet.bank.domain import BankOrder, account_key
 
 if TYPE_CHECKING:
     from landed.log import PostgresProjection

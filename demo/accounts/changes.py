@@ -12,12 +12,12 @@ from contextlib import contextmanager, suppress
 from typing import Final, NamedTuple
 from uuid import UUID
 
+from demo.banking.domain import is_account
 from landed import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.client.base import Log
 from landed.log.errors import NoFeedError
 from landed.log.model import FeedEntry, FeedKind, FeedPage, FeedRead
-from tests.simulation.fleet.bank.domain import is_account
 
 WAIT_S: Final = 2.0
 """The long-poll timeout. It is short, because a stopping log server waits for the request."""

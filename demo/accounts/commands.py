@@ -34,12 +34,12 @@ from demo.accounts.problems import (
     problem_of,
     respond,
 )
+from demo.banking.domain import Accounts
 from landed._internal.idempotency_key import BadKeyError
 from landed.log import Command, Done, SafeLoop
 from landed.log.commands.models import CommandOutcome, ResponseSource
 from landed.log.factory import connect
 from landed.log.projections.memory import MemoryProjection
-from tests.simulation.fleet.bank.domain import Accounts
 
 if TYPE_CHECKING:
     from demo.accounts.settings import Settings

@@ -8,11 +8,11 @@ from uuid import UUID
 
 import msgspec
 
+from demo.banking.domain import BankEventType, account_key, decode
 from landed.log.client.base import Log
 from landed.log.commands.models import StateAt
 from landed.log.errors import TrimmedError
 from landed.log.model import Batch, Read, ReadFilters
-from tests.simulation.fleet.bank.domain import BankEventType, account_key, decode
 
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 

@@ -11,7 +11,7 @@ from fastapi import Request
 from starlette.requests import ClientDisconnect
 
 from demo.accounts.problems import ProblemError, problem_error
-from tests.simulation.fleet.bank.domain import Deposit, Transfer, Withdrawal
+from demo.banking.domain import Deposit, Transfer, Withdrawal
 
 BODY_BYTES_MAX: Final = 16 * 1024
 """A larger body is rejected before it is read completely."""

@@ -9,9 +9,9 @@ from uuid import UUID
 
 import msgspec
 
+from demo.banking.domain import ACCOUNT, ORG
 from landed.log import RetryPolicy, ServiceIdentity
 from landed.log.commands.models import FINGERPRINT_VERSION
-from tests.simulation.fleet.bank.domain import ACCOUNT, ORG
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,8 +8,8 @@ from functools import partial
 from random import Random
 from typing import Final
 
+from demo.banking.domain import Deposit, Transfer
 from tests.mutations.mutation import Ground
-from tests.simulation.fleet.bank.domain import Deposit, Transfer
 from tests.simulation.fleet.explore import simulate
 from tests.simulation.fleet.plan import RunPlan, draw, guaranteed
 from tests.simulation.shop.databases import open_database

@@ -61,6 +61,12 @@ def test_no_file_recommends_installing_landed_by_its_unpublished_package_name():
     assert found.stdout == ""
 
 
+def test_the_demo_does_not_import_the_tests():
+    """Some SDKs install a package named ``tests``, which would shadow them."""
+    for path in (ROOT / "demo").rglob("*.py"):
+        assert not re.search(r"^\s*(from|import) tests\b", path.read_text(), re.MULTILINE), path
+
+
 def test_the_demo_application_imports_only_public_modules():
     tree = ast.parse((ROOT / "demo/shop.py").read_text())
     modules = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}

@@ -4,6 +4,8 @@ import asyncio
 from random import Random
 from uuid import UUID
 
+from demo.banking.decide import command_of
+from demo.banking.domain import Accounts, Deposit, account_key
 from landed.log import Done, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
 from landed.log.commands.models import ResponseSource
@@ -14,8 +16,6 @@ from landed.log.projections.memory import MemoryProjection
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import submit_request
 from landed.log.storage.memory import MemoryStore, open_memory
-from tests.simulation.fleet.bank.decide import command_of
-from tests.simulation.fleet.bank.domain import Accounts, Deposit, account_key
 from tests.support import simulated
 
 ACCOUNT = UUID(int=7)

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
+from demo.banking.domain import BankOrder, Transfer, account_key, decode
 from landed.log import Done
 from landed.log.client.base import Log
 from landed.log.commands.models import Applied, CommandOutcome, Fault, ResponseSource, StateAt
 from landed.log.errors import AggregateMissingError, TrimmedError
 from landed.log.ids import ClientId
 from landed.log.model import Batch, Read, ReadFilters
-from tests.simulation.fleet.bank.domain import BankOrder, Transfer, account_key, decode
 
 
 @dataclass(frozen=True)

@@ -14,6 +14,15 @@ from random import Random
 from typing import Any
 from uuid import NAMESPACE_OID, UUID, uuid5
 
+from demo.banking.decide import command_of
+from demo.banking.domain import (
+    Accounts,
+    BankOrder,
+    Deposit,
+    Transfer,
+    Withdrawal,
+    account_key,
+)
 from landed._internal.clock import Clock
 from landed.log import Done, RetryPolicy, SafeLoop, ServiceIdentity
 from landed.log.client.embedded import EmbeddedLog
@@ -25,15 +34,6 @@ from landed.log.projections.base import Advance, Domain, Projection
 from landed.log.projections.memory import MemoryProjection
 from landed.log.storage.memory import open_memory
 from tests.conformance.suite.trial import ControlledEngine
-from tests.simulation.fleet.bank.decide import command_of
-from tests.simulation.fleet.bank.domain import (
-    Accounts,
-    BankOrder,
-    Deposit,
-    Transfer,
-    Withdrawal,
-    account_key,
-)
 from tests.stories import audit
 from tests.stories.faulty import FaultyLog, Pause
 from tests.support.simulated import HostClock, sim_loop

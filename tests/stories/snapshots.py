@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from demo.banking.domain import Accounts, account_key
 from landed.log.ids import AggregateKey
 from landed.log.model import ANY, Event, Write
-from tests.simulation.fleet.bank.domain import Accounts, account_key
 from tests.stories.fleet import FOREIGNER, Fleet
 
 SNAPSHOT = 9

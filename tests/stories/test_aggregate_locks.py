@@ -6,11 +6,11 @@ import asyncio
 
 import pytest
 
+from demo.banking.domain import account_key
 from landed.log import RetryPolicy
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.models import Unavailable
 from landed.log.ids import EventId
-from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.fleet import X, Y, done, fleet, key
 
 HURRIED = RetryPolicy(deadline_s=2.0, attempt_timeout_s=1.0)

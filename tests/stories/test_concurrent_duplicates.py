@@ -6,9 +6,9 @@ import asyncio
 
 import pytest
 
+from demo.banking.domain import Deposit
 from landed.log import Done
 from landed.log.commands.models import KeyReused, ResponseSource
-from tests.simulation.fleet.bank.domain import Deposit
 from tests.stories.fleet import X, done, fleet, key
 
 

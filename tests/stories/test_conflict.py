@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from demo.banking.domain import Deposit, account_key, fingerprint_of
 from landed.log import Command, CommandRejected, NewEvent, Reject, RetryPolicy
 from landed.log.commands.models import (
     Applied,
@@ -15,7 +16,6 @@ from landed.log.commands.models import (
 )
 from landed.log.errors import BusyError, VersionConflictError
 from landed.log.ids import EventId
-from tests.simulation.fleet.bank.domain import Deposit, account_key, fingerprint_of
 from tests.stories.faulty import DelayApply, Respond
 from tests.stories.fleet import X, done, fleet, key, until
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from random import Random
 
+from demo.banking.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from landed.log import Done, ServiceIdentity
 from landed.log.commands.models import Applied, ResponseSource, StateAt, Unresolved
 from landed.log.model import ANY, Write
-from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from tests.stories.fleet import FOREIGNER, SERVICE, X, Y, deposit_event, done, fleet, key
 
 

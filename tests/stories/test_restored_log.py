@@ -9,11 +9,11 @@ from itertools import count
 
 import pytest
 
+from demo.banking.domain import account_key
 from landed.log import CommandRejected
 from landed.log.commands.models import ResponseSource, StateAt, Unavailable
 from landed.log.errors import ConnectFailedError, NoFeedError
 from landed.log.model import Read
-from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.faulty import Pause
 from tests.stories.fleet import Fleet, Replica, X, Y, done, fleet, key
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from demo.banking.domain import account_key
 from landed.log.commands.models import Applied, KeyReused, ResponseSource, Unresolved
 from landed.log.errors import (
     AggregateMissingError,
     ReadTimeoutError,
     SequenceTakenError,
 )
-from tests.simulation.fleet.bank.domain import account_key
 from tests.stories.faulty import LoseResponse, Pass, Respond
 from tests.stories.fleet import Fleet, Replica, X, done, fleet, key
 

@@ -6,6 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from demo.banking.decide import command_of
+from demo.banking.domain import Withdrawal
 from landed.log import Accept, CommandRejected
 from landed.log.commands.models import Applied, ResponseSource, Unresolved
 from landed.log.errors import (
@@ -13,8 +15,6 @@ from landed.log.errors import (
     SequenceTakenError,
     VersionConflictError,
 )
-from tests.simulation.fleet.bank.decide import command_of
-from tests.simulation.fleet.bank.domain import Withdrawal
 from tests.stories.faulty import DelayApply, LoseRequest, Respond
 from tests.stories.fleet import X, Y, done, fleet, key
 

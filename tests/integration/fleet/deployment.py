@@ -9,9 +9,9 @@ from contextlib import asynccontextmanager
 from typing import Final
 from uuid import UUID
 
+from demo.banking.domain import BankOrder, Deposit, Transfer, Withdrawal
 from tests.integration.accounts_process import CLIENT_ID, Process
 from tests.integration.fleet.recorded import Recorder
-from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal
 from tests.simulation.fleet.history import CallerRequest
 
 WINDOW_S: Final = 900.0

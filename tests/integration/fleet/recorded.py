@@ -14,6 +14,8 @@ import msgspec
 import pytest
 
 import landed.log
+from demo.banking.decide import AccountResponse
+from demo.banking.domain import BankOrder, Deposit, Transfer, account_key
 from landed.log import CommandRejected, Done, Reject
 from landed.log.commands.models import (
     Applied,
@@ -30,8 +32,6 @@ from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, FeedEntry, FeedRead, Read
 from tests.integration.accounts_process import CLIENT_ID, Process
-from tests.simulation.fleet.bank.decide import AccountResponse
-from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, account_key
 from tests.simulation.fleet.checks import INVARIANTS
 from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth
 

@@ -20,6 +20,7 @@ import httpx
 import pytest
 
 import landed.log
+from demo.banking.domain import Deposit
 from landed._internal.errors import OutcomeUnknownError
 from landed.log import CommandRejected
 from landed.log.commands.models import KeyReused
@@ -37,7 +38,6 @@ from tests.integration.fleet.deployment import (
 )
 from tests.integration.fleet.recorded import Recorder, add_summary
 from tests.integration.fleet.servers import Pair, ground
-from tests.simulation.fleet.bank.domain import Deposit
 from tests.simulation.fleet.history import RecordedCall
 
 ROUNDS = int(os.environ.get("LANDED_TEST_FAILOVERS", "10"))

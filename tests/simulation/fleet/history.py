@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from uuid import UUID
 
+from demo.banking.decide import AccountResponse, command_of
+from demo.banking.domain import BankOrder, Transfer, Withdrawal, account_key
 from landed.log import Command, Done
 from landed.log.commands.models import CommandOutcome
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Delete, FeedEntry, Trim, Write
-from tests.simulation.fleet.bank.decide import AccountResponse, command_of
-from tests.simulation.fleet.bank.domain import BankOrder, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import Filed
 

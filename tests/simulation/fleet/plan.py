@@ -14,11 +14,11 @@ from random import Random
 from typing import Any, Final, Literal
 from uuid import UUID
 
+from demo.banking.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from landed.log import RetryPolicy
 from landed.log.ids import AggregateKey, EventId
 from landed.log.limits import Limits
 from landed.log.storage.group_commit.scheduling import UNKNOWN_MS
-from tests.simulation.fleet.bank.domain import BankOrder, Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.disk.faulty_store import Flaw
 from tests.simulation.fleet.history import CallerRequest
 from tests.support.simulated.faults import CALM, FaultSettings, draw_faults, draw_probability

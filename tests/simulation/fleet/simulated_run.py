@@ -12,6 +12,7 @@ from random import Random
 from typing import Final
 from uuid import UUID
 
+from demo.banking.domain import Deposit
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import ignore_event
 from landed.log.client.embedded import EmbeddedLog
@@ -27,7 +28,6 @@ from tests.simulation.fleet.actors.random_writers import run_random_writers
 from tests.simulation.fleet.actors.replica import ReplicaDownError, SimulatedReplica
 from tests.simulation.fleet.actors.server_disk import Disk
 from tests.simulation.fleet.actors.server_restarts import ADDRESS, HOST, RestartingServer
-from tests.simulation.fleet.bank.domain import Deposit
 from tests.simulation.fleet.disk.faulty_store import Flaw
 from tests.simulation.fleet.disk.file_reader import File, filed, find_inconsistencies
 from tests.simulation.fleet.history import CallerRequest, History, PlainRead, RecordedCall, Truth

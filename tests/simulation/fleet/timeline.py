@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
+from demo.banking.decide import AccountResponse
+from demo.banking.domain import Deposit, Transfer, Withdrawal, account_key
 from landed.log import CommandRejected, Done
 from landed.log.ids import AggregateKey
-from tests.simulation.fleet.bank.decide import AccountResponse
-from tests.simulation.fleet.bank.domain import Deposit, Transfer, Withdrawal, account_key
 from tests.simulation.fleet.history import History, TimelineEntry
 
 _TOO_FINE: Final = frozenset({"net.landed", "loop.ended"})

@@ -11,6 +11,7 @@ import asyncio
 from typing import Final
 from uuid import UUID
 
+from demo.banking.domain import BankEventType, Movement, account_key, encode
 from landed._internal.errors import LandedError
 from landed.log.client.options import PoolOptions
 from landed.log.client.pool import Pool
@@ -18,7 +19,6 @@ from landed.log.errors import SequenceTakenError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import ANY, Event, Read, ReadFilters, Write
 from tests.simulation.fleet.actors.recording import WatchedLog
-from tests.simulation.fleet.bank.domain import BankEventType, Movement, account_key, encode
 from tests.simulation.fleet.history import History, Shipped
 from tests.simulation.fleet.plan import RunPlan
 from tests.support.simulated.event_loop import sim_loop

@@ -7,6 +7,8 @@ from collections.abc import Callable
 from random import Random
 from typing import Any
 
+from demo.banking.decide import AccountResponse
+from demo.banking.domain import Accounts
 from landed.log import Command, SafeLoop, ServiceIdentity
 from landed.log.client.base import Log
 from landed.log.client.options import PoolOptions
@@ -18,8 +20,6 @@ from tests.simulation.fleet.actors.cancellation import CancelledAtStep
 from tests.simulation.fleet.actors.checked_projection import CheckedProjection
 from tests.simulation.fleet.actors.recording import CALL, WatchedLog
 from tests.simulation.fleet.actors.slow_projection import SlowProjection
-from tests.simulation.fleet.bank.decide import AccountResponse
-from tests.simulation.fleet.bank.domain import Accounts
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 from tests.simulation.fleet.plan import RunPlan
 from tests.support.simulated.event_loop import on_host, sim_loop

@@ -6,11 +6,11 @@ from collections import Counter
 from collections.abc import Iterator
 from uuid import UUID
 
+from demo.banking.domain import BankEventType, Transfer, account_key, decode
 from landed.log.commands.models import ResponseSource
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.model import Batch, Delete, Event, FeedKind, Write
 from tests.simulation.fleet.actors.foreign_writer import CLIENT
-from tests.simulation.fleet.bank.domain import BankEventType, Transfer, account_key, decode
 from tests.simulation.fleet.disk.expected_log import LogChange
 from tests.simulation.fleet.disk.file_reader import as_filed
 from tests.simulation.fleet.history import History

@@ -6,10 +6,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
+from demo.banking.domain import decode, order_of
 from landed.log.commands.models import Applied, KeyReused, ResponseSource
 from landed.log.ids import AggregateKey
 from landed.log.model import Event
-from tests.simulation.fleet.bank.domain import decode, order_of
 from tests.simulation.fleet.history import CallerRequest, History, RecordedCall
 
 # --- Is every success in the log, with the reported version and balance?

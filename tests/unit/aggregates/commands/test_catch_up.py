@@ -3,17 +3,17 @@
 from math import inf
 from uuid import UUID
 
-from landed.log.commands.catch_up import CatchUpReader, KnownLog, catch_up
-from landed.log.ids import ClientId, EventId
-from landed.log.model import Batch, Event, Page
-from landed.log.projections.base import OwnWrites, RecordedResult, View
-from tests.simulation.fleet.bank.domain import (
+from demo.banking.domain import (
     Accounts,
     BankEventType,
     Movement,
     account_key,
     encode,
 )
+from landed.log.commands.catch_up import CatchUpReader, KnownLog, catch_up
+from landed.log.ids import ClientId, EventId
+from landed.log.model import Batch, Event, Page
+from landed.log.projections.base import OwnWrites, RecordedResult, View
 
 KEY = account_key(UUID(int=7))
 ID, OTHER = EventId(UUID(int=1)), EventId(UUID(int=2))

@@ -6,9 +6,9 @@ from uuid import UUID
 
 import pytest
 
+from demo.banking.domain import Deposit, fingerprint_of
 from landed.log import Accept, Command, CommandRejected, Done, NewEvent, fingerprint
 from landed.log.ids import AggregateKey
-from tests.simulation.fleet.bank.domain import Deposit, fingerprint_of
 from tests.stories.fleet import X, fleet, key
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))

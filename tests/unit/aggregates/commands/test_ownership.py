@@ -6,11 +6,11 @@ from uuid import UUID
 
 import pytest
 
+from demo.banking.domain import Accounts
 from landed.log.commands.catch_up import ForeignEvent, OwnEvent, Unwritten, find_owner, find_request
 from landed.log.errors import ReadFailedError, TrimmedError
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import Batch, Event, Page, Read
-from tests.simulation.fleet.bank.domain import Accounts
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 SERVICE, FOREIGNER = ClientId(UUID(int=10)), ClientId(UUID(int=11))

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from demo.banking.domain import Accounts, account_key
 from landed.log.errors import UndecodableEventError
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Batch, Event
@@ -19,7 +20,6 @@ from landed.log.projections.base import (
     fold_page,
     from_snapshot,
 )
-from tests.simulation.fleet.bank.domain import Accounts, account_key
 from tests.stories.snapshots import SNAPSHOT, SnapshotAccounts
 
 ACCOUNT = UUID(int=3)

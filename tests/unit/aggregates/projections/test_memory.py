@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from uuid import UUID
 
+from demo.banking.domain import Accounts, account_key
 from landed._internal.clock import MonotonicMs, WallMs
 from landed.log.ids import AggregateKey, EventId
 from landed.log.projections.base import Advance, RecordedResult, ResultEntry, View
 from landed.log.projections.memory import MemoryProjection
-from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()
 

@@ -7,11 +7,11 @@ from uuid import UUID
 
 import pytest
 
+from demo.banking.domain import Accounts, account_key
 from landed._internal.clock import MonotonicMs, WallMs
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.projections.base import Advance, Projection, RecordedResult, ResultEntry, View
 from landed.log.projections.memory import MemoryProjection
-from tests.simulation.fleet.bank.domain import Accounts, account_key
 
 DOMAIN = Accounts()
 CLIENT = ClientId(UUID(int=77))

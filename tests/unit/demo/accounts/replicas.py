@@ -11,6 +11,7 @@ from uuid import UUID, uuid5
 import httpx
 
 from demo.accounts import AccountService, Settings
+from demo.banking.domain import account_key
 from landed.log import RetryPolicy, ServiceIdentity
 from landed.log.client.base import Log
 from landed.log.client.embedded import EmbeddedLog
@@ -18,7 +19,6 @@ from landed.log.errors import AggregateMissingError
 from landed.log.limits import Limits
 from landed.log.model import Event, Read
 from landed.log.storage.memory import open_memory
-from tests.simulation.fleet.bank.domain import account_key
 from tests.support.simulated import HostClock
 
 CLIENT_ID = UUID("0d9e9cd1-0000-4000-8000-000000000001")

@@ -7,10 +7,7 @@ from uuid import UUID
 
 import msgspec
 
-from landed.log import Accept, Command, NewEvent, Reject
-from landed.log.commands.models import Decision
-from landed.log.ids import AggregateKey, EventId
-from tests.simulation.fleet.bank.domain import (
+from demo.banking.domain import (
     AMOUNT_CENTS_MAX,
     BALANCE_CENTS_MAX,
     BankEventType,
@@ -23,6 +20,9 @@ from tests.simulation.fleet.bank.domain import (
     encode,
     fingerprint_of,
 )
+from landed.log import Accept, Command, NewEvent, Reject
+from landed.log.commands.models import Decision
+from landed.log.ids import AggregateKey, EventId
 
 
 class AccountResponse(msgspec.Struct, rename="camel"):
