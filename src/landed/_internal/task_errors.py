@@ -17,6 +17,10 @@ class MisuseError(ConfigurationError):
     """A function made a mistake that parks its task at once. A retry would repeat what preceded it."""
 
 
+class InvalidOptionError(ConfigurationError):
+    """An inbox or an outbox has a wrong URL or option, as opposed to a missing one."""
+
+
 class PayloadMismatchError(HandlingError):
     """A job, message or effect was enqueued again with the same identity but other arguments or another time."""
 

@@ -27,6 +27,7 @@ import httpx
 from landed._internal.config import ENVIRON, prepare_error, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts
+from landed._internal.task_errors import InvalidOptionError
 from landed.db.types import is_storable, storable
 from landed.effects.exceptions import iter_causes, status_of_error
 from landed.inbox import events as cloudevents
@@ -201,7 +202,7 @@ class Inbox(Source):
             reader = self._connect(url)
             # Every message would be quarantined, and newer ones could overtake them after the fix.
             if self._id is not None and not self._has_key and not url.startswith("kafka"):
-                raise ConfigurationError(
+                raise InvalidOptionError(
                     f"Inbox {self.name} has id=, and its broker's messages have no key. Pass {_EXAMPLES['key']}."
                 )
             self._reader = reader

@@ -25,6 +25,7 @@ from landed._internal.config import prepare_error, redacted
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
+from landed._internal.task_errors import InvalidOptionError
 from landed.effects.transport import (
     BufferingTransport,
     ConnectionPools,
@@ -259,7 +260,7 @@ class HttpSink:
         options: Mapping[str, Any] | None = None,
     ) -> None:
         if unknown := set(options or ()) - {"verify", "proxy", "trust_env", "transport", "http"}:
-            raise ConfigurationError(
+            raise InvalidOptionError(
                 f"An HTTP outbox has no option {min(unknown)}. Its options= are verify, proxy, "
                 "trust_env, transport and http."
             )

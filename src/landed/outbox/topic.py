@@ -19,6 +19,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, NotExactError, canonical_json
 from landed._internal.json_values import dump_model, is_model
 from landed._internal.signing_keys import SigningKey
+from landed._internal.task_errors import InvalidOptionError
 from landed._internal.tenants import scoped_order_key
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import (
@@ -219,7 +220,7 @@ class Topic:
         timeout_s = self._limits.timeout_s or PublishingSettings().timeout_s
         if not url.startswith(("http:", "https:")):
             if self._secrets is not None:
-                raise ConfigurationError(
+                raise InvalidOptionError(
                     f"Outbox {self.name}: secret= signs HTTP requests and does not apply to a broker. Remove it."
                 )
             self.sink = self._connect(url, timeout_s)

@@ -17,6 +17,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError, install_hint
+from landed._internal.task_errors import InvalidOptionError
 from landed.inbox.reader import Reader
 from landed.outbox.sinks import AsyncSink, NotDelivered, OutgoingMessage, SendResult
 from landed.worker.brokers import format_error
@@ -118,7 +119,7 @@ class Address:
                     query=dict(parse_qsl(parts.query, keep_blank_values=True)),
                     options=options or {},
                 )
-        raise ConfigurationError(
+        raise InvalidOptionError(
             f"{label}: {redacted(url)} is not a broker URL. Write kafka://HOST:PORT/TOPIC, "
             "amqp://HOST/[VHOST/]NAME or nats://HOST/SUBJECT. For TLS, use kafka+tls, amqps or nats+tls. "
             "Percent-encode special characters in the password and the name."
@@ -126,7 +127,7 @@ class Address:
 
     def error(self, problem: str) -> ConfigurationError:
         """Return a ``ConfigurationError`` that names the inbox or outbox that uses this broker URL."""
-        return ConfigurationError(f"{self.label}: {problem}")
+        return InvalidOptionError(f"{self.label}: {problem}")
 
     def check_query(self, *allowed: str) -> None:
         """Raise ``ConfigurationError`` if the URL has a query parameter that is not allowed."""

@@ -25,6 +25,7 @@ from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.instrumentation import EventCallback
 from landed._internal.keys import load_digest_key
 from landed._internal.process import run_coroutine
+from landed._internal.task_errors import InvalidOptionError
 from landed.db import migrations
 from landed.db.connection import AppConnection, AppContext, is_postgres
 from landed.db.database import Database
@@ -253,27 +254,32 @@ class Runtime:
         With ``is_sending=False``, only the webhook providers' secrets are loaded.
 
         Raises:
-            ConfigurationError: Secrets are missing from ``environ``. The message lists each missing
-                secret.
+            ConfigurationError: Secrets are missing from ``environ``, or a broker's settings are wrong.
+                The message lists each problem.
         """
         self.has_secrets = True
-        missing = []
+        errors: list[ConfigurationError] = []
         for secrets in sorted(self.secrets.values(), key=lambda one: one.is_outbound):
             if secrets.is_outbound and not is_sending:
                 continue
             try:
                 secrets.load(environ)
             except ConfigurationError as e:
-                if self.is_dev:
-                    secrets.use_fake()
-                else:
-                    missing.append(str(e))
-        if missing:
-            hint = (
-                "To run without these secrets in development or in tests, set LANDED_DEV=1, as "
-                "the command landed dev does."
+                if not self.is_dev:
+                    errors.append(e)
+                    continue
+                if isinstance(e, InvalidOptionError):  # production will not start with it
+                    _LOG.warning("%s", e)
+                secrets.use_fake()
+        lines = [str(error) for error in errors]
+        # Development mode would only hide a wrong option.
+        if not all(isinstance(error, InvalidOptionError) for error in errors):
+            lines.append(
+                "To run without secrets in development or in tests, set LANDED_DEV=1, as the "
+                "command landed dev does."
             )
-            raise ConfigurationError("\n".join([*missing, hint]))
+        if lines:
+            raise ConfigurationError("\n".join(lines))
 
     def open(self, *, auto_migrate: bool) -> None:
         """Validate the application's handlers, jobs and effects, and check its database.

@@ -436,6 +436,18 @@ async def test_an_invalid_inbox_or_outbox_option_raises_by_startup_without_revea
         await landed.start()
     assert problem in str(raised.value)
     assert "hunter2" not in str(raised.value)
+    assert ("LANDED_DEV" in str(raised.value)) is (url is None)
+
+
+async def test_development_mode_logs_the_fix_for_an_inbox_without_a_key(
+    tmp_path, monkeypatch, caplog
+):
+    monkeypatch.setenv("LANDED_DEV", "1")
+    landed = Landed("tests", sessionmaker(create_engine(f"sqlite:///{tmp_path}/app.sqlite")))
+    landed.inbox("orders", "nats://h/t", id="{id}")
+    await landed.start()
+    await landed.close()
+    assert "or key=None for any order" in caplog.text
 
 
 class AcknowledgesFirst(Memory):
