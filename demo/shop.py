@@ -14,6 +14,7 @@ import httpx
 from fastapi import Depends, FastAPI, Header
 from pydantic import BaseModel
 from sqlalchemy import create_engine, update
+from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
 from landed import Api, Key, Landed, Operator, ReceivedEvent, Result
@@ -30,6 +31,7 @@ CENTS: Final = 4900
 DATABASE: Final = os.environ.get("LANDED_DEMO_DATABASE", "sqlite:///shop.sqlite")
 
 engine = create_engine(DATABASE)
+listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 sessions = sessionmaker(engine)
 landed = Landed("demo shop", sessions, caller="anonymous")
 

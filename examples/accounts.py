@@ -8,6 +8,7 @@ from typing import Annotated
 
 from fastapi import Body, FastAPI
 from sqlalchemy import create_engine, delete, select
+from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
 from landed import Key, Landed, Rejected
@@ -60,6 +61,8 @@ class Balance(Base):
 
 
 engine = create_engine(os.environ.get("DATABASE_URL", "sqlite:///accounts.sqlite"))
+if engine.name == "sqlite":
+    listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 Base.metadata.create_all(engine)
 sessions = sessionmaker(engine)
 app = FastAPI()

@@ -2,11 +2,13 @@
 
 from celery import Celery
 from sqlalchemy import create_engine, text
+from sqlalchemy.event import listen
 from sqlalchemy.orm import Session
 
 from landed import Key, Landed
 
 engine = create_engine("sqlite:///shipments.sqlite")
+listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 landed = Landed("shop", engine)
 celery = Celery("shop", broker="memory://", backend="cache+memory://")
 

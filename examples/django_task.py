@@ -9,7 +9,13 @@ from django_tasks import task  # with Django 6: from django.tasks import task
 from landed import Key, Landed
 
 settings.configure(
-    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shipments.sqlite"}},
+    DATABASES={
+        "default": {
+            "ENGINE": "django.db.backends.sqlite3",
+            "NAME": "shipments.sqlite",
+            "OPTIONS": {"init_command": "PRAGMA journal_mode=WAL"},
+        }
+    },
     INSTALLED_APPS=["landed.django"],
 )
 django.setup()

@@ -13,6 +13,7 @@ import httpx
 from fastapi import Body, FastAPI, Header, HTTPException
 from pydantic import BaseModel
 from sqlalchemy import create_engine, text
+from sqlalchemy.event import listen
 from sqlalchemy.orm import Session
 
 from landed import Key, Landed, Rejected
@@ -20,6 +21,7 @@ from landed.effects import Contract
 from landed.fastapi import Capabilities, install, key_router
 
 engine = create_engine("sqlite:///payments.sqlite")
+listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 ACCOUNTS = {"Bearer 5ecret": "shop"}
 
 

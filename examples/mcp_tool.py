@@ -5,11 +5,13 @@ import asyncio
 from mcp import Client
 from mcp.server.mcpserver import MCPServer
 from sqlalchemy import text
+from sqlalchemy.event import listen
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 from landed import Key, Landed
 
 engine = create_async_engine("sqlite+aiosqlite:///refunds.sqlite")
+listen(engine.pool, "connect", lambda conn, _: conn.cursor().execute("PRAGMA journal_mode=WAL"))
 landed = Landed("tools", engine)
 server = MCPServer("shop", log_level="CRITICAL")
 

@@ -10,12 +10,14 @@ from datetime import timedelta
 
 import httpx
 from sqlalchemy import create_engine
+from sqlalchemy.event import listen
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Key, Landed, Rejected, Result
 from landed.aggregates import AggregateEvent, Event, Store, Value
 
 engine = create_engine("sqlite:///bookings.sqlite")
+listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 landed = Landed("bookings", sessionmaker(engine))
 store = Store(landed)
 bank = Api("bank", "https://bank.example", idempotency_ttl=timedelta(days=1))

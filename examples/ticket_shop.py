@@ -11,6 +11,7 @@ from typing import Annotated
 from fastapi import Depends, FastAPI, Header, HTTPException, Request
 from pydantic import BaseModel, Field
 from sqlalchemy import ForeignKey, func, select, update
+from sqlalchemy.event import listen
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
@@ -22,6 +23,8 @@ HOLD = timedelta(minutes=10)
 SITE = os.environ.get("SITE", "http://localhost:8000")
 
 engine = create_async_engine(os.environ.get("DATABASE_URL", "sqlite+aiosqlite:///tickets.sqlite"))
+if engine.name == "sqlite":
+    listen(engine.pool, "connect", lambda conn, _: conn.cursor().execute("PRAGMA journal_mode=WAL"))
 sessions = async_sessionmaker(engine, expire_on_commit=False)
 
 

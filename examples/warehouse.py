@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 
 from fastapi import FastAPI
 from pydantic import BaseModel
+from sqlalchemy.event import listen
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
@@ -12,6 +13,8 @@ from landed import Landed, ReceivedEvent
 from landed.fastapi import install
 
 engine = create_async_engine(os.environ.get("DATABASE_URL", "sqlite+aiosqlite:///stock.sqlite"))
+if engine.name == "sqlite":
+    listen(engine.pool, "connect", lambda conn, _: conn.cursor().execute("PRAGMA journal_mode=WAL"))
 
 
 class Base(DeclarativeBase): ...

@@ -4,6 +4,7 @@ import os
 
 from celery import Celery
 from sqlalchemy import JSON, create_engine
+from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, sessionmaker
 
 BANK_URL = os.environ.get("BANK_URL", "https://bank.example")
@@ -32,6 +33,8 @@ class RequestKey(Base):
 
 
 engine = create_engine(os.environ.get("DATABASE_URL", "sqlite:///shop.sqlite"))
+if engine.name == "sqlite":
+    listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 Base.metadata.create_all(engine)
 sessions = sessionmaker(engine)
 celery = Celery("shop", broker=os.environ.get("BROKER_URL", "memory://"), set_as_current=False)

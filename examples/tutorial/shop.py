@@ -6,6 +6,7 @@ from datetime import timedelta
 from fastapi import FastAPI
 from pydantic import BaseModel
 from sqlalchemy import create_engine
+from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, sessionmaker
 
 from landed import Api, Key, Landed, ReceivedEvent, Result
@@ -24,6 +25,7 @@ class Order(Base):
 
 
 engine = create_engine("sqlite:///shop.sqlite")
+listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 Base.metadata.create_all(engine)
 sessions = sessionmaker(engine)
 

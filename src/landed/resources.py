@@ -25,6 +25,7 @@ from landed._internal.config import ENVIRON, is_django_project
 from landed._internal.errors import ConfigurationError
 from landed.alembic import install_without_plugins
 from landed.db.engines import check_worker_engine, watch_engine
+from landed.db.journal import warn_about_journal
 from landed.effects import records
 from landed.effects.effect import Effect
 from landed.idempotency.key_store import KeyStore
@@ -200,6 +201,7 @@ class Resources:
             lambda db, _: restores.check_at_startup(db, is_detecting=not runtime.is_dev)
         )
         runtime.on_prepare.append(partial(record_release, runtime))
+        runtime.on_prepare.append(lambda db, _: warn_about_journal(db.conn))
         return runtime
 
     def _create_runtime(self) -> Runtime:

@@ -23,6 +23,7 @@ from landed.db.tables import tasks
 from landed.ops import invariants
 from landed.ops.incidents import IncidentList
 from tests.support import postgres
+from tests.support.sqlite import wal_url
 from tests.support.transactions import read, transact
 
 T = TypeVar("T")
@@ -119,7 +120,7 @@ def postgres_template(postgres_cluster: postgres.Cluster) -> str:
 @pytest.fixture(scope="session")
 def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("prepared") / "prepared.db"
-    engine = open_engine(f"sqlite:///{path}")
+    engine = open_engine(wal_url(path))
     prepare(engine, AppContext(APP_NAME, DIGEST_KEY))
     with engine.connect() as conn:
         conn.connection.driver_connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")

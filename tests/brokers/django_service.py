@@ -5,7 +5,13 @@ from django.conf import settings
 from django.core.management import call_command
 
 settings.configure(
-    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "stock.sqlite"}},
+    DATABASES={
+        "default": {
+            "ENGINE": "django.db.backends.sqlite3",
+            "NAME": "stock.sqlite",
+            "OPTIONS": {"init_command": "PRAGMA journal_mode = WAL"},
+        }
+    },
     INSTALLED_APPS=["landed.django"],
 )
 django.setup()

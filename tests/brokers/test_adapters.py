@@ -24,6 +24,7 @@ from landed.providers.brokers import BATCH_SIZE, create_reader, create_sink
 from landed.testing import check_broker
 from tests.support.broker_peers import Raw, cloudevent, peer_of
 from tests.support.brokers import free_ports
+from tests.support.sqlite import wal_url
 
 
 def reader(url, **options):
@@ -60,7 +61,7 @@ class Service:
     """Records each event of the inbox, and publishes its data to the outbox."""
 
     def __init__(self, folder, source: str, target: str | None = None, **options) -> None:
-        self.engine = create_engine(f"sqlite:///{folder}/app.sqlite")
+        self.engine = create_engine(wal_url(f"{folder}/app.sqlite"))
         self.landed = Landed("shop", sessionmaker(self.engine))
         self.events: list[ReceivedEvent] = []
         outbox = target and self.landed.outbox("out", target)

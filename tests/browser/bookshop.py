@@ -20,6 +20,7 @@ from landed.fastapi import install
 from landed.outbox import Delivered
 from landed.providers import Stripe
 from tests.support import serving
+from tests.support.sqlite import wal_url
 
 SECRET = "whsec_of_the_tests_0123456789"
 HOUR = timedelta(hours=1)
@@ -29,7 +30,7 @@ class Bookshop:
     """The application. The sets of orders decide what fails."""
 
     def __init__(self, folder: Path) -> None:
-        self.sessions = sessionmaker(create_engine(f"sqlite:///{folder}/bookshop.sqlite"))
+        self.sessions = sessionmaker(create_engine(wal_url(f"{folder}/bookshop.sqlite")))
         self.landed = landed = Landed("bookshop", self.sessions)
         self.stripe = landed.webhooks(Stripe(SECRET, subject="order/{client_reference_id}"))
         self.stock = landed.outbox("stock", SimpleNamespace(send=lambda _: Delivered()))

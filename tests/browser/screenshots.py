@@ -22,6 +22,7 @@ from tests.browser.bookshop import Bookshop, served
 from tests.browser.conftest import BROWSER, FLAGS
 from tests.integration.accounts_process import Process
 from tests.support import serving
+from tests.support.sqlite import wal_url
 
 IMAGES = Path(__file__).parents[2] / "docs/images"
 
@@ -73,7 +74,7 @@ def shoot_dashboard(page: Page, folder: Path) -> None:
 
 
 def shoot_unknown_requests(page: Page, folder: Path) -> None:
-    sessions = sessionmaker(create_engine(f"sqlite:///{folder}/refunds.sqlite"))
+    sessions = sessionmaker(create_engine(wal_url(f"{folder}/refunds.sqlite")))
     landed = Landed("shop", sessions, caller=lambda: "customer-481")
     install(landed, app := FastAPI(), auth=lambda _: Operator("ann@example.org"))
 

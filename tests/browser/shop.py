@@ -24,6 +24,7 @@ from landed.log.ids import AggregateKey
 from landed.providers.services import Stripe
 from landed.worker.registry import ReceivedEvent
 from tests.support import serving
+from tests.support.sqlite import wal_url
 from tests.support.transactions import transact
 
 SECRET = "whsec_of_the_tests_0123456789"
@@ -39,7 +40,7 @@ class Shop:
     """
 
     def __init__(self, folder: Path, *, is_fixed: bool = False, **options: Any) -> None:
-        self.engine = create_engine(f"sqlite:///{folder}/shop.sqlite")
+        self.engine = create_engine(wal_url(f"{folder}/shop.sqlite"))
         self.sessions = sessionmaker(self.engine)
         self.landed = Landed("shop", self.sessions, **options)
         self.stripe = self.landed.webhooks(Stripe(SECRET))

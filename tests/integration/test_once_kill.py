@@ -18,6 +18,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 from tests.integration.once_servers import Base, Order
 from tests.support import forked
 from tests.support.async_drivers import ASYNC_DRIVERS, async_url
+from tests.support.sqlite import wal_url
 
 COPIES = 3
 ATTEMPTS_MAX = 100
@@ -87,7 +88,7 @@ async def test_each_key_has_at_most_one_order_and_run_always_recovers_despite_se
     request, tmp_path, kind, driver, keys
 ):
     """Guards against a key that is kept apart from its rows: a kill between the two would double them."""
-    url = f"sqlite:///{tmp_path}/shop.sqlite"
+    url = wal_url(tmp_path / "shop.sqlite")
     if kind == "postgres":
         cluster = request.getfixturevalue("postgres_cluster")
         url = cluster.url(cluster.create())

@@ -3,9 +3,12 @@
 import os
 
 from sqlalchemy import create_engine
+from sqlalchemy.event import listen
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, sessionmaker
 
 engine = create_engine(os.environ.get("DATABASE_URL", "sqlite:///shop.sqlite"))
+if engine.name == "sqlite":
+    listen(engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
 SessionLocal = sessionmaker(engine)
 
 

@@ -4,6 +4,7 @@ import os
 
 from flask import Flask
 from flask_login import current_user
+from sqlalchemy.event import listen
 
 from landed import Operator
 from landed.flask import init_app
@@ -23,6 +24,8 @@ def create_app(**config):
     app.register_blueprint(orders)
     app.register_blueprint(charges)
     with app.app_context():
+        if db.engine.name == "sqlite":
+            listen(db.engine, "connect", lambda conn, _: conn.execute("PRAGMA journal_mode=WAL"))
         db.create_all()  # or Flask-Migrate
     return app
 

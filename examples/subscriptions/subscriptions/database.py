@@ -5,12 +5,15 @@ from typing import Annotated
 
 from fastapi import Depends
 from sqlalchemy import ForeignKey, Text
+from sqlalchemy.event import listen
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 from subscriptions import settings
 
 engine = create_async_engine(settings.DATABASE_URL, pool_pre_ping=True)
+if engine.name == "sqlite":
+    listen(engine.pool, "connect", lambda conn, _: conn.cursor().execute("PRAGMA journal_mode=WAL"))
 sessions = async_sessionmaker(engine, expire_on_commit=False)
 
 

@@ -106,7 +106,10 @@ class OpenFiles:
     def is_replaced(self) -> bool:
         """Return whether the database's ``-wal`` file was replaced since the database was opened."""
         name = self._path + "-wal"
-        return _identity(name) not in {None, self._found[name]}
+        found = self._found[
+            name
+        ]  # None with a rollback journal, which may be switched to WAL later
+        return found is not None and _identity(name) not in {None, found}
 
 
 def _identity(name: str) -> tuple[int, int] | None:

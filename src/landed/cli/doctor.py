@@ -47,7 +47,7 @@ def _doctor(
 
     With --app, it also reports whether deploying that code would repeat or strand work. On PostgreSQL, it
     reports long-running transactions and old snapshots, which block vacuum, and what `@landed.once` needs
-    from PgBouncer.
+    from PgBouncer. On SQLite, it reports a file that is not in WAL mode.
 
     Example: landed doctor --database sqlite:///app.db
     """
@@ -55,6 +55,7 @@ def _doctor(
     from landed.cli.admin import format_key_counts, keys_needed
     from landed.db import migrations
     from landed.db.connection import check_durability
+    from landed.db.journal import advise_on_journal
     from landed.ops import invariants, unknown_requests
     from landed.ops.incidents import IncidentList
 
@@ -66,7 +67,7 @@ def _doctor(
     except ConfigurationError as e:
         settings.append(str(e))
     settings += db.read_sync(lambda tx: _long_open(tx.conn, open_s))
-    remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn))
+    remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn) + advise_on_journal(tx.conn))
     stranded: list[str] = []
     deploy: list[str] = []
     contracts: dict[str, dict[str, str]] = {}

@@ -7,7 +7,7 @@ import random
 import sqlite3
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from functools import lru_cache, reduce
 from typing import Any, Final
@@ -51,6 +51,7 @@ from landed._internal.process import OwnedByProcess, keep_open
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.deadlines import Deadline, server_of
 from landed.db.drivers import CancellableConnection
+from landed.db.journal import explain_lock, is_locked, read_journal
 from landed.db.types import use_main_schema
 
 # --- Engines in forked processes
@@ -318,8 +319,9 @@ def _recycle(context: ExceptionContext) -> None:
 def roll_back_failed_commits(engine: Engine) -> None:
     """Make a SQLite engine roll back a transaction whose ``COMMIT`` fails.
 
-    When a deferred constraint fails at commit, SQLite leaves the transaction open. Without a
-    rollback, the connection would return to the pool still holding the write lock.
+    SQLite leaves the transaction open if a deferred constraint fails, or if a reader blocks the commit
+    of a file without WAL. Without a rollback, the connection would return to the pool still holding
+    the write lock.
     """
     dialect = engine.dialect
     if dialect.name == "sqlite" and not event.contains(dialect, "handle_error", _end_failed_commit):
@@ -327,13 +329,16 @@ def roll_back_failed_commits(engine: Engine) -> None:
 
 
 def _end_failed_commit(context: ExceptionContext) -> None:
-    conn, is_commit = context.connection, context.statement is None
-    if conn is not None and is_commit and isinstance(context.sqlalchemy_exception, IntegrityError):
+    conn = context.connection
+    if conn is None or context.statement is not None:
+        return
+    is_blocked = is_locked(context.original_exception) and context.execution_context is None
+    if is_blocked or isinstance(context.sqlalchemy_exception, IntegrityError):
         conn.connection.rollback()
 
 
 def configure_sqlite(engine: Engine) -> None:
-    """Configure a SQLite engine with WAL mode, full synchronization and a busy timeout.
+    """Configure a SQLite engine with full synchronization and a busy timeout. Its journal mode stays as it is.
 
     Transactions start with ``BEGIN IMMEDIATE``. One that started as a reader would fail at its
     first write, without waiting, if another transaction had committed in between.
@@ -347,18 +352,11 @@ def configure_sqlite(engine: Engine) -> None:
             connection.autocommit = True  # ends the transaction that False has begun
             connection.autocommit = sqlite3.LEGACY_TRANSACTION_CONTROL
         connection.isolation_level = None  # type: ignore[attr-defined]  # no implicit BEGIN
-        cursor = connection.cursor()  # type: ignore[attr-defined]
-        cursor.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
         try:
-            cursor.execute("PRAGMA journal_mode = WAL")
+            _set_pragmas(connection)
         except sqlite3.Error:  # not a database, for example; SQLAlchemy would leave it open
             connection.close()  # type: ignore[attr-defined]
             raise
-        cursor.execute("PRAGMA synchronous = FULL")
-        cursor.execute("PRAGMA secure_delete = ON")  # or erased data stays in the file
-        cursor.close()
-        if isinstance(connection, CancellableConnection):
-            connection.watch_files()
 
     roll_back_failed_commits(engine)
 
@@ -367,6 +365,20 @@ def configure_sqlite(engine: Engine) -> None:
         conn.exec_driver_sql(
             "BEGIN" if conn.get_execution_options().get(READ_ONLY) else "BEGIN IMMEDIATE"
         )
+
+
+def _set_pragmas(connection: Any) -> None:
+    with closing(connection.cursor()) as cursor:
+        cursor.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
+        # With FULL, a power failure can bring back a deleted rollback journal, which undoes the commit.
+        # In WAL mode, EXTRA is the same as FULL.
+        cursor.execute("PRAGMA synchronous = EXTRA")
+        cursor.execute("PRAGMA secure_delete = ON")  # or erased data stays in the file
+        cursor.execute("PRAGMA journal_mode")
+        if cursor.fetchone()[0] == "persist":  # or it stays in the journal
+            cursor.execute("PRAGMA journal_size_limit = 0")
+    if isinstance(connection, CancellableConnection):
+        connection.watch_files()
 
 
 def check_durability(conn: Connection) -> None:
@@ -385,6 +397,9 @@ def check_durability(conn: Connection) -> None:
         level = conn.exec_driver_sql("PRAGMA synchronous").scalar_one()
         if int(level) < 2:
             weak.append(f"synchronous={level}")
+        journal = read_journal(conn)
+        if journal is not None and journal[1] in ("off", "memory"):
+            weak.append(f"journal_mode={journal[1]}")
     if weak:
         raise ConfigurationError(
             f"This database may lose acknowledged commits ({', '.join(weak)}). Restore the "
@@ -516,4 +531,8 @@ def _is_commit_outcome_unknown(error: DBAPIError | ConnectionError) -> bool:
 def _first_line(error: Exception) -> str:
     cause = getattr(error, "orig", error)
     line = str(cause).strip().partition("\n")[0]
-    return f"{line}. {_GRANT_HINT}" if sqlstate_of(cause) == NO_PRIVILEGE else line
+    return (
+        f"{line}. {_GRANT_HINT}"
+        if sqlstate_of(cause) == NO_PRIVILEGE
+        else explain_lock(line, cause)
+    )

@@ -26,6 +26,7 @@ from landed._internal.keys import load_digest_key
 from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.deadlines import Deadline, deadline_for
 from landed.db.engines import sync_engine_of
+from landed.db.journal import explain_lock
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import DeferredEnqueue, write_bind, write_connection
 from landed.db.types import schema_on, storable
@@ -73,7 +74,8 @@ def reporting_outages() -> Iterator[None]:
     except (DBAPIError, PoolTimeoutError, StorageError) as e:
         if not (is_outage(e) or is_retryable(e) or is_retryable(e.__cause__)):
             raise
-        reason = prepare_error(getattr(e, "orig", e))  # without the statement's parameters
+        cause = getattr(e, "orig", e)  # without the statement's parameters
+        reason = explain_lock(prepare_error(cause), cause)
         _LOG.warning("An idempotency key could not be checked or stored: %s", reason)
         raise key_problem(Code.TEMPORARILY_UNAVAILABLE) from e
 

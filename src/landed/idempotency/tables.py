@@ -24,6 +24,7 @@ from sqlalchemy import (
 from landed._internal.keys import get_encryption_keys
 from landed.db.connection import failure_of
 from landed.db.deadlines import Deadline
+from landed.db.journal import warn_about_journal
 from landed.db.migrations import TableSet, check_version, migrate_within
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, SCHEMA, only
 
@@ -113,6 +114,7 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
         return
     if is_inline or conn.dialect.name != "postgresql":
         prepare(conn)
+        warn_about_journal(conn)  # an application that has only `run` has no other startup
         return
     pool = engine.pool.recreate()
     try:

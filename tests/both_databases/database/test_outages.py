@@ -29,6 +29,7 @@ from landed.providers import StandardWebhooks
 from landed.worker.dispatcher import QueueRunner
 from tests.support import postgres
 from tests.support.faulty_proxy import FaultyProxy, Link
+from tests.support.sqlite import wal_url
 
 TIMEOUT_S = 2
 SECRET = "whsec_" + "c2FtcGxl" * 4
@@ -415,7 +416,7 @@ async def test_a_job_that_fails_by_its_own_timeout_or_sql_error_rather_than_an_o
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", str(TIMEOUT_S))
     name = postgres_cluster.create()
     if fault == "second_session":
-        engine = create_engine(f"sqlite:///{tmp_path}/db", connect_args={"timeout": 0})
+        engine = create_engine(wal_url(tmp_path / "db"), connect_args={"timeout": 0})
     else:
         engine = create_engine(postgres_cluster.url(name))
     landed, runs = Landed("shop", engine), []

@@ -40,7 +40,13 @@ class Cache(DummyCache):
 settings.configure(
     DEBUG=True,
     INSTALLED_APPS=["landed.django"] if USES_ORM else [],
-    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.sqlite"}},
+    DATABASES={
+        "default": {
+            "ENGINE": "django.db.backends.sqlite3",
+            "NAME": "shop.sqlite",
+            "OPTIONS": {"init_command": "PRAGMA journal_mode = WAL"},
+        }
+    },
     CACHES={"default": {"BACKEND": "__main__.Cache"}},
 )
 django.setup()

@@ -21,6 +21,7 @@ from tests.both_databases.effects.test_publisher import Bus
 from tests.both_databases.effects.test_sinks import SECRET, serving, status
 from tests.both_databases.sample_app import SampleApp
 from tests.support.keyed import run_keyed
+from tests.support.sqlite import wal_url
 
 OLD_SECRET = "whsec_" + "b2xkZXIh" * 4
 ASYNC_DRIVERS = {"sqlite": "sqlite+aiosqlite", "postgres": "postgresql+asyncpg"}
@@ -52,7 +53,7 @@ async def test_an_outbox_webhook_is_accepted_by_the_standardwebhooks_library_and
             await stock.sink.close()
     assert len(server.requests) == 2
 
-    engine = create_engine(f"sqlite:///{tmp_path}/receiver.db")
+    engine = create_engine(wal_url(tmp_path / "receiver.db"))
     receiver = Landed("receiver", sessionmaker(engine))
 
     @receiver.webhooks(CloudEvents(SECRET)).on("order.placed")

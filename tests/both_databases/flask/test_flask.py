@@ -23,6 +23,7 @@ from landed import ConfigurationError, Landed, Operator
 from landed._internal.keys import PayloadKeys
 from landed.flask import init_app
 from landed.providers import Stripe
+from tests.support.sqlite import wal_url
 
 SECRET = "whsec_" + "0123456789abcdef" * 2
 KEY = {"Idempotency-Key": "1"}
@@ -103,7 +104,7 @@ def new_shop(monkeypatch):
 @pytest.fixture(params=["sqlite", "postgres"])
 def url(request, tmp_path):
     if request.param == "sqlite":
-        yield f"sqlite:///{tmp_path / 'shop.db'}"
+        yield wal_url(tmp_path / "shop.db")
         return
     cluster = request.getfixturevalue("postgres_cluster")
     name = cluster.create()
@@ -318,7 +319,7 @@ def test_a_job_can_be_enqueued_after_a_sql_write_in_a_flask_app_context_without_
 def test_a_query_in_the_app_factory_does_not_prevent_registering_jobs_or_forking(
     new_shop, tmp_path
 ):
-    shop = new_shop(f"sqlite:///{tmp_path / 'shop.db'}")
+    shop = new_shop(wal_url(tmp_path / "shop.db"))
     shop.add_route_with_job()
     shop.create_app()
     assert shop.rows() == []

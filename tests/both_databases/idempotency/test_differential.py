@@ -8,13 +8,14 @@ from pathlib import Path
 import pytest
 
 from tests.support import forked
+from tests.support.sqlite import wal_url
 
 ROOT = Path(__file__).parents[3]
 
 
 @pytest.fixture(params=["sqlite", "postgres"])
 def compare(request, tmp_path):
-    url = f"sqlite:///{tmp_path}/shop.db"
+    url = wal_url(tmp_path / "shop.db")
     if request.param == "postgres":
         url = request.getfixturevalue("empty_postgres").replace(
             "postgresql:", "postgresql+psycopg:"

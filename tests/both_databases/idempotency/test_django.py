@@ -7,12 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.sqlite import wal_url
+
 HERE = Path(__file__).parent
 
 
 @pytest.mark.parametrize("database", ["sqlite", "postgres"])
 def test_django_views_give_the_same_responses_as_other_frameworks(database, request, tmp_path):
-    url = f"sqlite:///{tmp_path}/shop.db"
+    url = wal_url(tmp_path / "shop.db")
     if database == "postgres":
         url = request.getfixturevalue("empty_postgres").replace(
             "postgresql:", "postgresql+psycopg:"

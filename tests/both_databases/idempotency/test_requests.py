@@ -22,6 +22,7 @@ from landed.idempotency.records import KeyState
 from landed.ops.request_timeline import explain_requests
 from tests.both_databases.idempotency import sites
 from tests.both_databases.idempotency.sites import Reply
+from tests.support.sqlite import wal_url
 
 DJANGO_DATABASE = os.environ.get("DJANGO_DATABASE")
 KINDS = {
@@ -53,7 +54,7 @@ def find_database(request, tmp_path_factory):
                 sites.configure_django(make_url(DJANGO_DATABASE))
             return make_url(DJANGO_DATABASE)
         if kind.endswith("sqlite"):
-            return make_url(f"sqlite:///{tmp_path_factory.mktemp('requests')}/shop.db")
+            return make_url(wal_url(tmp_path_factory.mktemp("requests") / "shop.db"))
         cluster = request.getfixturevalue("postgres_cluster")
         return make_url(cluster.url(cluster.create())).set(drivername="postgresql+psycopg")
 

@@ -22,6 +22,7 @@ from landed.db.types import use_main_schema
 from landed.providers import Stripe
 from tests.both_databases.internals import SystemClock, run, tables
 from tests.support.async_drivers import async_url
+from tests.support.sqlite import wal_url
 
 SECRET = "whsec_of_the_tests_0123456789"
 orders = Table(
@@ -201,7 +202,7 @@ class Database:
 
     def __init__(self, folder, cluster=None):
         self.folder, self.cluster, self._numbers = folder, cluster, count()
-        self.url = cluster.url(cluster.create()) if cluster else f"sqlite:///{folder}/app.db"
+        self.url = cluster.url(cluster.create()) if cluster else wal_url(f"{folder}/app.db")
         self.name = make_url(self.url).database
 
     def back_up(self):

@@ -8,7 +8,10 @@ if DRIVER == "psycopg2":
     sys.modules["psycopg"] = None  # Django would prefer it
 sys.modules["fastapi"] = sys.modules["uvicorn"] = None  # the django extra installs neither
 
-SQLITE = {"ENGINE": "django.db.backends.sqlite3", "OPTIONS": {"transaction_mode": "IMMEDIATE"}}
+SQLITE = {
+    "ENGINE": "django.db.backends.sqlite3",
+    "OPTIONS": {"transaction_mode": "IMMEDIATE", "init_command": "PRAGMA journal_mode = WAL"},
+}
 if DRIVER.startswith("psycopg"):
     MAIN = {"ENGINE": "django.db.backends.postgresql", "NAME": NAME, "TEST": {"NAME": NAME}}
     MAIN |= {"HOST": os.environ["PGHOST"], "USER": os.environ["PGUSER"]}

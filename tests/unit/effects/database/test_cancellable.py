@@ -17,6 +17,7 @@ from landed.db import drivers as cancellable
 from landed.db.drivers import CancellableConnection
 from landed.db.engines import open_engine
 from tests.support import forked
+from tests.support.sqlite import wal_url
 from tests.support.transactions import transact
 
 _CHILD = """
@@ -144,7 +145,7 @@ def test_a_commit_raises_with_an_unknown_outcome_if_the_sqlite_wal_file_was_remo
     tmp_path: Path,
 ) -> None:
     """Guards against receipts and effects that are gone when the process ends."""
-    engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
+    engine = open_engine(wal_url(tmp_path / "app.db"))
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
     (tmp_path / "app.db-wal").unlink()
     with pytest.raises(StorageError, match="removed, renamed or replaced") as raised:
@@ -156,6 +157,8 @@ def test_a_commit_raises_with_an_unknown_outcome_if_the_sqlite_wal_file_was_remo
 def test_a_new_sqlite_databases_files_are_accessible_only_to_their_owner(tmp_path: Path) -> None:
     """Guards against payloads that every user of the machine can read."""
     engine = open_engine(f"sqlite:///{tmp_path / 'app.db'}")
+    engine.connect().close()
+    wal_url(tmp_path / "app.db")
     transact(engine, lambda conn: conn.execute(text("CREATE TABLE t (x)")))
     assert {each.stat().st_mode & 0o777 for each in tmp_path.iterdir()} == {0o600}
     assert len(list(tmp_path.iterdir())) == 3
