@@ -5,8 +5,14 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    contextmanager,
+    nullcontext,
+)
+from contextvars import ContextVar
 from functools import partial
 from typing import Final, TypedDict, TypeVar, Unpack
 
@@ -39,6 +45,20 @@ Work = Callable[[AppConnection], T]
 TRIES_MAX: Final = 5
 """The most attempts at a transaction that fails with a serialization error or a deadlock."""
 _UNKNOWN_APPLICATION: Final = AppContext("", b"")
+_WAITS_ONCE: Final = ContextVar("landed_waits_once", default=False)
+
+
+@contextmanager
+def waiting_once() -> Iterator[None]:
+    """Make the block's transactions fail after one busy timeout of SQLite, instead of being retried.
+
+    Use it where the caller itself may hold the lock. It also applies to a startup within the block.
+    """
+    token = _WAITS_ONCE.set(True)
+    try:
+        yield
+    finally:
+        _WAITS_ONCE.reset(token)
 
 
 class Options(TypedDict, total=False):
@@ -222,7 +242,8 @@ class Database:
                     raise
             except (DBAPIError, ConnectionError) as e:  # asyncpg does not wrap a socket's errors
                 failure = failure_of(e, is_committing=is_committing, deadline=deadline)
-                if is_retryable(e) and failure.is_outcome_known and attempt < TRIES_MAX:
+                may_retry = attempt < TRIES_MAX and (self.is_postgres or not _WAITS_ONCE.get())
+                if is_retryable(e) and failure.is_outcome_known and may_retry:
                     continue
                 failure.__cause__ = e
                 if is_lock_timeout(failure) and lock_wait_s is None and not is_configured:

@@ -21,6 +21,7 @@ from weakref import WeakSet
 from sqlalchemy import Connection
 
 from landed._internal.errors import ConfigurationError, KeyProblem
+from landed.db.database import waiting_once
 from landed.idempotency import records
 from landed.idempotency.key_store import KeyStore, reporting_outages
 from landed.idempotency.keys import Key, KeyedRequest, create_key
@@ -128,7 +129,7 @@ class Attempt:
             KeyProblem: The function must not start. The middleware may send ``replay`` instead.
         """
         store = self._begin(route, request)
-        with reporting_outages():
+        with reporting_outages(), waiting_once():
             while pause_s := store.commit_sync(self._take, is_atomic=False):
                 time.sleep(pause_s)
         self._start()
@@ -136,7 +137,7 @@ class Attempt:
     async def claim(self, route: Route, request: KeyedRequest) -> None:
         """Commit the request's key like ``claim_sync``, without blocking the event loop."""
         store = self._begin(route, request)
-        with reporting_outages():
+        with reporting_outages(), waiting_once():
             while pause_s := await store.commit(self._take, is_atomic=False):  # noqa: ASYNC110  # another process may have the key
                 await asyncio.sleep(pause_s)
         self._start()

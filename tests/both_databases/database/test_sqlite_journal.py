@@ -5,7 +5,7 @@ import sqlite3
 from contextlib import closing
 
 import pytest
-from fastapi import FastAPI
+from fastapi import Depends, FastAPI
 from fastapi.testclient import TestClient
 from sqlalchemy import create_engine, event, text
 from sqlalchemy.ext.asyncio import create_async_engine
@@ -156,3 +156,31 @@ def test_a_persistent_journal_retains_no_data_after_landeds_commit(new_shop):
     event.listen(shop.engine, "connect", lambda conn, _: conn.execute(pragma))
     shop.landed.tombstone("a", caller="anonymous")
     assert shop.path.with_name("shop.sqlite-journal").read_bytes() == b""
+
+
+@pytest.mark.parametrize("is_started", [False, True])
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("mode", ["delete", "wal"])
+def test_once_waits_one_busy_timeout_for_the_uncommitted_write_of_a_dependency(
+    new_shop, monkeypatch, caplog, mode, is_async, is_started
+):
+    monkeypatch.setattr(connection, "BUSY_TIMEOUT_MS", 50)
+    shop, statements = new_shop(mode), []
+    event.listen(shop.engine, "connect", lambda conn, _: conn.set_trace_callback(statements.append))
+
+    def record_login():
+        with Session(shop.engine) as db:
+            db.execute(ORDER)
+            yield
+
+    def pay() -> None: ...
+    async def pay_async() -> None: ...
+
+    route = shop.landed.once(pay_async if is_async else pay)
+    shop.app.post("/pay", dependencies=[Depends(record_login)])(route)
+    if is_started:
+        assert shop.post("first") == 200
+    statements.clear()
+    assert shop.post("a", "/pay") == 503
+    assert statements.count("BEGIN IMMEDIATE") == 1
+    assert "commit an earlier write first" in caplog.text
