@@ -106,9 +106,8 @@ class OpenFiles:
     def is_replaced(self) -> bool:
         """Return whether the database's ``-wal`` file was replaced since the database was opened."""
         name = self._path + "-wal"
-        found = self._found[
-            name
-        ]  # None with a rollback journal, which may be switched to WAL later
+        # None with a rollback journal, which may be switched to WAL later.
+        found = self._found[name]
         return found is not None and _identity(name) not in {None, found}
 
 
