@@ -110,10 +110,13 @@ class Notifier:
                 raise
 
 
-def _execute(connection: Any, statement: str) -> Any:
-    """Run one statement in a transaction of its own, and return its first value. See ``NEEDS_TRANSACTION``."""
+def _execute(connection: Any, statement: str, *, autocommit: bool = False) -> Any:
+    """Run and commit one statement, and return its first value.
+
+    Pass ``autocommit`` only for a direct connection. See ``NEEDS_TRANSACTION``.
+    """
     connection.commit()  # a checkout listener may have begun a transaction
-    was_autocommit, connection.autocommit = connection.autocommit, False
+    was_autocommit, connection.autocommit = connection.autocommit, autocommit
     with closing(connection.cursor()) as cursor:
         cursor.execute(statement)
         value = cursor.fetchone()[0] if cursor.description else None
@@ -207,7 +210,8 @@ class _Listener:
                         driver.add_listener(CHANNEL, lambda *a: self._on_notification(a[-1]))
                     )
                 else:
-                    _execute(connection, f"LISTEN {CHANNEL}")
+                    # Without a COMMIT, pg_stat_activity shows what this idle connection is for.
+                    _execute(connection, f"LISTEN {CHANNEL}", autocommit=True)
                 return driver, stack.pop_all().close
 
 
