@@ -228,7 +228,7 @@ def test_every_incident_kind_and_stuck_work_state_has_a_resolution_test_case() -
     elsewhere = {"device", "broker_unavailable", "database_restored", "lost_events"}
     elsewhere |= {"projection_stopped", "projection_stalled"}  # in test_projections.py
     elsewhere |= {"erased_conflict"}  # in test_replays.py
-    elsewhere |= {"lost_retry"}  # in restore/test_restore.py
+    elsewhere |= {"lost_retry", "unknown_after_restore"}  # in restore/test_restore.py
     elsewhere |= {"task_overdue", "task_never_finishes"}  # they close by themselves; see worker/
     elsewhere |= {"catch_up_failed"}  # in test_catch_up.py
     elsewhere |= {"unknown_request"}  # in idempotency/test_operator.py

@@ -18,6 +18,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
+from types import SimpleNamespace
 from typing import Any, Final
 from unittest.mock import patch
 
@@ -226,6 +227,12 @@ class Machine(SimLoop):
         self._block(waiter, None)
         return task.result()
 
+    @contextmanager
+    def _runner(self, **_options: Any) -> Iterator[Any]:
+        """Give a command that starts its own event loop the simulated one."""
+        loop = SimpleNamespace(run_until_complete=self.wait_for)
+        yield SimpleNamespace(get_loop=lambda: loop)
+
     def _sleep(self, seconds: float) -> None:
         self._block(_Waiter(self), seconds)
 
@@ -297,7 +304,7 @@ class Machine(SimLoop):
             (threading, "_time", self.time),
             (threading.Condition, "wait", self._wait),
             (threading.Thread, "start", self._start_thread),
-            (asyncio, "run", self.wait_for),
+            (asyncio, "Runner", self._runner),
             (os, "urandom", self._rng.randbytes),
             (random, "_urandom", self._rng.randbytes),
         ]
