@@ -26,11 +26,11 @@ async def test_a_key_stays_in_use_until_a_function_that_outlives_its_request_end
     may_end = threading.Event()
     ended = threading.Event()
 
-    def time_out_first_request(inner):
+    def time_out_first_request(app):
         async def serve(*connection):
             if started.is_set():
-                return await inner(*connection)
-            request = asyncio.create_task(inner(*connection))
+                return await app(*connection)
+            request = asyncio.create_task(app(*connection))
             await asyncio.to_thread(started.wait, 30)
             request.cancel()
             return await Response(status_code=504)(*connection)
