@@ -105,9 +105,12 @@ class Landed:
             finished; at least 1 day, and 14 days by default. A worker then deletes them, and keeps a
             small marker that detects duplicates. Startup fails if a provider retries deliveries or
             remembers idempotency keys for longer. See docs/operations/data.md.
-        worker_engine: An engine for the same database, whose settings and pool size Landed uses for
-            its own connections (worker, webhook intake, migrations, dashboard). By default Landed
-            opens a separate pool with the settings of the engine in ``database``.
+        pool_size: The most PostgreSQL connections that Landed opens in a process for ``once``,
+            webhooks, waits and the dashboard, from 1 to 50. Defaults to ``LANDED_POOL_SIZE``, or to 2.
+            A worker adds its own. Idle connections are closed after 10 seconds.
+        worker_engine: An engine for the same database, from which Landed takes the settings, the
+            pool class and the pool size for all of its own connections. It replaces ``pool_size``.
+            By default, Landed connects with the settings of the engine in ``database``.
         using: With Django, the alias in ``DATABASES`` with your rows and Landed's, if not ``"default"``.
         tenants: How to read and activate the current tenant. Work then runs as the tenant that
             enqueued it, and all keys are separate per tenant. See docs/guides/tenants.md.
@@ -128,6 +131,7 @@ class Landed:
         response_ttl: timedelta | None = None,
         encryption_keys: Sequence[str] | None = None,
         retention: timedelta | None = None,
+        pool_size: int | None = None,
         worker_engine: Engine | AsyncEngine | None = None,
         using: str | None = None,
         tenants: Tenants | None = None,
@@ -143,6 +147,7 @@ class Landed:
             response_ttl,
             retention,
             worker_engine,
+            pool_size,
             using,
             tenants,
         )

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
@@ -26,6 +26,7 @@ from landed._internal.errors import ConfigurationError
 from landed.alembic import install_without_plugins
 from landed.db.engines import check_worker_engine, watch_engine
 from landed.db.journal import warn_about_journal
+from landed.db.pools import read_pool_size
 from landed.effects import records
 from landed.effects.effect import Effect
 from landed.idempotency.key_store import KeyStore
@@ -61,11 +62,18 @@ class Settings:
     response_ttl: timedelta | None
     retention: timedelta | None
     worker_engine: Engine | AsyncEngine | None
+    pool_size: int | None
     using: str | None
     tenants: Tenants | None
 
     def __post_init__(self) -> None:
         _check_periods(self.retention, self.response_ttl)
+        if self.pool_size is not None:
+            read_pool_size(self.pool_size)
+            if self.worker_engine is not None:
+                raise ConfigurationError(
+                    "worker_engine has its own pool, so pool_size would have no effect. Omit one of them."
+                )
         for name in ("duplicate_wait", "unknown_after"):
             seconds = getattr(self, name)
             if type(seconds) not in (int, float) or not 0 <= seconds <= _DAY_S:
@@ -118,6 +126,10 @@ class StoreHooks(NamedTuple):
     """Entered around the application's own lifespan."""
     close: Callable[[], Awaitable[None]]
     resolve_url: Callable[[], str]
+    connect_parameters: Callable[[], Mapping[str, str]]
+    """Returns libpq's parameters for a new connection of the log. They override the URL."""
+    count_connections: Callable[[], int]
+    """Returns the most PostgreSQL connections that the log opens in a process."""
     has_own_url: bool
     """Whether the log's URL was given, and not derived from the application's database."""
     erase: Callable[..., int]
@@ -192,7 +204,7 @@ class Resources:
     @cached_property
     def runtime(self) -> Runtime:
         """The registry, the connection pool and the startup sequence that all features share."""
-        from landed.ops.releases import record_release
+        from landed.ops.releases import record_release, reject_unsafe_release
 
         self.keys.runtime = runtime = self._create_runtime()
         runtime.declarations.append(self._declare_settings)
@@ -201,6 +213,7 @@ class Resources:
             lambda db, _: restores.check_at_startup(db, is_detecting=not runtime.is_dev)
         )
         runtime.on_prepare.append(partial(record_release, runtime))
+        runtime.on_enqueue_early.append(partial(reject_unsafe_release, runtime))
         runtime.on_prepare.append(lambda db, _: warn_about_journal(db.conn))
         return runtime
 
@@ -209,6 +222,7 @@ class Resources:
         options: dict[str, Any] = {
             "auto_migrate": self.settings.auto_migrate,
             "worker_engine": self.settings.worker_engine,
+            "pool_size": self.settings.pool_size,
             "tenants": self.settings.tenants,
         }
         if self.flask_database is not None:
@@ -375,8 +389,6 @@ class Resources:
                     stack.push_async_callback(lambda: running)
                     stack.callback(worker.stop)
             await stack.enter_async_context(self.expiring_responses())
-            self.keys.loop = loop
-            stack.callback(setattr, self.keys, "loop", None)
             yield
 
     def expiring_responses(self) -> AbstractAsyncContextManager[None]:

@@ -52,6 +52,7 @@ NOT_GENERATED = {
     "app.duplicate_wait": _REQUESTS,
     "app.unknown_after": _REQUESTS,
     "app.worker_engine": "It affects only the connection pool",
+    "app.pool_size": "It affects only the connection pool",
     "app.using": "It needs Django",
     "source.owner": "It is only displayed",
     "source.max_body_bytes": _ADMISSION,

@@ -69,6 +69,10 @@ Django's settings are left out, because their own names, such as ``MEDIA_URL``, 
 """
 
 
+IDLE_CONNECTION_S: Final = 10.0
+"""Landed closes each of its own PostgreSQL connections that has not been used for this long."""
+
+
 def read_setting(name: str) -> str:
     """Return the Flask or Django setting ``name``, or else that variable, or an empty string.
 
@@ -261,6 +265,9 @@ INVALID_URL: Final = (
 _CONNECTION_FIXES: Final = {
     r'password|role "[^"]*" does not exist': "Check the user and the password.",
     r'database "[^"]*" does not exist': "Create the database, or check its name.",
+    r"too many c|remaining connection slots|no more connections": (
+        "All of its connections are in use. `landed doctor --app` prints what each process needs."
+    ),
     r"unable to open database file|file is not a database": "Check the path and its permissions.",
     r"invalid connection option|unexpected keyword": "Remove that option from the database URL.",
 }

@@ -20,7 +20,7 @@ from landed.aggregates.projector import ERASED, Definition, Projector
 from landed.aggregates.shared_log import SharedLog
 from landed.aggregates.values import Event
 from landed.db.connection import AppConnection
-from landed.db.database import Database
+from landed.db.database import Database, reporting_unavailability
 from landed.log.client.base import Log
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
@@ -154,7 +154,12 @@ class TableProjection:
             version = await self._log.run_on_log(partial(_current_version, key, timeout_s))
         if runtime.run_queue is not None:  # a test, which has no worker in the background
             await runtime.run_queue(projections.queue_of(self.name))
-        while not await runtime.database.read(partial(self._has_applied, key, version)):
+
+        async def has_applied() -> bool:
+            with reporting_unavailability():
+                return await runtime.database.read(partial(self._has_applied, key, version))
+
+        while not await has_applied():
             left_s = deadline_s - time.monotonic()
             if left_s <= 0:
                 raise Problem(

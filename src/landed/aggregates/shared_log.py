@@ -15,6 +15,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from concurrent.futures import Future
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any, Final, TypeVar
+from urllib.parse import parse_qsl
 
 from landed._internal import blocking
 from landed._internal.errors import (
@@ -29,9 +30,11 @@ from landed._internal.errors import (
 )
 from landed._internal.process import running_loop, start_loop
 from landed.aggregates.commands import Executor, unavailable
+from landed.aggregates.urls import LogLocation
 from landed.log.client.base import Log, LogInfo
 from landed.log.commands.transitions import StepResult, after_read
 from landed.log.factory import connect
+from landed.log.limits import Limits
 from landed.log.postgres.dsn import require_driver
 
 T = TypeVar("T")
@@ -41,6 +44,8 @@ _LOOPS: Final = import_optional("uvloop") or asyncio
 """Cross-thread wakeups are half the cost of a request, and uvloop needs fewer system calls for
 them.
 """
+_POSTGRES_READERS: Final = 2
+"""The connections for reads, unless the URL has ``readers_max``. Concurrent reads share a round trip."""
 _NEEDS_OPERATOR: Final = (
     IncompatibleStorageError,
     StorageDamagedError,
@@ -54,7 +59,7 @@ class SharedLog:
     """An application's event log, which is opened on first use.
 
     Args:
-        url: A URL accepted by ``landed.log.connect``, or a function that returns one.
+        location: Where the log is.
         create_executor: Called with the log each time that it is opened.
         auto_migrate: Whether to create missing tables on PostgreSQL.
 
@@ -64,11 +69,12 @@ class SharedLog:
 
     def __init__(
         self,
-        url: str | Callable[[], str],
+        location: LogLocation,
         create_executor: Callable[[Log], Executor],
         *,
         auto_migrate: bool,
     ) -> None:
+        url, self.connect_parameters = location
         if isinstance(url, str) and url.startswith("postgres"):
             require_driver()  # fail at startup instead of on the first request
         self._url = url
@@ -208,11 +214,20 @@ class SharedLog:
         """Return the log's URL."""
         return self._url if isinstance(self._url, str) else self._url()
 
+    def count_connections(self) -> int:
+        """Return the most PostgreSQL connections that the log opens: one for commits, and its readers."""
+        url = self.resolve_url()
+        if not url.startswith("postgres"):
+            return 0
+        return 1 + int(dict(parse_qsl(url.partition("?")[2])).get("readers_max", _POSTGRES_READERS))
+
     async def _connect(self) -> Log:
         url = self.resolve_url()
-        if url.startswith("postgres") and not self._auto_migrate:
-            return await connect(url, migrate="off")
-        return await connect(url)
+        if not url.startswith("postgres"):
+            return await connect(url)
+        options: dict[str, Any] = {} if self._auto_migrate else {"migrate": "off"}
+        limits = Limits(readers_max=_POSTGRES_READERS)
+        return await connect(url, limits=limits, parameters=self.connect_parameters, **options)
 
     async def _close_log(self) -> None:
         async with self._opening:

@@ -31,7 +31,13 @@ from landed.aggregates.handlers import AggregateHandlers
 from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
 from landed.aggregates.projections import Projections, TableProjection
 from landed.aggregates.shared_log import SharedLog, Work
-from landed.aggregates.urls import NO_LOG, default_django_log_url, default_log_url
+from landed.aggregates.urls import (
+    NO_LOG,
+    LogLocation,
+    current_parameters,
+    default_log_url,
+    locate_django_log,
+)
 from landed.aggregates.values import Event
 from landed.app import Landed
 from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
@@ -93,7 +99,7 @@ class Store:
         self._names = Names(landed.name)
         self._aggregates: dict[bytes, Aggregate[Any, Any]] = {}
         self._log = SharedLog(
-            log or _find_default_url(landed),
+            LogLocation(log) if log else _find_default_location(landed),
             partial(Executor, names=self._names, aggregates=self._aggregates),
             auto_migrate=landed._resources.settings.auto_migrate,
         )
@@ -102,6 +108,8 @@ class Store:
             lifespan=self._log.host_on_current_loop,
             close=self._log.close,
             resolve_url=self._log.resolve_url,
+            connect_parameters=self._log.connect_parameters,
+            count_connections=self._log.count_connections,
             has_own_url=bool(log),
             erase=partial(_erase_by_name, self),
         )
@@ -521,16 +529,20 @@ def find_store(landed: Landed) -> Store | None:
     return None if hooks is None else cast("Store", hooks.owner)
 
 
-def _find_default_url(landed: Landed) -> str | Callable[[], str]:
-    """Return the URL of the log in the application's database, or a function that finds it later."""
+def _find_default_location(landed: Landed) -> LogLocation:
+    """Return the location of the log in the application's database."""
     engine, sessions = landed._resources.settings.worker_engine, landed._resources.keys.sessions
     if (flask_database := landed._resources.flask_database) is not None:
-        return lambda: default_log_url(engine or flask_database.engine) or ""
+        return LogLocation(
+            lambda: default_log_url(engine or flask_database.engine) or "",
+            lambda: current_parameters(engine or flask_database.engine),
+        )
     if sessions is None and is_django_project():
-        return partial(default_django_log_url, landed._resources.settings.using, landed.close_sync)
-    if (url := default_log_url(engine or engine_of(sessions))) is None:
+        return locate_django_log(landed._resources.settings.using, landed.close_sync)
+    engine = engine or engine_of(sessions)
+    if engine is None or (url := default_log_url(engine)) is None:
         raise ConfigurationError(NO_LOG)
-    return url
+    return LogLocation(url, partial(current_parameters, engine))
 
 
 # --- ``landed erase --aggregate``

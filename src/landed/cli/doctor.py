@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 OPEN_S: Final = 60.0
 """Transactions that are open for longer are reported, because they block PostgreSQL's vacuum."""
 _OLD_SNAPSHOT_TRANSACTIONS: Final = 50_000
-"""A snapshot is reported at this age. After 100,000 jobs under one, a job costs 2.6 times as much."""
+"""A snapshot is reported at this age. By then, each claim reads past many dead rows."""
 
 
 def _doctor(
@@ -46,27 +46,23 @@ def _doctor(
     list`).
 
     With --app, it also reports whether deploying that code would repeat or strand work. On PostgreSQL, it
-    reports long-running transactions and old snapshots, which block vacuum, and what `@landed.once` needs
+    prints the most connections that each kind of process opens, beside the server's limit. It also reports
+    long-running transactions and old snapshots, which block vacuum, and what `@landed.once` needs
     from PgBouncer. On SQLite, it reports a file that is not in WAL mode.
 
     Example: landed doctor --database sqlite:///app.db
     """
     from landed._internal.keys import get_encryption_keys
     from landed.cli.admin import format_key_counts, keys_needed
+    from landed.cli.connections import count_connections
     from landed.db import migrations
-    from landed.db.connection import check_durability
     from landed.db.journal import advise_on_journal
     from landed.ops import invariants, unknown_requests
     from landed.ops.incidents import IncidentList
 
     broken = db.read_sync(invariants.check)
     schema = db.read_sync(lambda tx: migrations.version(tx.conn))
-    settings: list[str] = []
-    try:
-        db.read_sync(lambda tx: check_durability(tx.conn))
-    except ConfigurationError as e:
-        settings.append(str(e))
-    settings += db.read_sync(lambda tx: _long_open(tx.conn, open_s))
+    settings = db.read_sync(lambda tx: _find_weak_settings(tx.conn) + _long_open(tx.conn, open_s))
     remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn) + advise_on_journal(tx.conn))
     stranded: list[str] = []
     deploy: list[str] = []
@@ -86,6 +82,7 @@ def _doctor(
         stranded = db.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))
         check = partial(releases.check_release, runtime=db.app.runtime, registry=registry)
         deploy = db.read_sync(lambda tx: check(tx.conn))
+    connections = count_connections(db) if db.is_postgres else None
     needed = keys_needed(db) if get_encryption_keys().newest is not None else Counter()
     total = db.read_sync(lambda tx: IncidentList(tx).total())
     requests = db.read_sync(lambda tx: unknown_requests.count(tx.conn))
@@ -98,6 +95,7 @@ def _doctor(
         "stranded": stranded,
         "deploy": deploy,
         "contracts": contracts,
+        "connections": connections and asdict(connections),
         "keys": dict(needed),
         "incidents": total,
         "unknown_requests": requests,
@@ -116,11 +114,23 @@ def _doctor(
     is_sound = not (broken or stranded or deploy or settings or total or requests)
     for name, contract in contracts.items():
         lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
+    lines += [] if connections is None else connections.describe()
     lines += [f"remark: {text}" for text in [*remarks, *format_key_counts(needed)]]
     return CommandResult(found, lines, is_success=is_sound)
 
 
 doctor = with_options(_doctor)
+
+
+def _find_weak_settings(conn: Connection) -> list[str]:
+    """Describe the settings with which the database may lose commits."""
+    from landed.db.connection import check_durability
+
+    try:
+        check_durability(conn)
+    except ConfigurationError as e:
+        return [str(e)]
+    return []
 
 
 def _is_behind_pooler(conn: Connection) -> bool:

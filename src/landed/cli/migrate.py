@@ -75,7 +75,7 @@ def migrate(
             raise ConfigurationError("--dialect, --from and --tables apply only with --sql.")
         with connected(database, app) as (engine, loaded):
             log = _log_url(target_of(database, app)[0], loaded)
-            before = _stored_version(engine) if is_check else _apply(engine, log, role)
+            before = _stored_version(engine) if is_check else _apply(engine, loaded, log, role)
         _report(before, is_check=is_check, as_json=as_json)
     elif dialect is not None:
         if app is not None or database is not None:
@@ -137,7 +137,7 @@ def _stored_version(engine: Engine) -> int:
     return Database(engine).read_sync(lambda db: oldest(db.conn))
 
 
-def _apply(engine: Engine, log: str | None, role: str | None) -> int:
+def _apply(engine: Engine, app: Landed | None, log: str | None, role: str | None) -> int:
     """Migrate the database and the log, grant ``role`` its privileges, and return the previous version."""
     from sqlalchemy import text
 
@@ -161,7 +161,9 @@ def _apply(engine: Engine, log: str | None, role: str | None) -> int:
     Database(engine).ping()
     before = migrations.run_at_startup(engine, apply)
     if log is not None:
-        import_module("landed.log.cli.migrate").migrate(log, grants(Group.LOG))
+        store = app and app._resources.store
+        parameters = store.connect_parameters if store else dict
+        import_module("landed.log.cli.migrate").migrate(log, grants(Group.LOG), parameters)
     return before
 
 

@@ -140,7 +140,7 @@ def worker(
         )
     app.runtime.load_secrets(ENVIRON)
     log = log_to(log_format, SystemClock(), is_verbose=verbose)
-    app.runtime.on_event = _both(app.runtime.on_event, log)
+    app.runtime.on_event = _both(app.runtime.on_event, log, only_second=_LOGGED_BY_BOTH)
     app.runtime.auto_migrate &= not no_migrate
     options = WorkOptions(
         queues=None if queues is None else tuple(filter(None, map(str.strip, queues.split(",")))),
@@ -303,9 +303,15 @@ def exit_after(seconds: float) -> None:
     timer.start()
 
 
-def _both(first: EventCallback, second: EventCallback) -> EventCallback:
+_LOGGED_BY_BOTH: Final = ("worker.storage_failed", "app.warned")
+"""The events for which the application's callback and the command's log would print the same line."""
+
+
+def _both(
+    first: EventCallback, second: EventCallback, *, only_second: tuple[str, ...] = ()
+) -> EventCallback:
     def on_event(name: str, fields: Mapping[str, object]) -> None:
-        if name != "worker.storage_failed":  # both would log the same line
+        if name not in only_second:
             first(name, fields)
         second(name, fields)
 

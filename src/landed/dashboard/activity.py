@@ -285,7 +285,7 @@ def _format_targets(db: AppConnection, registry: Registry) -> list[Json]:
 
 
 def _transact(runtime: Runtime, work: Callable[[AppConnection], Any]) -> Any:
-    return runtime.database.transact_sync(work, lock_wait_s=_LOCK_WAIT_S)
+    return runtime.background_database.transact_sync(work, lock_wait_s=_LOCK_WAIT_S)
 
 
 def detect_restore(runtime: Runtime) -> None:
@@ -357,7 +357,7 @@ def change_pause(runtime: Runtime, body: Json, *, actor: str, key: str) -> tuple
     change = pauses.pause if verb == "pause" else pauses.resume
     runtime.prepare()
     try:
-        result = runtime.database.transact_sync(
+        result = runtime.background_database.transact_sync(
             lambda db: change(db, action, runtime.registry, kind, name)
         )
     except ActionRejectedError as e:

@@ -336,7 +336,7 @@ class Dashboard:
 
     async def _item(self, id: UUID, actor: str) -> Response:
         await self._audit_access(actor, lambda _: [id])
-        found = await self._runtime.database.read(lambda db: activity.item_page(db, id))
+        found = await self._runtime.background_database.read(lambda db: activity.item_page(db, id))
         if found is None:
             return JSONResponse({"title": "It does not exist, or retention has deleted it."}, 404)
         return JSONResponse(found)
@@ -399,7 +399,7 @@ class Dashboard:
             return decide(db, runtime.registry, id, resolution, self._devices)
 
         try:
-            entry = await runtime.database.transact(work)
+            entry = await runtime.background_database.transact(work)
         except ReasonMissingError as e:
             return 422, {"title": str(e)}
         except ActionRejectedError as e:
@@ -422,10 +422,10 @@ class Dashboard:
         action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=why)
         try:
             if not why:
-                dry_run = DryRun(runtime.database, runtime.registry)
+                dry_run = DryRun(runtime.background_database, runtime.registry)
                 await dry_run.try_single(actor, id)
                 return 200, dry_run.to_json()
-            await runtime.database.transact(
+            await runtime.background_database.transact(
                 lambda db: replay_event(db, runtime.registry, action, id)
             )
         except ActionRejectedError as e:
@@ -450,11 +450,15 @@ class Dashboard:
                 db, action, {timeline.id: timeline.kind for timeline in result.values()}
             )
 
-        await runtime.database.transact(record_access)
+        await runtime.background_database.transact(record_access)
 
     async def _read(self, work: Callable[[IncidentList], R]) -> R:
-        await unknown_requests.sweep(self._runtime.database)  # the application may have no worker
-        return await self._runtime.database.read(lambda db: work(IncidentList(db, self._devices)))
+        await unknown_requests.sweep(
+            self._runtime.background_database
+        )  # the application may have no worker
+        return await self._runtime.background_database.read(
+            lambda db: work(IncidentList(db, self._devices))
+        )
 
     async def _authenticate(self, request: Request) -> str | None:
         if self._auth is None:

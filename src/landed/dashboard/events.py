@@ -104,7 +104,7 @@ class Events:
             progress = _load_states(db, rows)
             return [self._event(row, progress[row.receipt_id]) for row in rows]
 
-        return await self._runtime.database.read(work)
+        return await self._runtime.background_database.read(work)
 
     async def send(self, options: Json, key: str) -> tuple[int, Json]:
         """Sign and deliver a test webhook. Return the HTTP status and the JSON response body.
@@ -178,7 +178,7 @@ class Events:
             tasks.retry(db, db.conn.scalars(unfinished).all())
             task_queue.make_due(db, mine)
 
-        await self._runtime.database.transact(work)
+        await self._runtime.background_database.transact(work)
         self._runtime.notify()
         return 200, await self._handled(first.receipt_id)
 
@@ -200,7 +200,7 @@ class Events:
         if not isinstance(id, str) or (known := _uuid(id)) is None:
             return None
         found = select(receipts)
-        return await self._runtime.database.read(
+        return await self._runtime.background_database.read(
             lambda db: db.conn.execute(found.where(receipts.c.receipt_id == known)).first()
         )
 

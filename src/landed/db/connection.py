@@ -124,6 +124,13 @@ BY_KEY: Final = "landed_by_key"
 _RETRYABLE_STATES: Final = frozenset({"40001", "40P01"})
 _LOCK_NOT_AVAILABLE: Final = "55P03"
 _READ_ONLY: Final = "25006"
+_TOO_MANY_CONNECTIONS: Final = "53300"
+_FULL_SERVER_TEXTS: Final = (
+    "too many connections",
+    "too many clients",
+    "remaining connection slots",
+    "no more connections allowed",
+)
 # Connection failure, read-only server, lack of resources, lock timeout, shutdown, and I/O error.
 _OUTAGE_STATES: Final = ("08", _READ_ONLY, "53", _LOCK_NOT_AVAILABLE, "57P", "58")
 _OUTAGE_ERRORS: Final = tuple(
@@ -483,6 +490,14 @@ def is_lock_timeout(error: BaseException | None) -> bool:
     if isinstance(error, StorageError):
         error = error.__cause__
     return sqlstate_of(getattr(error, "orig", None)) == _LOCK_NOT_AVAILABLE
+
+
+def is_server_full(error: DBAPIError) -> bool:
+    """Return whether PostgreSQL or a pooler has refused a login because of a limit on connections."""
+    # psycopg has no SQLSTATE for a failed login, so this knows only the English messages.
+    return sqlstate_of(error.orig) == _TOO_MANY_CONNECTIONS or any(
+        text in str(error.orig) for text in _FULL_SERVER_TEXTS
+    )
 
 
 def is_retryable(error: BaseException | None) -> bool:

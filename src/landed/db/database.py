@@ -3,25 +3,29 @@
 from __future__ import annotations
 
 import asyncio
+import copy
+import logging
 import math
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
+    ExitStack,
     contextmanager,
     nullcontext,
 )
 from contextvars import ContextVar
 from functools import partial
-from typing import Final, TypedDict, TypeVar, Unpack
+from typing import Any, Final, Self, TypedDict, TypeVar, Unpack
 
 from sqlalchemy import Connection, Engine, text
 from sqlalchemy.exc import DBAPIError, InvalidRequestError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from landed._internal.config import INVALID_URL, connection_fix
-from landed._internal.errors import ConfigurationError, LandedError, StorageError
+from landed._internal.errors import ConfigurationError, LandedError, Problem, StorageError
 from landed._internal.process import on_thread
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.connection import (
@@ -35,17 +39,25 @@ from landed.db.connection import (
     is_outage,
     is_postgres,
     is_retryable,
+    is_server_full,
 )
 from landed.db.deadlines import Deadline, server_of
-from landed.db.engines import NEEDS_TRANSACTION, run_async, run_on_this_loop, run_sync
+from landed.db.engines import NEEDS_TRANSACTION, allowance_of, run_async, run_sync
+from landed.db.pools import Allowance, Priority, create_waiter
 
 T = TypeVar("T")
 Work = Callable[[AppConnection], T]
 
 TRIES_MAX: Final = 5
 """The most attempts at a transaction that fails with a serialization error or a deadlock."""
+POLLING_CONNECTIONS: Final = 2
+"""A worker's connections for claims, leases and periodic work. An idle worker uses no others."""
+TASK_CONNECTIONS_MAX: Final = 4
+"""A worker's connections for storing the start and the end of tasks. Most of that is done in groups."""
+_FULL_SERVER_PAUSE_S: Final = 0.2
 _UNKNOWN_APPLICATION: Final = AppContext("", b"")
 _WAITS_ONCE: Final = ContextVar("landed_waits_once", default=False)
+_LOG: Final = logging.getLogger("landed")
 
 
 @contextmanager
@@ -59,6 +71,19 @@ def waiting_once() -> Iterator[None]:
         yield
     finally:
         _WAITS_ONCE.reset(token)
+
+
+@contextmanager
+def reporting_unavailability() -> Iterator[None]:
+    """Convert an outage or a full pool in the block to a ``Problem``, which a route sends as a 503."""
+    try:
+        yield
+    except StorageError as e:
+        if not is_outage(e):
+            raise
+        _LOG.warning("A call got no response from the database: %s", e)
+        detail = "The database is busy or unavailable. Retry the request."
+        raise Problem("temporarily_unavailable", detail, status=503, retryable=True) from e
 
 
 class Options(TypedDict, total=False):
@@ -103,6 +128,8 @@ class Database:
         self.server = server_of(engine)
         self._statement_s = math.inf if is_patient else self.server.timeout_s
         self._lock: asyncio.Lock | None = None
+        self._allowance = self._task_allowance = allowance_of(engine)
+        self._priority = Priority.NORMAL
         self.is_shared_connection = False
         """Whether Landed and the application use one connection, as in the test harness."""
 
@@ -111,15 +138,64 @@ class Database:
         """The application's name, clock and digest key."""
         return self._context() if callable(self._context) else self._context
 
-    def for_worker(self) -> Database:
-        """Return a copy for one event loop, whose writers queue instead of polling SQLite's lock."""
-        copy = Database(self.engine, self.context)
-        copy._lock = None if self.is_postgres else asyncio.Lock()
-        return copy
+    def for_worker(self, task_connections: int = TASK_CONNECTIONS_MAX) -> Database:
+        """Return a copy for one event loop, which takes none of the connections for requests.
+
+        On SQLite, its writers queue instead of polling the lock.
+        """
+        worker = Database(self.engine, self.context)
+        if self.is_postgres:
+            worker._allowance = Allowance("polling", POLLING_CONNECTIONS)
+            worker._task_allowance = Allowance("tasks", task_connections)
+        else:
+            worker._lock = asyncio.Lock()
+        return worker
+
+    def for_tasks(self) -> Self:
+        """Return a copy for a worker's transactions about single tasks, which must not delay its leases."""
+        return self._with_access(self._task_allowance, Priority.NORMAL)
+
+    def for_functions(self) -> Self:
+        """Return a copy for transactions that last as long as a function of the application.
+
+        They never wait for a connection, because the worker's concurrency already limits them.
+        """
+        return self._with_access(None, Priority.NORMAL)
+
+    def with_priority(self, priority: Priority) -> Self:
+        """Return a copy that competes for connections with another priority."""
+        if priority is self._priority:
+            return self
+        return self._with_access(self._allowance, priority)
+
+    def in_background(self) -> Self:
+        """Return a copy for work that may be slow, which always leaves a connection to other work."""
+        return self.with_priority(Priority.BACKGROUND)
+
+    def _with_access(self, allowance: Allowance | None, priority: Priority) -> Self:
+        if self._task_allowance is None or self.is_shared_connection:
+            return self
+        other = copy.copy(self)
+        other._allowance, other._priority = allowance, priority
+        return other
+
+    def reserving_connection(self, since_s: float | None = None) -> AbstractContextManager[None]:
+        """Return a context manager that waits until the caller may take a connection from the pool.
+
+        It raises SQLAlchemy's ``TimeoutError`` after a time that counts from the monotonic time ``since_s``.
+        """
+        if self._allowance is None:
+            return nullcontext()
+        is_patient = self._priority is Priority.URGENT or self._statement_s == math.inf
+        timeout_s = self.server.idle_s if is_patient else self.server.timeout_s / 2
+        waited_s = 0 if since_s is None else time.monotonic() - since_s
+        return self._allowance.hold(self._priority, timeout_s - waited_s)
 
     def with_patience(self) -> Database:
         """Return a copy whose statements may take any time."""
-        return Database(self.engine, self._context, is_patient=True)
+        patient = Database(self.engine, self._context, is_patient=True)
+        patient._allowance, patient._priority = self._allowance, self._priority
+        return patient
 
     @property
     def write_lock(self) -> AbstractAsyncContextManager[object]:
@@ -143,11 +219,7 @@ class Database:
     async def transact(self, work: Work[T], **options: Unpack[Options]) -> T:
         """Run ``work`` in a durable transaction, commit it, and return the result."""
         async with self.write_lock:
-            return await run_async(self.engine, partial(self._run, work, **options))
-
-    async def transact_here(self, work: Work[T], **options: Unpack[Options]) -> T:
-        """Run ``work`` like ``transact``, on the caller's event loop. See ``run_on_this_loop``."""
-        return await run_on_this_loop(self.engine, partial(self._run, work, **options))
+            return await self._run_async(partial(self._run, work, **options))
 
     def transact_sync(self, work: Work[T], **options: Unpack[Options]) -> T:
         """Run ``work`` like ``transact``, and block until it has committed."""
@@ -155,7 +227,7 @@ class Database:
 
     async def read(self, work: Work[T]) -> T:
         """Run ``work``, which only reads, without waiting for a writer or delaying one."""
-        return await run_async(self.engine, partial(self._run, work, is_reading=True))
+        return await self._run_async(partial(self._run, work, is_reading=True))
 
     def read_sync(self, work: Work[T]) -> T:
         """Run ``work`` like ``read``, and block until it has returned."""
@@ -172,8 +244,9 @@ class Database:
 
         def run() -> T:
             with around():
-                return run_sync(self.engine, partial(self._run, work, is_configured=True))
+                return run_sync(self.engine, partial(database._run, work, is_configured=True))
 
+        database = self.for_functions()
         return await on_thread(run, name=name)
 
     def ping(self) -> None:
@@ -194,10 +267,26 @@ class Database:
                 raise ConfigurationError(INVALID_URL) from None
             raise unreachable(e.__cause__ if isinstance(e.__cause__, DBAPIError) else e) from e
 
+    async def _run_async(self, run: Callable[..., T]) -> T:
+        group = self._allowance and (self._allowance.name, self._priority)
+        return await run_async(self.engine, partial(run, since_s=time.monotonic()), group)
+
     def _run(
+        self, work: Work[T], engine: Engine, *, since_s: float | None = None, **options: Any
+    ) -> T:
+        context = self.context  # this may start the application, which needs a connection itself
+        with ExitStack() as stack:
+            try:
+                stack.enter_context(self.reserving_connection(since_s))
+            except PoolTimeoutError as e:
+                raise StorageError(f"the database is too slow: {e.args[0]}") from e
+            return self._run_with_retries(work, engine, context, **options)
+
+    def _run_with_retries(
         self,
         work: Work[T],
         engine: Engine,
+        context: AppContext,
         *,
         is_reading: bool = False,
         is_atomic: bool = True,
@@ -211,12 +300,11 @@ class Database:
         server = self.server
         is_calm = time.monotonic() - max(server.failed_at_s, server.blocked_at_s) > server.idle_s
         is_autocommit = (is_reading or not is_atomic) and is_calm
-        context = self.context
         for attempt in range(1, TRIES_MAX + 1):
             is_committing = False
             deadline = Deadline(engine, self._statement_s)
             try:
-                with deadline, _check_out(engine) as conn:
+                with deadline, self._connect(engine, deadline) as conn:
                     deadline.is_fixed = True
                     if is_reading and not self.is_postgres:
                         conn.execution_options(**{READ_ONLY: True})
@@ -254,6 +342,20 @@ class Database:
                     server.record_failure()
                 raise failure from e
         raise AssertionError("The retry loop ended without returning or raising.")
+
+    def _connect(self, engine: Engine, deadline: Deadline) -> Connection:
+        """Take a connection from the pool. Urgent work also outlasts a server that has none to spare."""
+        until_s = time.monotonic() + (
+            self.server.idle_s if self._priority is Priority.URGENT else 0
+        )
+        while True:
+            try:
+                return _check_out(engine)
+            except DBAPIError as e:
+                if not is_server_full(e) or time.monotonic() >= until_s:
+                    raise
+            create_waiter(Future())(_FULL_SERVER_PAUSE_S)
+            deadline.restart()
 
     def _build_settings(self, lock_wait_s: float | None, *, by_key: bool) -> str:
         timeout_s = self.server.timeout_s

@@ -16,14 +16,26 @@ import inspect
 import os
 import sqlite3
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Hashable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, suppress
 from functools import cache, partial
-from typing import Any, Final, TypeVar
+from types import SimpleNamespace
+from typing import Any, Final, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
-from sqlalchemy import AsyncAdaptedQueuePool, Connection, Engine, QueuePool, create_engine, event
+from sqlalchemy import (
+    AsyncAdaptedQueuePool,
+    Connection,
+    Dialect,
+    Engine,
+    Pool,
+    QueuePool,
+    SingletonThreadPool,
+    StaticPool,
+    create_engine,
+    event,
+)
 from sqlalchemy.engine import ExceptionContext
 from sqlalchemy.exc import ArgumentError, DisconnectionError, MissingGreenlet
 from sqlalchemy.ext.asyncio import AsyncEngine
@@ -45,14 +57,23 @@ from landed.db.connection import (
 )
 from landed.db.deadlines import Deadline, connect_in_time, restart_at_each_statement, server_of
 from landed.db.drivers import CancellableConnection
+from landed.db.pools import (
+    NO_LIMIT,
+    POOL_SIZE,
+    Allowance,
+    AsyncClosingPool,
+    ClosingPool,
+    in_greenlet,
+)
 from landed.db.types import use_main_schema
 
 R = TypeVar("R")
 E = TypeVar("E", bound=Engine)
 Loop = asyncio.AbstractEventLoop
+Arguments = tuple[list[Any], dict[str, Any]]
 
-POOL_SIZE_MIN: Final = 5
-"""The least size and overflow of the pool: a slow handler must not block webhooks or lease renewals."""
+_SQLITE_CONNECTIONS: Final = (5, 10)
+"""The size and the overflow of a pool on SQLite, where no server limits the connections."""
 
 NEEDS_TRANSACTION: Final = "landed_needs_transaction"
 """The entry in a connection's ``info`` that rules out autocommit mode.
@@ -62,13 +83,14 @@ send them to different connections.
 """
 
 _THREADS_MAX: Final = 64
-"""More than a pool has connections, so that calls wait for the pool, where a wait has a timeout."""
+"""More than an allowance has connections, so that calls wait for the allowance, which has a timeout."""
 _LOOP_CHECK_S: Final = 0.25
 """How often a waiting thread checks that the event loop still exists."""
 _LOOP_THREAD: Final = "landed database loop"
 _CLOSE_S: Final = 1.0
 _STARTING: Final = threading.RLock()
 _APPLICATION_LOOPS: Final[WeakKeyDictionary[Engine, Loop]] = WeakKeyDictionary()
+_ALLOWANCES: Final[WeakKeyDictionary[Engine, Allowance]] = WeakKeyDictionary()
 
 
 def sync_engine_of(engine: Engine | AsyncEngine) -> Engine:
@@ -76,19 +98,40 @@ def sync_engine_of(engine: Engine | AsyncEngine) -> Engine:
     return engine.sync_engine if isinstance(engine, AsyncEngine) else engine
 
 
-def connect_arguments(engine: Engine) -> tuple[list[Any], dict[str, Any]] | None:
-    """Return the ``(args, kwargs)`` that an engine passes to its driver's ``connect``.
+def configured_arguments(engine: Engine) -> Arguments | None:
+    """Return a copy of the arguments for the driver's ``connect``, as they are before any listener.
 
-    Return ``None`` if the application customizes connecting through ``creator``, ``async_creator``
-    or ``do_connect``.
+    Return ``None`` if the engine has a ``creator`` or an ``async_creator``.
     """
     creator: Any = engine.pool._creator
-    is_default = getattr(creator, "__module__", None) == create_engine.__module__
-    if not is_default or engine.dialect.dispatch.do_connect:
+    if getattr(creator, "__module__", None) != create_engine.__module__:
         return None
     variables = inspect.getclosurevars(creator).nonlocals
     args, kwargs = variables.get("cargs_tup", variables.get("cargs")), variables.get("cparams")
     return None if args is None or kwargs is None else (list(args), dict(kwargs))
+
+
+def connect_arguments(engine: Engine) -> Arguments | None:
+    """Return the arguments that an engine passes to its driver's ``connect``.
+
+    Return ``None`` if the application customizes connecting through ``creator``, ``async_creator``
+    or ``do_connect``.
+    """
+    return None if engine.dialect.dispatch.do_connect else configured_arguments(engine)
+
+
+def run_connect_hooks(engine: Engine) -> Arguments | Any:
+    """Call the application's ``creator`` or ``do_connect`` listeners, as for a new connection.
+
+    Return the arguments for the driver's ``connect``, or the connection if they have opened one.
+    """
+    record: Any = SimpleNamespace(info={}, record_info={})
+    if (arguments := configured_arguments(engine)) is None:
+        return engine.pool._invoke_creator(record)
+    for listener in engine.dialect.dispatch.do_connect:
+        if (connection := listener(engine.dialect, record, *arguments)) is not None:
+            return connection
+    return arguments
 
 
 def use_running_loop(engine: Engine | AsyncEngine) -> None:
@@ -145,8 +188,8 @@ def check_worker_engine(worker_engine: object, engine: Engine | AsyncEngine) -> 
     """Check that ``worker_engine`` is compatible with the application's engine.
 
     Raises:
-        ConfigurationError: ``worker_engine`` is not an engine, uses another dialect, or is async
-            while the application's engine is synchronous.
+        ConfigurationError: ``worker_engine`` is not an engine, uses another dialect, is async
+            while the application's engine is synchronous, or shares connections between transactions.
     """
     if not isinstance(worker_engine, Engine | AsyncEngine):
         raise ConfigurationError(
@@ -162,6 +205,11 @@ def check_worker_engine(worker_engine: object, engine: Engine | AsyncEngine) -> 
         raise ConfigurationError(
             "worker_engine is an AsyncEngine, but your sessions are synchronous and need a "
             "synchronous engine. Pass worker_engine=create_engine(url)."
+        )
+    if isinstance(worker_engine.pool, StaticPool | SingletonThreadPool):
+        raise ConfigurationError(
+            f"worker_engine has a {type(worker_engine.pool).__name__}, which cannot give each "
+            "transaction a connection of its own. Use the default pool, or NullPool."
         )
 
 
@@ -192,15 +240,18 @@ def open_engine(url: str, *, pool_size: int = 5, prepares: bool = True) -> Engin
     return derive_engine(source, is_dedicated=True)
 
 
-def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -> Engine:
+def derive_engine(
+    engine: Engine | AsyncEngine, *, is_dedicated: bool = False, pool_size: int = POOL_SIZE
+) -> Engine:
     """Create an engine with the connection settings of ``engine`` and a separate pool.
 
     Use the result through ``Database``, because an async driver works only on its event loop.
 
     Args:
         engine: The application's engine.
-        is_dedicated: Whether ``engine`` was configured for Landed alone. If true, its pool size is
-            used as is, instead of being raised to Landed's minimum.
+        is_dedicated: Whether ``engine`` was configured for Landed alone. If true, the new pool has
+            the class and the size of its pool.
+        pool_size: Otherwise, the number of PostgreSQL connections for requests.
 
     Raises:
         ConfigurationError: The database is neither PostgreSQL nor SQLite.
@@ -210,8 +261,9 @@ def derive_engine(engine: Engine | AsyncEngine, *, is_dedicated: bool = False) -
         raise ConfigurationError(
             f"Landed supports PostgreSQL and SQLite, not {source.dialect.name}."
         )
-    options = _pool_options(source, is_dedicated=is_dedicated)
-    return (_from_async if source.dialect.is_async else _from_sync)(source, options)
+    design = _design_pool(source, is_dedicated=is_dedicated)
+    derived = (_from_async if source.dialect.is_async else _from_sync)(source, design)
+    return allow_for_requests(derived, pool_limit(source) if is_dedicated else pool_size)
 
 
 def adopt(engine: Engine) -> Engine:
@@ -265,14 +317,16 @@ def overwrite_erased(engine: Engine) -> bool:
     return is_postgres(engine.dialect) or run_sync(engine, truncate)
 
 
-def grow_pool(engine: Engine, connections: int) -> None:
-    """Let an engine's pool open at least ``connections`` connections, plus a fixed reserve.
+def allow_for_requests(engine: Engine, connections: int | None) -> Engine:
+    """Limit the PostgreSQL connections that all work outside a worker uses at once. Return ``engine``."""
+    if connections is not None and is_postgres(engine.dialect):
+        _ALLOWANCES[engine] = Allowance("requests", connections)
+    return engine
 
-    The reserve is ``POOL_SIZE_MIN`` connections. The pool never shrinks.
-    """
-    pool = engine.pool
-    if isinstance(pool, QueuePool) and pool._max_overflow >= 0:
-        pool._max_overflow = max(pool._max_overflow, connections + POOL_SIZE_MIN - pool.size())
+
+def allowance_of(engine: Engine) -> Allowance | None:
+    """Return the limit from ``allow_for_requests``, if the engine has one."""
+    return _ALLOWANCES.get(engine)
 
 
 def pool_limit(engine: Engine) -> int | None:
@@ -283,25 +337,38 @@ def pool_limit(engine: Engine) -> int | None:
     return pool.size() + pool._max_overflow
 
 
-def _pool_options(source: Engine, *, is_dedicated: bool) -> dict[str, Any]:
-    pool = source.pool
-    size, overflow = POOL_SIZE_MIN, POOL_SIZE_MIN
-    if isinstance(pool, QueuePool):
-        size, overflow = pool.size(), pool._max_overflow
-        if not is_dedicated:
-            size, overflow = max(size, POOL_SIZE_MIN), max(overflow, POOL_SIZE_MIN)
-    return {
-        "pool_size": size,
-        "max_overflow": overflow,
-        "recycle": pool._recycle,
-        "pre_ping": pool._pre_ping,
-        "timeout": server_of(source).timeout_s,
-        # SQLite drops a connection's page cache whenever another connection commits.
-        "use_lifo": not is_postgres(source.dialect),
-    }
+class _PoolDesign(NamedTuple):
+    """The class of one of Landed's pools, and its arguments."""
+
+    kind: type[Pool]
+    options: dict[str, Any]
+
+    def create(self, connect: Any, dialect: Dialect, **more: Any) -> Pool:
+        """Create a pool of the connections that ``connect`` opens."""
+        kind = self.kind
+        if issubclass(kind, AsyncAdaptedQueuePool) and not dialect.is_async:
+            kind = QueuePool  # sqlite3 replaces aiosqlite
+        return kind(connect, dialect=dialect, **self.options, **more)
 
 
-def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
+def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
+    pool, is_async = source.pool, source.dialect.is_async
+    options: dict[str, Any] = {"recycle": pool._recycle, "pre_ping": pool._pre_ping}
+    if is_dedicated and not isinstance(pool, QueuePool):
+        return _PoolDesign(type(pool), options)
+    # The last connection to be returned is used next, so the others become idle. SQLite also drops a
+    # connection's page cache whenever another connection commits.
+    options |= {"timeout": server_of(source).timeout_s, "use_lifo": True}
+    kind: type[Pool] = AsyncAdaptedQueuePool if is_async else QueuePool
+    size, overflow = _SQLITE_CONNECTIONS
+    if is_dedicated and isinstance(pool, QueuePool):
+        kind, size, overflow = type(pool), pool.size(), pool._max_overflow
+    elif is_postgres(source.dialect):
+        kind, size, overflow = AsyncClosingPool if is_async else ClosingPool, NO_LIMIT, 0
+    return _PoolDesign(kind, {**options, "pool_size": size, "max_overflow": overflow})
+
+
+def _from_sync(source: Engine, design: _PoolDesign) -> Engine:
     """Create an engine with a separate pool, based on the application's synchronous engine.
 
     Event handlers use the new engine's connections, so the SQLAlchemy listeners of ``source`` are
@@ -314,7 +381,7 @@ def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
             return source.dialect.connect(*arguments[0], **_for_sqlite3(arguments[1]))
         return _connect(source, rec)
 
-    pool = QueuePool(connect, dialect=source.dialect, _dispatch=source.pool.dispatch, **options)
+    pool = design.create(connect, source.dialect, _dispatch=source.pool.dispatch)
     execution_options = dict(source.get_execution_options())
     if execution_options.get("isolation_level") == "AUTOCOMMIT":
         del execution_options["isolation_level"]
@@ -327,7 +394,7 @@ def _from_sync(source: Engine, options: dict[str, Any]) -> Engine:
     return adopt(derived)
 
 
-def _from_async(source: Engine, options: dict[str, Any]) -> Engine:
+def _from_async(source: Engine, design: _PoolDesign) -> Engine:
     """Create an engine with a separate pool, based on an ``AsyncEngine``'s settings.
 
     Only Landed's own queries use the new engine. Event handlers use the application's sessions.
@@ -344,12 +411,12 @@ def _from_async(source: Engine, options: dict[str, Any]) -> Engine:
         kwargs.pop("iter_chunk_size", None)
         connect: Any = partial(sqlite3.connect, *args, **_for_sqlite3(kwargs))
         dialect = create_engine("sqlite://").dialect
-        pool = QueuePool(lambda: connect(), dialect=dialect, **options)  # noqa: PLW0108  # or it gets a record
+        pool = design.create(lambda: connect(), dialect)  # noqa: PLW0108  # or it gets a record
         for listener in listeners:
             event.listen(pool, "connect", listener)
         return adopt(_engine_on(Engine, pool, source, _schemas_of(source)))
-    engine = _create_loop_engine(source, options)
-    engine.create_twin = partial(_create_loop_engine, source, options)
+    engine = _create_loop_engine(source, design)
+    engine.create_twin = partial(_create_loop_engine, source, design)
     engine.needs_twin = bool(
         arguments is None or listeners or callable(arguments[1].get("password"))
     )
@@ -367,7 +434,7 @@ def _accept_sqlite3(listeners: list[Any]) -> bool:
     return True
 
 
-def _create_loop_engine(source: Engine, options: dict[str, Any]) -> _LoopEngine:
+def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
     def connect(rec: Any) -> Any:
         rec.dbapi_connection = adapted = _connect(source, rec)  # listeners may read it there
         try:
@@ -383,9 +450,11 @@ def _create_loop_engine(source: Engine, options: dict[str, Any]) -> _LoopEngine:
             raise
         return adapted
 
-    pool = AsyncAdaptedQueuePool(connect, dialect=source.dialect, **options)
+    pool = design.create(connect, source.dialect)
     engine = _engine_on(_LoopEngine, pool, source, _schemas_of(source))
     engine.source = source
+    if isinstance(pool, ClosingPool):
+        pool.run = engine.run_with_deadline
     adopt(engine)
     return engine
 
@@ -402,7 +471,7 @@ def _schemas_of(source: Engine) -> dict[str, Any]:
     return {"schema_translate_map": schemas} if schemas else {}
 
 
-def _engine_on(kind: type[E], pool: QueuePool, source: Engine, options: dict[str, Any]) -> E:
+def _engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any]) -> E:
     dialect: Any = pool._dialect
     hide = source.hide_parameters
     return kind(pool, dialect, source.url, execution_options=options, hide_parameters=hide)
@@ -508,6 +577,15 @@ class _LoopEngine(Engine):
             return future.result()
         raise _loop_ended()
 
+    def run_with_deadline(self, function: Callable[[], None]) -> None:
+        """Call a function on the engine's loop, and block until it has returned."""
+
+        def run(engine: Engine) -> None:
+            with Deadline(engine, _CLOSE_S):  # asyncpg waits until the server has closed its end
+                function()
+
+        self.wait_for(self.submit(run))
+
     def close(self, *, wait: bool = True) -> None:
         """Close the pool. Those of a loop that has ended are dropped, since nothing can close them."""
         if self.loop is not None and self.loop.is_closed():
@@ -541,7 +619,7 @@ def _start_loop(_pid: int) -> Loop:
 
 
 @cache
-def _start_threads(_pid: int) -> ThreadPoolExecutor:
+def _start_threads(_pid: int, _group: Hashable) -> ThreadPoolExecutor:
     # Not the loop's default pool: the application's blocking calls and DNS lookups can fill that.
     return ThreadPoolExecutor(_THREADS_MAX, thread_name_prefix="landed database")
 
@@ -555,11 +633,14 @@ def run_sync(engine: Engine, function: Callable[[Engine], R]) -> R:
     return engine.wait_for(engine.submit(function))
 
 
-async def run_async(engine: Engine, function: Callable[[Engine], R]) -> R:
-    """Call ``function`` like ``run_sync``, without blocking the caller's event loop."""
+async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hashable = None) -> R:
+    """Call ``function`` like ``run_sync``, without blocking the caller's event loop.
+
+    Each ``group`` has its own threads, so that calls that wait for a connection delay no other group.
+    """
     notice_fork()
     if not isinstance(engine, _LoopEngine):
-        threads, context = _start_threads(os.getpid()), contextvars.copy_context()
+        threads, context = _start_threads(os.getpid(), group), contextvars.copy_context()
         if blocking.is_blocking():
             return threads.submit(context.run, function, engine).result()
         loop = asyncio.get_running_loop()
@@ -571,51 +652,9 @@ async def run_async(engine: Engine, function: Callable[[Engine], R]) -> R:
     return await asyncio.wrap_future(engine.choose(is_blocking=False).submit(function))
 
 
-async def run_on_this_loop(engine: Engine, function: Callable[[Engine], R]) -> R:
-    """Call ``function`` like ``run_async``, but with an async driver on the caller's own event loop.
-
-    That saves two thread switches. The function can be cancelled or delayed by the application, so it
-    should hold no lock. The loop must run until the engine is closed.
-    """
-    notice_fork()
-    if not isinstance(engine, _LoopEngine) or engine.needs_twin:
-        return await run_async(engine, function)
-    return await greenlet_spawn(function, engine.twin_on(asyncio.get_running_loop()))
-
-
-def in_greenlet() -> bool:
-    """Return whether the caller is synchronous code that SQLAlchemy runs on an event loop."""
-
-    async def do_nothing() -> None: ...
-
-    try:
-        await_only(do_nothing())
-    except MissingGreenlet:
-        return False
-    return True
-
-
 def call_blocking(function: Callable[[], R]) -> R:
     """Call application code from within a transaction, on a thread if that runs on an event loop."""
     return await_only(asyncio.to_thread(function)) if in_greenlet() else function()
-
-
-def create_waiter(future: Future[None]) -> Callable[[float], bool]:
-    """Return a function that waits for a future for some seconds, and returns whether it has ended.
-
-    In a transaction that runs on an event loop, the function does not block that loop.
-    """
-    on_loop = asyncio.wrap_future(future) if in_greenlet() else None
-
-    def wait(timeout_s: float) -> bool:
-        if on_loop is not None:
-            await_only(asyncio.wait([on_loop], timeout=timeout_s))
-        else:
-            with suppress(TimeoutError):
-                future.result(timeout_s)
-        return future.done()
-
-    return wait
 
 
 # --- Autocommit detection

@@ -288,7 +288,7 @@ def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = Tru
     """
     if auto_migrate:
         migrate(engine)
-    run_at_startup(engine, lambda conn: _check(app_context.on(conn)))
+    run_at_startup(engine, lambda conn: check_database(app_context.on(conn)))
 
 
 def read(conn: Connection, name: str) -> str | None:
@@ -380,7 +380,8 @@ def write_if_absent(conn: Connection, name: str, value: str) -> str:
     return stands
 
 
-def _check(db: AppConnection) -> None:
+def check_database(db: AppConnection) -> None:
+    """Check that the database is durable, and that it fits this process. See ``check_application``."""
     if not environment_flag("LANDED_ACCEPT_DATA_LOSS"):
         check_durability(db.conn)
     check_application(db)

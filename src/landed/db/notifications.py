@@ -17,6 +17,7 @@ from typing import Any, Final
 from sqlalchemy import Engine
 from sqlalchemy.util import await_only
 
+from landed.db.database import Database
 from landed.db.deadlines import Deadline, server_of
 from landed.db.engines import run_sync
 
@@ -36,9 +37,9 @@ class Notifier:
     disk, and so serialize all transactions that enqueue tasks.
     """
 
-    def __init__(self, engine: Engine, *, prefix: str = "") -> None:
-        self._engine = engine
-        self._name = prefix + os.urandom(8).hex()
+    def __init__(self, database: Database) -> None:
+        self._database = database.in_background()
+        self._name = os.urandom(8).hex()
         self._reset()
 
     def _reset(self) -> None:
@@ -87,7 +88,7 @@ class Notifier:
     def _run(self) -> None:
         while self._take_request():
             with suppress(Exception):
-                run_sync(self._engine, self._send)
+                run_sync(self._database.engine, self._send)
             with self._changed:
                 self._changed.wait_for(lambda: self._is_closing, DEBOUNCE_S)
 
@@ -102,7 +103,11 @@ class Notifier:
 
     def _send(self, engine: Engine) -> None:
         # A raw connection, so that the application's statement listeners do not run on this thread.
-        with Deadline(engine), closing(engine.raw_connection()) as pooled:
+        with (
+            self._database.reserving_connection(),
+            Deadline(engine),
+            closing(engine.raw_connection()) as pooled,
+        ):
             try:
                 _execute(pooled.dbapi_connection, f"NOTIFY {CHANNEL}, '{self.sender}'")
             except Exception:
@@ -126,17 +131,17 @@ def _execute(connection: Any, statement: str, *, autocommit: bool = False) -> An
 
 
 @contextmanager
-def listen(engine: Engine, on_notification: Callable[[str], None]) -> Iterator[None]:
+def listen(database: Database, on_notification: Callable[[str], None]) -> Iterator[None]:
     """Listen for PostgreSQL notifications while the ``with`` block runs.
 
     ``on_notification`` is called on a background thread with each payload. It is also called with
     an empty string whenever listening starts, because earlier notifications were missed. The
     listener uses one connection outside the pool, and reconnects if that connection fails.
     """
-    if engine.dialect.driver not in _DRIVERS:
+    if database.engine.dialect.driver not in _DRIVERS:
         yield
         return
-    listener = _Listener(engine, on_notification)
+    listener = _Listener(database, on_notification)
     threading.Thread(target=listener.run, name="landed listener", daemon=True).start()
     try:
         yield
@@ -145,8 +150,9 @@ def listen(engine: Engine, on_notification: Callable[[str], None]) -> Iterator[N
 
 
 class _Listener:
-    def __init__(self, engine: Engine, on_notification: Callable[[str], None]) -> None:
-        self._engine = engine
+    def __init__(self, database: Database, on_notification: Callable[[str], None]) -> None:
+        self._database = database
+        self._engine = database.engine
         self._on_notification = on_notification
         self._stopped = threading.Event()
         self._interrupted, self._interrupter = socket.socketpair()
@@ -192,7 +198,7 @@ class _Listener:
         return True
 
     def _subscribe(self, engine: Engine) -> tuple[Any, Callable[[], None]] | None:
-        with Deadline(engine):
+        with self._database.reserving_connection(), Deadline(engine):
             pooled = engine.raw_connection()
             connection: Any = pooled.dbapi_connection
             driver: Any = pooled.driver_connection

@@ -25,6 +25,7 @@ from landed._internal.fingerprint import canonical_json, fingerprint_canonical
 from landed._internal.keys import if_readable, readable
 from landed._internal.tenants import scoped_order_key
 from landed.db.connection import AppConnection
+from landed.db.database import reporting_unavailability
 from landed.effects import completion, enqueuing, models, records
 from landed.effects.api import Api, format_error
 from landed.effects.attempts import BegunAttempt
@@ -348,6 +349,8 @@ class Effect(Task[Result], Generic[P]):
 
         Raises:
             ConfigurationError: A transaction is open, and would be held during the call. Use ``later``.
+            Problem: The database is unavailable, and may have stored the effect. A route sends this
+                as a 503. Repeat the call with the same key.
         """
         *of_later, wait = self._call_options
         if any(option is not None for option in of_later):
@@ -371,7 +374,8 @@ class Effect(Task[Result], Generic[P]):
             )
             return added.key, tx.cause.id
 
-        key, call_id = await runtime.database.transact(enqueue)
+        with reporting_unavailability():
+            key, call_id = await runtime.database.transact(enqueue)
         runtime.notify()
         return await self._wait(key, tenant, 10.0 if wait is None else wait, call_id=call_id)
 
@@ -393,6 +397,7 @@ class Effect(Task[Result], Generic[P]):
         Raises:
             ConfigurationError: A transaction is open, and would be held during the wait.
             LookupError: No effect with this key is committed.
+            Problem: The database stayed unavailable until the timeout. A route sends this as a 503.
         """
         check_no_transaction(f"{self.name}.wait")
         stored, tenant = self._stored_key(key), self._tenant("wait")

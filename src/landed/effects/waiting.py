@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import nullcontext
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
 from sqlalchemy import false, select, true
 
 from landed._internal import blocking
-from landed._internal.errors import ConfigurationError
-from landed.db.connection import AppConnection
+from landed._internal.errors import ConfigurationError, StorageError
+from landed.db.connection import AppConnection, is_outage
+from landed.db.database import reporting_unavailability
 from landed.db.tables import effects, tasks
 from landed.effects.models import TERMINAL
 from landed.effects.records import EffectView, effect_queue, is_not_terminal, view_by_key
@@ -22,6 +23,8 @@ from landed.worker.tenants import choose_tenant
 from landed.worker.transactions import is_open
 
 R = TypeVar("R")
+
+_OUTAGE_PAUSE_S: Final = 0.25
 
 
 class Subject(NamedTuple):
@@ -55,8 +58,14 @@ async def wait_for_effect(
     async def find_unfinished(subjects: list[Any]) -> set[Subject]:
         return await runtime.database.read(partial(_unfinished, subjects))
 
+    async def wait_and_read() -> tuple[EffectView, bool]:
+        subject = Subject(found.effect_id, includes_done)
+        await runtime.waiters.wait(subject, find_unfinished, deadline=deadline)
+        return await runtime.database.read(read)
+
     deadline = blocking.now_s() + timeout_s
-    found, is_finished = await runtime.database.read(read)
+    with reporting_unavailability():
+        found, is_finished = await _outlast_outage(lambda: runtime.database.read(read), deadline)
     if not is_finished and runtime.run_queue is not None:  # a test without a worker
         await runtime.run_queue(effect_queue(found.api))
         if includes_done:
@@ -64,11 +73,24 @@ async def wait_for_effect(
         return await runtime.database.read(read)
     if not is_finished and not blocking.is_blocking():
         await runtime.before_async_wait()
-    while not is_finished and blocking.now_s() < deadline:
-        subject = Subject(found.effect_id, includes_done)
-        await runtime.waiters.wait(subject, find_unfinished, runtime.engine, deadline=deadline)
-        found, is_finished = await runtime.database.read(read)
+    try:
+        while not is_finished and blocking.now_s() < deadline:
+            found, is_finished = await _outlast_outage(wait_and_read, deadline)
+    except StorageError as e:
+        if not is_outage(e):  # otherwise the effect was last seen in progress, as after any timeout
+            raise
     return found, is_finished
+
+
+async def _outlast_outage(call: Callable[[], Awaitable[R]], deadline: float) -> R:
+    """Return the result of ``call``, and repeat it until ``deadline`` while the database is unavailable."""
+    while True:
+        try:
+            return await call()
+        except StorageError as e:
+            if not is_outage(e) or blocking.now_s() + _OUTAGE_PAUSE_S >= deadline:
+                raise
+        await blocking.sleep(_OUTAGE_PAUSE_S)
 
 
 def _unfinished(subjects: list[Subject], db: AppConnection) -> set[Subject]:

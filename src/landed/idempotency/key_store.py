@@ -27,6 +27,7 @@ from landed.db.connection import AppConnection, is_outage, is_retryable
 from landed.db.deadlines import Deadline, deadline_for
 from landed.db.engines import sync_engine_of
 from landed.db.journal import explain_lock
+from landed.db.pools import Priority
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import DeferredEnqueue, write_bind, write_connection
 from landed.db.types import schema_on, storable
@@ -34,7 +35,13 @@ from landed.idempotency import records
 from landed.idempotency.keys import KeyedRequest, name_of
 from landed.idempotency.problems import Code, key_problem
 from landed.idempotency.records import Claim, Operation, Timing
-from landed.idempotency.tables import check_tables, ensure_tables, keys, remember_tables
+from landed.idempotency.tables import (
+    are_tables_known,
+    check_tables,
+    ensure_tables,
+    keys,
+    remember_tables,
+)
 from landed.worker.counters import REPLAY
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import Tenants, resolve_tenant
@@ -138,8 +145,6 @@ class KeyStore:
         self.tenants: Tenants | None = None
         self.runtime: Runtime | None = None
         """``None`` until the application needs one."""
-        self.loop: asyncio.AbstractEventLoop | None = None
-        """The event loop of the application's lifespan, while that runs."""
         self._calls = count(1)
 
     # --- Identities
@@ -265,7 +270,9 @@ class KeyStore:
         pinned.sessions = sessionmaker(bind)
         return pinned
 
-    def commit_sync(self, work: Work[T], *, is_atomic: bool = True) -> T:
+    def commit_sync(
+        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+    ) -> T:
         """Run ``work`` and commit it, whatever becomes of the application's transactions.
 
         With ``is_atomic=False``, each statement may commit by itself, which saves three round trips.
@@ -279,24 +286,26 @@ class KeyStore:
             return from_thread.run(self.commit, work)
         if self._is_test_bind:
             return commit_on(self._bind, partial(self._in_test, work))
-        database = self.create_runtime().database
-        result = database.transact_sync(partial(self._with_tables, work), is_atomic=is_atomic)
-        remember_tables(database.engine)
-        return result
+        database = self.create_runtime().database.with_priority(priority)
+        if not are_tables_known(database.engine):
+            database.transact_sync(self._prepare_tables, is_read_committed=True)
+            remember_tables(database.engine)
+        return database.transact_sync(lambda db: work(db.conn), is_atomic=is_atomic)
 
-    async def commit(self, work: Work[T], *, is_atomic: bool = True) -> T:
+    async def commit(
+        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+    ) -> T:
         """Run ``work`` like ``commit_sync``, without blocking the event loop."""
         if self._is_test_bind:
             bind = getattr(self._bind, "sync_connection", None) or sync_engine_of(self._bind)
             return await AsyncSession().run_sync(
                 lambda _: commit_on(bind, partial(self._in_test, work))
             )
-        database = self.create_runtime().database
-        is_here = self.loop is asyncio.get_running_loop() and not is_atomic
-        transact = database.transact_here if is_here else database.transact
-        result = await transact(partial(self._with_tables, work), is_atomic=is_atomic)
-        remember_tables(database.engine)
-        return result
+        database = self.create_runtime().database.with_priority(priority)
+        if not are_tables_known(database.engine):
+            await database.transact(self._prepare_tables, is_read_committed=True)
+            remember_tables(database.engine)
+        return await database.transact(lambda db: work(db.conn), is_atomic=is_atomic)
 
     @property
     def _bind(self) -> Any:
@@ -314,9 +323,8 @@ class KeyStore:
         ensure_tables(conn, auto_migrate=self.auto_migrate, is_inline=True)
         return work(conn)
 
-    def _with_tables(self, work: Work[T], db: AppConnection) -> T:
-        ensure_tables(db.conn, auto_migrate=self.auto_migrate, is_inline=False)
-        return work(db.conn)
+    def _prepare_tables(self, db: AppConnection) -> None:
+        ensure_tables(db.conn, auto_migrate=self.auto_migrate, is_inline=True)
 
     async def check_tables(self) -> None:
         """Check that the key tables exist, and that the application's role can use them.

@@ -22,6 +22,7 @@ from sqlalchemy import Connection
 
 from landed._internal.errors import ConfigurationError, KeyProblem
 from landed.db.database import waiting_once
+from landed.db.pools import Priority
 from landed.idempotency import records
 from landed.idempotency.key_store import KeyStore, reporting_outages
 from landed.idempotency.keys import Key, KeyedRequest, create_key
@@ -272,12 +273,14 @@ class Attempt:
         """
         with suppress(KeyProblem), reporting_outages():
             while (store := self._awaited()) and (
-                pause_s := store.commit_sync(self._look, is_atomic=False)
+                pause_s := store.commit_sync(
+                    self._look, is_atomic=False, priority=Priority.BACKGROUND
+                )
             ):
                 time.sleep(pause_s)
         for store, work in self._completions():
             try:
-                return store.commit_sync(work, is_atomic=False)
+                return store.commit_sync(work, is_atomic=False, priority=Priority.URGENT)
             except Exception as e:  # noqa: BLE001  # the client must still get its response
                 self._log_failure(e)
         return None
@@ -286,12 +289,14 @@ class Attempt:
         """Store how the request ended like ``finish_sync``, without blocking the event loop."""
         with suppress(KeyProblem), reporting_outages():
             while (store := self._awaited()) and (  # noqa: ASYNC110
-                pause_s := await store.commit(self._look, is_atomic=False)
+                pause_s := await store.commit(
+                    self._look, is_atomic=False, priority=Priority.BACKGROUND
+                )
             ):
                 await asyncio.sleep(pause_s)
         for store, work in self._completions():
             try:
-                return await store.commit(work, is_atomic=False)
+                return await store.commit(work, is_atomic=False, priority=Priority.URGENT)
             except Exception as e:  # noqa: BLE001
                 self._log_failure(e)
         return None

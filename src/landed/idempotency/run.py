@@ -338,7 +338,8 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
             with connecting(bind.engine):
                 conn = session.connection(bind_arguments={"bind": bind})
             deadline.is_fixed = True
-            _prepare(store, bind, conn)
+            with store.using(conn):
+                _prepare(store, bind, conn)
         if call.take(conn, sleep):
             with (
                 CommitGuard(conn, session, fixes=_FIXES, is_single_engine=True),

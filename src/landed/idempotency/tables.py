@@ -23,9 +23,10 @@ from sqlalchemy import (
 
 from landed._internal.keys import get_encryption_keys
 from landed.db.connection import failure_of
-from landed.db.deadlines import Deadline
+from landed.db.deadlines import Deadline, server_of
 from landed.db.journal import warn_about_journal
-from landed.db.migrations import TableSet, check_version, migrate_within
+from landed.db.migrations import TableSet, check_privileges, check_version, migrate_within, version
+from landed.db.pools import Allowance, Priority
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, SCHEMA, only
 
 metadata: Final = MetaData(SCHEMA)
@@ -82,6 +83,7 @@ TABLES: Final = TableSet("idempotency", metadata)
 
 _pools_with_tables: Final[WeakSet[Pool]] = WeakSet()
 """By pool, because the engines that ``execution_options`` creates share one."""
+_CREATION: Final = Allowance("creating tables", 1)
 
 
 def create_tables(conn: Connection) -> None:
@@ -103,19 +105,32 @@ def check_tables(conn: Connection) -> None:
 def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> None:
     """Create or check the tables, without taking a connection from the pool.
 
+    Only their creation on PostgreSQL opens a second connection, so that it locks nothing for the
+    rest of the caller's transaction.
+
     Args:
-        conn: The connection that is about to use them.
+        conn: The connection that is about to use them. After its commit, call ``remember_tables``.
         auto_migrate: Create missing tables instead of raising.
-        is_inline: Use the transaction of ``conn``, as is always done on SQLite. After its commit,
-            call ``remember_tables``.
+        is_inline: Create them in the transaction of ``conn``, as is always done on SQLite.
     """
     engine, prepare = conn.engine, create_tables if auto_migrate else check_tables
-    if engine.pool in _pools_with_tables:
+    if are_tables_known(engine):
         return
     if is_inline or conn.dialect.name != "postgresql":
         prepare(conn)
         warn_about_journal(conn)  # an application that has only `run` has no other startup
         return
+    check_privileges(conn, TABLES)  # without them, reading the version would fail
+    if version(conn, TABLES) >= TABLES.newest or not auto_migrate:
+        check_tables(conn)
+        return
+    with _CREATION.hold(Priority.NORMAL, server_of(engine).timeout_s):
+        if not are_tables_known(engine):
+            _create_separately(engine)
+            remember_tables(engine)
+
+
+def _create_separately(engine: Engine) -> None:
     pool = engine.pool.recreate()
     try:
         with Deadline(engine), _connect(engine, pool) as separate:
@@ -123,10 +138,9 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
             driver: Any = separate.connection.dbapi_connection
             engine.dialect.set_isolation_level(driver, "READ COMMITTED")
             with separate.begin():
-                prepare(separate)
+                create_tables(separate)
     finally:
         pool.dispose()
-    remember_tables(engine)
 
 
 def _connect(engine: Engine, pool: Pool) -> Connection:
@@ -135,6 +149,11 @@ def _connect(engine: Engine, pool: Pool) -> Connection:
     except (engine.dialect.loaded_dbapi.Error, OSError) as e:  # a pool does not wrap them
         failure = ConnectionError(f"no usable connection ({e!r})")
         raise failure_of(failure, is_committing=False) from failure
+
+
+def are_tables_known(engine: Engine) -> bool:
+    """Return whether this process has seen the committed tables in an engine's database."""
+    return engine.pool in _pools_with_tables
 
 
 def remember_tables(engine: Engine) -> None:

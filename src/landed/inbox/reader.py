@@ -16,6 +16,7 @@ from sqlalchemy import func, select
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed.db.connection import AppConnection
+from landed.db.pools import Priority
 from landed.db.tables import tasks
 from landed.inbox.receipts import NewReceipt, store_receipts
 from landed.worker import brokers
@@ -117,6 +118,8 @@ class ReaderLoop:
         context: WorkerContext,
     ) -> None:
         self.name = brokers.inbox_queue(name)
+        self._lease_database = context.database.with_priority(Priority.NORMAL)
+        self._task_database = context.database.for_tasks()
         self._group = f"{context.database.context.name}.{name}"
         self._reader = get_reader()
         self._to_receipts = to_receipts
@@ -186,7 +189,7 @@ class ReaderLoop:
         try:
             while True:
                 try:
-                    may_read = await self._context.database.transact(heartbeat, is_atomic=False)
+                    may_read = await self._lease_database.transact(heartbeat, is_atomic=False)
                 except StorageError:
                     may_read = reading is not None  # a held batch is not given back
                 if may_read and reading is None:
@@ -265,7 +268,7 @@ class ReaderLoop:
         for chunk in _split(receipts):
             while True:
                 try:
-                    await self._context.database.transact(partial(store_receipts, arrivals=chunk))
+                    await self._task_database.transact(partial(store_receipts, arrivals=chunk))
                     break
                 except Exception as e:  # noqa: BLE001  # a broker may drop a message that is returned often
                     detail = str(e) if isinstance(e, StorageError) else type(e).__name__

@@ -4,7 +4,7 @@
 
 from __future__ import annotations
 
-from dataclasses import fields
+from dataclasses import fields, replace
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, quote, unquote
 
@@ -14,6 +14,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.process import require_posix
 from landed.log.limits import Limits, with_settings
+from landed.log.postgres.dsn import SCHEME, ConnectParameters, Dsn, parse_dsn, without_password
 
 if TYPE_CHECKING:
     from landed.log.client.base import Log
@@ -40,6 +41,7 @@ async def connect(
     clock: Clock | None = None,
     on_event: EventCallback = ignore_event,
     password: str | None = None,
+    parameters: ConnectParameters = dict,
     **options: object,
 ) -> Log:
     """Open the event log at a URL.
@@ -56,6 +58,9 @@ async def connect(
         clock: Clock for an in-process engine. Defaults to the system clock.
         on_event: Called with the name and fields of each instrumentation event.
         password: The database password, if it is not in the URL.
+        parameters: With PostgreSQL, a function that returns libpq parameters, such as
+            ``{"password": token}``. They override the URL. It is called for each new connection, on
+            one of the log's threads.
         options: Options that override the URL's query parameters. In-process engines accept the
             fields of ``Limits``. PostgreSQL also accepts libpq parameters, ``accept_data_loss``
             and ``prepare``. ``landed:`` URLs accept the fields of ``PoolOptions``.
@@ -73,8 +78,6 @@ async def connect(
     from landed.log.client.embedded import EmbeddedLog
 
     if scheme in _POSTGRES_SCHEMES and password is None:
-        from landed.log.postgres.dsn import without_password
-
         url, password = without_password(url)
     engine = await open_engine(
         url,
@@ -82,6 +85,7 @@ async def connect(
         clock=clock or SystemClock(),
         on_event=on_event,
         password=password,
+        parameters=parameters,
         **options,
     )
     return EmbeddedLog(engine)
@@ -94,6 +98,7 @@ async def open_engine(
     clock: Clock,
     on_event: EventCallback = ignore_event,
     password: str | None = None,
+    parameters: ConnectParameters = dict,
     **options: object,
 ) -> Engine:
     """Open a storage engine in this process.
@@ -106,6 +111,7 @@ async def open_engine(
         on_event: Called with the name and fields of each instrumentation event.
         password: The database password. A password in the URL is rejected, because command
             lines are visible to other users.
+        parameters: See ``connect``.
         options: See ``connect``.
 
     Raises:
@@ -122,7 +128,11 @@ async def open_engine(
     if scheme != "memory":
         require_posix(f"An event log on {scheme}")
     if scheme in _POSTGRES_SCHEMES:
-        return await _on_postgres(address, chosen, password, limits, clock, on_event)
+        dsn = replace(_parse_postgres(address, chosen, password), parameters=parameters)
+        # Import after parsing, which reports a missing driver with a clear message.
+        from landed.log.storage.postgres import open_postgres
+
+        return await open_postgres(dsn, limits=limits, clock=clock, on_event=on_event)
     if chosen:
         raise ConfigurationError(
             f"Unknown engine option {next(iter(chosen))!r}. Valid options: "
@@ -144,23 +154,10 @@ async def open_engine(
     return await open_sqlite(path, limits=limits, clock=clock, on_event=on_event)
 
 
-async def _on_postgres(
-    address: str,
-    options: dict[str, object],
-    password: str | None,
-    limits: Limits,
-    clock: Clock,
-    on_event: EventCallback,
-) -> Engine:
-    from landed.log.postgres.dsn import SCHEME, parse_dsn
-
+def _parse_postgres(address: str, options: dict[str, object], password: str | None) -> Dsn:
     own = ("accept_data_loss", "migrate", "prepare")
     query = "&".join(f"{name}={quote(str(value))}" for name, value in options.items())
-    dsn = parse_dsn(f"{SCHEME}{address.removeprefix('//')}?{query}", own=own, password=password)
-    # Import after parse_dsn(), which reports a missing driver with a clear message.
-    from landed.log.storage.postgres import open_postgres
-
-    return await open_postgres(dsn, limits=limits, clock=clock, on_event=on_event)
+    return parse_dsn(f"{SCHEME}{address.removeprefix('//')}?{query}", own=own, password=password)
 
 
 def _parse_query(query: str) -> dict[str, object]:

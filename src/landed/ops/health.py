@@ -17,6 +17,7 @@ from landed.db import migrations
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import Database
 from landed.db.deadlines import read_timeout_s
+from landed.db.pools import Priority
 from landed.db.tables import meta
 from landed.worker.runtime import Runtime
 
@@ -44,7 +45,10 @@ class SharedRead(Generic[T]):
         self,
         work: Callable[[AppConnection], T],
         prepare: Callable[[Database], None] = lambda _: None,
+        *,
+        priority: Priority,
     ) -> None:
+        self._priority = priority
         self._work = work
         self._prepare = prepare
         self._lock = threading.Lock()
@@ -72,6 +76,7 @@ class SharedRead(Generic[T]):
             raise StorageError(f"The database did not respond within {timeout_s:g} s.") from None
 
     def _read_from(self, database: Database) -> T:
+        database = database.with_priority(self._priority)
         self._prepare(database)
         return database.read_sync(self._work)
 
@@ -90,7 +95,8 @@ def _check_database(db: AppConnection) -> None:
         db.conn.execute(update(meta).where(false()).values(value=""))
 
 
-_CHECK: Final = SharedRead(_check_database)
+_CHECK: Final = SharedRead(_check_database, priority=Priority.URGENT)
+"""It is urgent, because a process that is only busy must not fail its readiness probe."""
 
 
 def is_alive(runtime: Runtime) -> bool:

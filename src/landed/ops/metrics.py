@@ -16,6 +16,7 @@ from sqlalchemy import func, select, union_all
 
 from landed._internal.metrics import Metric
 from landed.db.connection import AppConnection
+from landed.db.pools import Priority
 from landed.db.statements import sql_literals
 from landed.db.tables import effects
 from landed.effects import completion
@@ -198,7 +199,7 @@ def _read_unknown(db: AppConnection) -> list[_UnknownEffects]:
     return [_UnknownEffects._make(row) for row in rows]
 
 
-_SNAPSHOT: Final = SharedRead(_read, unknown_requests.sweep_sync)
+_SNAPSHOT: Final = SharedRead(_read, unknown_requests.sweep_sync, priority=Priority.BACKGROUND)
 
 
 class _Sample(NamedTuple):

@@ -99,6 +99,12 @@ def release_of(runtime: Runtime, registry: Registry) -> Release:
     return release
 
 
+def reject_unsafe_release(runtime: Runtime, db: AppConnection, registry: Registry) -> None:
+    """Raise ``ConfigurationError`` if this release would repeat or strand work, except in development."""
+    if not runtime.is_dev and (problems := check_release(db.conn, runtime, registry)):
+        raise ConfigurationError("\n".join(problems))
+
+
 def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> None:
     """Check this release at startup, and store it and its subscriptions.
 
@@ -106,10 +112,9 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
         ConfigurationError: The release would repeat or strand work.
     """
     conn, release = db.conn, release_of(runtime, registry)
-    if runtime.is_dev:  # renames are frequent, and no other release runs at the same time
+    reject_unsafe_release(runtime, db, registry)
+    if runtime.is_dev:  # no other release runs at the same time
         subscriptions.remove(conn)
-    elif problems := check_release(conn, runtime, registry):
-        raise ConfigurationError("\n".join(problems))
     previous = _previous(conn)
     known = {name: old for name, old in previous.items() if _is_unimported(old.module)} | {
         **release

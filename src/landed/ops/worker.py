@@ -10,13 +10,14 @@ import os
 import socket
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, suppress
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.instrumentation import EventCallback, suppress_spans
-from landed.db.connection import AppConnection, is_postgres
-from landed.db.database import Database
+from landed.db.connection import AppConnection
+from landed.db.database import POLLING_CONNECTIONS, TASK_CONNECTIONS_MAX, Database
 from landed.db.deadlines import end_stuck_sessions
 from landed.db.notifications import listen
 from landed.effects.done import load_results
@@ -35,12 +36,12 @@ from landed.worker.dispatcher import Dispatcher, QueueRunner
 from landed.worker.failures import HandlingSettings
 from landed.worker.loops import POLL_S, Grace, Loop, Wakeup, WorkerRun, silent
 from landed.worker.progress import Progress
+from landed.worker.registry import Registry
 from landed.worker.restores import RestoreWatcher
 from landed.worker.run_locks import Takeover
 from landed.worker.runner import HandlerRunner
 from landed.worker.runtime import Runtime
 from landed.worker.scheduler import Scheduler
-from landed.worker.waiters import WAITING
 
 _DEREGISTER_S: Final = 2.0
 _LAST_MARK_S: Final = 1.0
@@ -63,16 +64,14 @@ def create_worker(
         ConfigurationError: A queue does not exist, or a retention period is too short.
     """
     context = WorkerContext(
-        database=runtime.database.for_worker(),
+        database=runtime.database.for_worker(_count_task_connections(concurrency)),
         registry=runtime.registry,
         worker=f"{socket.gethostname()}/{os.getpid()}",
         on_event=count_attempts(runtime),
         rng=runtime.rng,
     )
     loops = create_loops(context, queues=queues, slots=concurrency)
-    needs = [loop.connections_needed() for loop in loops if hasattr(loop, "connections_needed")]
-    if needs:
-        runtime.reserve_connections(sum(needs))
+    runtime.check_pool(_count_function_connections(loops))
     return Worker(
         loops,
         context.database,
@@ -81,6 +80,23 @@ def create_worker(
         runtime=runtime,
         serves_all_queues=queues is None,
     )
+
+
+def count_worker_connections(database: Database, registry: Registry) -> int:
+    """Return the most PostgreSQL connections that a worker with default options adds to its process."""
+    loops = create_loops(WorkerContext(database=database, registry=registry, worker=""))
+    listener = 1
+    return (
+        POLLING_CONNECTIONS + TASK_CONNECTIONS_MAX + _count_function_connections(loops) + listener
+    )
+
+
+def _count_task_connections(concurrency: int | None) -> int:
+    return min(concurrency or TASK_CONNECTIONS_MAX, TASK_CONNECTIONS_MAX)
+
+
+def _count_function_connections(loops: Sequence[Loop]) -> int:
+    return sum(loop.connections_needed() for loop in loops if hasattr(loop, "connections_needed"))
 
 
 def create_loops(
@@ -97,11 +113,14 @@ def create_loops(
     Raises:
         ConfigurationError: A queue does not exist, or a retention period is too short.
     """
-    policy_of(worker_context.registry)
+    registry = worker_context.registry
+    policy_of(registry)
+    for_tasks = replace(worker_context, database=worker_context.database.for_tasks())
+    periodic = replace(worker_context, database=worker_context.database.in_background())
     loops: list[Loop] = [
         HandlerRunner(
-            worker_context.database,
-            worker_context.registry,
+            for_tasks.database,
+            registry,
             LOADERS,
             owner=worker_context.worker,
             on_event=worker_context.on_event,
@@ -109,32 +128,28 @@ def create_loops(
             settings=None if slots is None else HandlingSettings(concurrency=slots),
         ),
         *publishers(
-            worker_context.database,
-            worker_context.registry,
+            for_tasks.database,
+            registry,
             owner=worker_context.worker,
             rng=worker_context.rng,
             on_event=worker_context.on_event,
         ),
     ]
-    if worker_context.registry.schedules:
-        loops.insert(0, Scheduler(worker_context.database, worker_context.registry))
-    loops[:0] = [build(worker_context) for build in worker_context.registry.loop_factories]
-    for api in sorted(effects_of(worker_context.registry).apis):
+    if registry.schedules:
+        loops.insert(0, Scheduler(periodic.database, registry))
+    loops[:0] = [build(periodic) for build in registry.loop_factories]
+    for api in sorted(effects_of(registry).apis):
         hosts = HostLimiter(
             api,
-            effects_of(worker_context.registry).apis[api],
+            effects_of(registry).apis[api],
             clock=worker_context.database.context.clock,
             rng=worker_context.rng,
             worker_settings=worker_context.worker_settings,
             on_event=worker_context.on_event,
         )
-        loops.append(Executor(worker_context, api, hosts, slots=slots))
-        loops.append(Reconciler(worker_context, api, hosts, slots=slots))
-    loops += [
-        Takeover(worker_context.database),
-        AttemptRecovery(worker_context),
-        Housekeeper(worker_context),
-    ]
+        loops.append(Executor(for_tasks, api, hosts, slots=slots))
+        loops.append(Reconciler(for_tasks, api, hosts, slots=slots))
+    loops += [Takeover(periodic.database), AttemptRecovery(periodic), Housekeeper(periodic)]
     return loops if queues is None else select_loops(loops, tuple(queues))
 
 
@@ -270,18 +285,16 @@ class Worker:
                 await asyncio.wait_for(watcher.run_once(), _LAST_MARK_S)
 
     def _listen(self, stack: ExitStack) -> None:
-        runtime, engine = self._runtime, self._database.engine
-        if runtime is None or runtime.is_in_harness or not is_postgres(engine.dialect):
+        runtime = self._runtime
+        if runtime is None or runtime.is_in_harness or not self._database.is_postgres:
             return
         own = runtime.notifier.sender
 
         def on_notification(sender: str) -> None:
-            if sender.startswith(WAITING):
-                runtime.wakeup.record_waiter()
-            elif sender != own:
+            if sender != own:
                 runtime.wakeup.notify_local()
 
-        stack.enter_context(listen(engine, on_notification))
+        stack.enter_context(listen(self._database, on_notification))
 
     async def _close(self) -> None:
         """Close the resources that the worker's polling loops hold, such as broker connections."""

@@ -478,10 +478,12 @@ class _SavepointDatabase(Database):
         self._lock = asyncio.Lock()
         self._loop, self._thread = asyncio.get_running_loop(), threading.current_thread()
 
-    def for_worker(self) -> Database:
+    def for_worker(self, task_connections: int = 0) -> Database:
+        del task_connections
         return self
 
-    with_patience = for_worker
+    def with_patience(self) -> Database:
+        return self
 
     async def transact(self, work: Work[R], **_: Unpack[Options]) -> R:
         async with self.write_lock:

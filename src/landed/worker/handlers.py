@@ -54,7 +54,7 @@ from landed.db.connection import (
 )
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, current_deadline
-from landed.db.engines import in_greenlet
+from landed.db.pools import in_greenlet
 from landed.db.tables import tasks as task_rows
 from landed.worker import incidents, tasks
 from landed.worker.attempt_scope import HandlerError

@@ -34,6 +34,7 @@ from landed._internal.keys import if_readable
 from landed._internal.task_errors import KeyEndedError, PayloadMismatchError, ScheduleMismatchError
 from landed._internal.tenants import scoped, unscoped
 from landed.db.connection import AppConnection
+from landed.db.database import reporting_unavailability
 from landed.db.lineage import read_restores
 from landed.worker import incidents, tasks
 from landed.worker.batches import Batch, map_items
@@ -200,14 +201,19 @@ class Task(ABC, Generic[S]):
         """Return the status of the job or effect with this key, or ``None`` if there is none.
 
         Only committed data is read.
+
+        Raises:
+            Problem: The database is unavailable. A route sends this as a 503.
         """
         find = partial(self._find, self._stored_key(key), self._tenant("get"))
-        return await self._runtime.database.read(find)
+        with reporting_unavailability():
+            return await self._runtime.database.read(find)
 
     def get_sync(self, key: object, /) -> S | None:
         """Return the status of the job or effect with this key, like :meth:`get` but blocking."""
         find = partial(self._find, self._stored_key(key), self._tenant("get_sync"))
-        return self._runtime.database.read_sync(find)
+        with reporting_unavailability():
+            return self._runtime.database.read_sync(find)
 
     def _tenant(self, method: str, db: object = None) -> str | None:
         return resolve_tenant(self._runtime.tenants, f"{self.name}.{method}", db)

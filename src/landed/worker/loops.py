@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import threading
-import time
 import traceback
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import (
@@ -61,7 +60,6 @@ class Wakeup:
         self._notify_remote = notify_remote
         self._lock = threading.Lock()
         self._subscribers: tuple[_Subscriber, ...] = ()
-        self._awaited_until_s = 0.0
 
     @contextmanager
     def subscribe(self, wake: Notify, *, serves_all_queues: bool = False) -> Iterator[None]:
@@ -94,15 +92,7 @@ class Wakeup:
 
     def notify_remote(self) -> None:
         """Wake the workers of other processes, unless a worker in this process serves every queue."""
-        is_served = any(subscriber.serves_all_queues for subscriber in self._subscribers)
-        if not is_served or time.monotonic() < self._awaited_until_s:
-            self._notify_remote()
-
-    def record_waiter(self) -> None:
-        """Make ``notify_remote`` unconditional for a while, because another process waits for a task."""
-        was_awaited = time.monotonic() < self._awaited_until_s
-        self._awaited_until_s = time.monotonic() + 2 * POLL_S
-        if not was_awaited:  # the task may have finished just now
+        if not any(subscriber.serves_all_queues for subscriber in self._subscribers):
             self._notify_remote()
 
 

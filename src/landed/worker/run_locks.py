@@ -23,7 +23,7 @@ from landed._internal.errors import StorageError
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import Database, restart_as_read_committed
 from landed.db.deadlines import current_deadline, ending_with_process
-from landed.db.engines import create_waiter
+from landed.db.pools import create_waiter
 from landed.db.statements import StatementParts
 from landed.db.tables import tasks
 from landed.worker import incidents
@@ -58,7 +58,7 @@ class RunLock:
 
     def __init__(self, database: Database, silence_max_s: float) -> None:
         self.id = database.context.new_id().int % _LOCK_IDS
-        self._database = database
+        self._database = database.for_functions()
         self._silence_max_s = max(silence_max_s, LEASE_S)
         self._mutex = threading.Lock()
         self._users = 1  # its creator

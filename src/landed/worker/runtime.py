@@ -6,11 +6,11 @@ The runtime knows none of these features. Each adds its own callbacks to it.
 from __future__ import annotations
 
 import logging
+import os
 import random
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cached_property, partial
-from threading import Lock
 from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 from sqlalchemy import Connection, Engine, event
@@ -33,8 +33,6 @@ from landed.db.engines import (
     check_worker_engine,
     close_engine,
     derive_engine,
-    grow_pool,
-    in_greenlet,
     pool_limit,
     reject_autocommit,
     sync_engine_of,
@@ -43,6 +41,7 @@ from landed.db.engines import (
 )
 from landed.db.migrations import migrate, run_at_startup
 from landed.db.notifications import Notifier
+from landed.db.pools import in_greenlet, read_pool_size
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import within, write_bind, write_connection
 from landed.worker.attempt_scope import AroundHook
@@ -58,6 +57,7 @@ from landed.worker.other_databases import (
 )
 from landed.worker.progress import Progress
 from landed.worker.registry import Registry
+from landed.worker.startup import Startup
 from landed.worker.tenants import Tenants
 from landed.worker.transactions import (
     Sessions,
@@ -70,6 +70,7 @@ from landed.worker.transactions import (
 from landed.worker.waiters import Waiters
 
 R = TypeVar("R")
+StartupCallback = Callable[[AppConnection, Registry], None]
 
 CLOCK_BEHIND_US: Final = 5_000_000
 """The clocks of one host's processes differ by less than this, unless the clock was set back."""
@@ -108,6 +109,7 @@ class Runtime:
         auto_migrate: Whether to create and migrate Landed's tables at startup.
         worker_engine: The engine for Landed's own connections, instead of the engine of
             ``sessions``.
+        pool_size: The argument of ``Landed``.
         tenants: The application's tenant hook, if it has tenants.
     """
 
@@ -121,6 +123,7 @@ class Runtime:
         *,
         auto_migrate: bool = True,
         worker_engine: Engine | AsyncEngine | None = None,
+        pool_size: int | None = None,
         tenants: Tenants | None = None,
     ) -> None:
         if not 1 <= len(name) <= 200:
@@ -139,15 +142,19 @@ class Runtime:
         self.wakeup = Wakeup(self._notify_remote)
         self.waiters = Waiters()
         self.progress = Progress()
-        self.counters = Counters(lambda: Database(self.engine), lambda: not self.is_in_test)
+        self.counters = Counters(
+            lambda: Database(self.engine).in_background(), lambda: not self.is_in_test
+        )
         self.declarations: list[Callable[[Registry], object]] = []
         """Callbacks that fill the registry. They are deferred because decorators add to a feature later."""
         self.secrets: dict[object, Secrets] = {}
         """By the object that needs them."""
-        self.on_open: list[Callable[[AppConnection, Registry], None]] = []
+        self.on_open: list[StartupCallback] = []
         """Callbacks that ``open`` runs in one transaction."""
-        self.on_prepare: list[Callable[[AppConnection, Registry], None]] = []
+        self.on_prepare: list[StartupCallback] = []
         """Callbacks that ``prepare`` runs in one transaction. Operator commands skip them."""
+        self.on_enqueue_early: list[StartupCallback] = []
+        """Checks that replace ``on_prepare`` for work that is enqueued during the startup. They only read."""
         self.around_hooks: list[AroundHook] = []
         self.followers: list[Follower] = []
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
@@ -156,10 +163,11 @@ class Runtime:
         """A test's connection, which replaces the pool. See ``borrow``."""
         self.has_secrets = False
         self._worker_engine = worker_engine
+        self._pool_size = pool_size
         self._bind: object = None
         """The application's engine at the time when ``engine`` was derived from it."""
         self._is_open = self._is_prepared = False
-        self._preparing = Lock()
+        self._startups: dict[int, Startup] = {}
 
     # --- Startup and shutdown ---------------------------------------------------------------------
 
@@ -207,7 +215,7 @@ class Runtime:
         watch_errors(sync_engine_of(bind))  # the bind may have been configured late
         self._bind = bind
         if self._worker_engine is None:
-            return derive_engine(bind)
+            return derive_engine(bind, pool_size=read_pool_size(self._pool_size))
         check_worker_engine(self._worker_engine, bind)
         return derive_engine(self._worker_engine, is_dedicated=True)
 
@@ -221,21 +229,20 @@ class Runtime:
         """The database for Landed's own transactions. The first of them starts the application."""
         return self._borrowed or Database(self.engine, self._start)
 
+    @property
+    def background_database(self) -> Database:
+        """The database for work that may be slow, such as the dashboard's."""
+        return self.database.in_background()
+
     def _start(self) -> AppContext:
         self.prepare()
         return self.app_context
 
-    def reserve_connections(self, count: int) -> None:
-        """Enlarge Landed's connection pool by ``count``, for synchronous handlers.
-
-        Each running handler holds one connection. If the application passed its own
-        ``worker_engine``, that pool is not resized, and a warning is reported if it is too small.
-        """
-        if self.is_in_harness:
+    def check_pool(self, count: int) -> None:
+        """Warn if ``worker_engine`` is too small for synchronous handlers that hold ``count`` connections."""
+        if self.is_in_harness or self._worker_engine is None:
             return
-        if self._worker_engine is None:
-            grow_pool(self.engine, count)
-        elif (limit := pool_limit(self.engine)) is not None and limit <= count:
+        if (limit := pool_limit(self.engine)) is not None and limit <= count:
             message = (
                 f"Handlers and jobs can hold {count} connections at once, but worker_engine allows {limit}. "
                 f"They will delay all other work. Allow at least {count + 1}, or lower their concurrency."
@@ -347,7 +354,15 @@ class Runtime:
             # Called from an AsyncSession. Blocking here would stop the loop that the connections need.
             await_only(self.off_loop(self.prepare))
             return
-        with self._preparing:
+        self._prepare_on_own_connection()
+
+    @property
+    def _startup(self) -> Startup:
+        """This process's startup. A forked child does not have the thread that may run its parent's."""
+        return self._startups.setdefault(os.getpid(), Startup())
+
+    def _prepare_on_own_connection(self) -> None:
+        with self._startup.lock:
             if self._is_prepared:
                 return
             self.open(auto_migrate=self.auto_migrate)
@@ -357,13 +372,43 @@ class Runtime:
                 close_engine(self.engine)  # the server may fork next. See `forbid_use_after_fork`
             self._is_prepared = True
 
+    def prepare_for_enqueuing(
+        self, connect: Callable[[], AbstractContextManager[Connection]]
+    ) -> None:
+        """Start up on PostgreSQL, for a caller that may hold the last connection of a pooler or a role.
+
+        If the startup gets no connection soon, it continues in the background. What enqueuing needs is
+        then done in the caller's transaction, which ``connect`` returns. That is not the first choice,
+        because a new contract stays locked until that transaction ends.
+        """
+        self.registry.freeze()
+        self.use_running_loop()
+        attempt = self._startup.run_in_background(self._prepare_on_own_connection)
+        if attempt.has_succeeded_in_time():
+            return
+        with connect() as conn, self._own_rights(conn):
+            migrations.check_privileges(conn, migrations.CORE)
+            if migrations.version(conn) >= migrations.CORE.newest or not self.auto_migrate:
+                self._open_within(conn, self.on_open, self.on_enqueue_early)
+                return
+        attempt.wait()  # only the startup can create the tables
+
+    def _open_within(self, conn: Connection, *callbacks: list[StartupCallback]) -> None:
+        """Check the database and run startup callbacks in a transaction that may still roll back."""
+        migrations.check_version(conn)
+        if "app_context" not in vars(self):
+            key = load_digest_key(None) or migrations.read_digest_key(conn)
+            self.app_context = AppContext(self.name, key, self.clock)
+        migrations.check_database(self.app_context.on(conn))
+        for group in callbacks:
+            self._run_callbacks(group, conn)
+
     def close(self) -> None:
         """Close Landed's database connections.
 
         A connection in use is closed when returned to the pool.
         """
         self.counters.close()
-        self.waiters.close()
         if "notifier" in vars(self):
             self.notifier.close()
         if "engine" in vars(self) and not self.is_in_harness:
@@ -398,9 +443,7 @@ class Runtime:
         for name in ("registry", "engine", "notifier", "app_context"):
             vars(self).pop(name, None)
 
-    def _run_callbacks(
-        self, callbacks: list[Callable[[AppConnection, Registry], None]], conn: Connection
-    ) -> None:
+    def _run_callbacks(self, callbacks: list[StartupCallback], conn: Connection) -> None:
         for callback in callbacks:
             callback(self.app_context.on(conn), self.registry)
 
@@ -499,10 +542,11 @@ class Runtime:
 
     def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:
         """Call ``work``, and suspend a tenant's role meanwhile if it cannot use Landed's tables."""
-        if self.tenants is None:
+        with self._own_rights(tx.conn):
             return work(tx)
-        with as_login_role(tx.conn, restricted_role(tx.conn)):
-            return work(tx)
+
+    def _own_rights(self, conn: Connection) -> AbstractContextManager[object]:
+        return nullcontext() if self.tenants is None else as_login_role(conn, restricted_role(conn))
 
     def numbers_at_commit(self, tx: Tx) -> bool:
         """Return whether ordered work gets its position at the commit (see ``db/routines.py``).
@@ -545,7 +589,7 @@ class Runtime:
 
         It works only on PostgreSQL.
         """
-        return Notifier(self.engine)
+        return Notifier(Database(self.engine))
 
     def _notify_remote(self) -> None:
         if self._is_open and not self.is_in_harness and is_postgres(self.engine.dialect):
@@ -602,9 +646,14 @@ class Runtime:
             callback(db, self.registry)
         return db
 
-    def prepare_for(self, _session: Session) -> None:
+    def prepare_for(self, session: Session) -> None:
         """Start up before Landed writes through an application's session."""
-        self.prepare()
+        if self.is_prepared:
+            return
+        if is_postgres(self.engine.dialect):
+            self.prepare_for_enqueuing(lambda: nullcontext(write_connection(session)))
+        else:
+            self.prepare()
 
     async def off_loop(self, function: Callable[[], R]) -> R:
         """Call a function that blocks on the database in a thread, and return its result."""

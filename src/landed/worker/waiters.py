@@ -1,31 +1,27 @@
 """Callers that wait for a worker, which may be in another process, to finish their tasks.
 
 The oldest waiter of a process queries for all of them, so their number does not change the load on the
-database. On PostgreSQL it also tells the workers that it is waiting. Only then do they report each
-finished task.
+database. A worker in the same process wakes it. For other workers it polls, because ``LISTEN`` would
+occupy a connection in every web process.
 """
 
 from __future__ import annotations
 
 import asyncio
 import math
-import os
 import threading
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Hashable
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from typing import Final
 
-from sqlalchemy import Engine
-
 from landed._internal import blocking
-from landed.db.notifications import Notifier, listen
 from landed.worker.loops import DEBOUNCE_S
 
-WAITING: Final = "waiting:"
-"""The prefix of the notification that a process sends while it has waiters."""
-POLL_S: Final = 0.25
-"""The longest delay without notifications, as on SQLite with a separate worker or behind PgBouncer."""
+_POLL_MAX_S: Final = 0.25
+_POLL_SHARE: Final = 0.15
+"""The pause between two queries, as a share of the time that the newest waiter has waited."""
 
 FindUnfinished = Callable[[list[Hashable]], Awaitable[Collection[Hashable]]]
 
@@ -34,6 +30,7 @@ class _Waiter(ABC):
     def __init__(self, subject: Hashable, deadline: float) -> None:
         self.subject = subject
         self.deadline = deadline
+        self.started_s = time.monotonic()
         self.is_finished = False
 
     def is_waiting(self) -> bool:
@@ -85,9 +82,6 @@ class Waiters:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._waiters: list[_Waiter] = []
-        self._listening = ExitStack()
-        self._notifier: Notifier | None = None
-        self._pid = os.getpid()
 
     def wake(self) -> None:
         """Report that a task has finished. Thread-safe, and does not block."""
@@ -95,11 +89,10 @@ class Waiters:
             oldest.wake()
 
     async def wait(
-        self, subject: Hashable, find_unfinished: FindUnfinished, engine: Engine, *, deadline: float
+        self, subject: Hashable, find_unfinished: FindUnfinished, *, deadline: float
     ) -> None:
         """Return when ``find_unfinished`` omits ``subject``, or at ``deadline``, a time like ``now_s``."""
         own = (_WaitingThread if blocking.is_blocking() else _WaitingTask)(subject, deadline)
-        announce_at = 0.0
         with self._lock:
             self._waiters.append(own)
         self.wake()
@@ -107,26 +100,18 @@ class Waiters:
             while own.is_waiting() and self._waiters[0] is not own:
                 await own.sleep()
             while own.is_waiting():
-                if engine.dialect.name == "postgresql" and blocking.now_s() >= announce_at:
-                    announce_at = blocking.now_s() + POLL_S
-                    self._announce(engine)
                 await self._query(find_unfinished)
                 if own.is_waiting():
                     await blocking.sleep(DEBOUNCE_S)  # a busy worker reports all the time
-                    await own.sleep(POLL_S)
+                    await own.sleep(self._choose_pause_s() - DEBOUNCE_S)
         finally:
             with self._lock:
                 self._waiters.remove(own)
             self.wake()
 
-    def close(self) -> None:
-        """Stop listening for notifications, until the next wait."""
-        with self._lock:
-            notifier, self._notifier = self._notifier, None
-            listening = self._listening.pop_all()
-        if notifier is not None and self._pid == os.getpid():
-            listening.close()
-            notifier.close()
+    def _choose_pause_s(self) -> float:
+        waited_s = time.monotonic() - self._waiters[-1].started_s
+        return min(max(_POLL_SHARE * waited_s, DEBOUNCE_S), _POLL_MAX_S)
 
     async def _query(self, find_unfinished: FindUnfinished) -> None:
         waiters = list(self._waiters)
@@ -135,14 +120,3 @@ class Waiters:
             if each.subject not in unfinished:
                 each.is_finished = True
                 each.wake()
-
-    def _announce(self, engine: Engine) -> None:
-        def on_notification(sender: str) -> None:
-            if not sender.startswith(WAITING):
-                self.wake()
-
-        with self._lock:
-            if self._notifier is None or self._pid != os.getpid():  # threads do not survive a fork
-                self._notifier, self._pid = Notifier(engine, prefix=WAITING), os.getpid()
-                self._listening.enter_context(listen(engine, on_notification))
-            self._notifier.notify()

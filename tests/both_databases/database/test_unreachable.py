@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 from fastapi import FastAPI
 from fastapi.testclient import TestClient
-from sqlalchemy import NullPool, create_engine, make_url
+from sqlalchemy import NullPool, create_engine, event, make_url
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Key, Landed, Operator
+from landed import Api, Key, Landed, Operator
 from landed.fastapi import install
 from landed.providers import Webhook
 
@@ -46,6 +46,22 @@ def create_app(url: str, driver: str) -> tuple[FastAPI, Landed]:
     async def once() -> None:
         pass
 
+    @landed.effect(Api("bank", "http://127.0.0.1:1"), key="{n}")
+    def charge(api, n: int):
+        return api.post("/")
+
+    @app.post("/now")
+    async def now() -> None:
+        await charge.now(1)
+
+    @app.post("/wait")
+    def wait() -> None:
+        charge.wait_sync(1, timeout=0)
+
+    @app.post("/get")
+    def get() -> None:
+        charge.get_sync(1)
+
     @app.post("/receive")
     async def receive() -> int:
         return (await source.receive({}, b"{}")).status_code
@@ -63,7 +79,7 @@ def send_each_request(client: TestClient) -> dict[str, int]:
     return {
         **{
             path: client.post(path, **options).status_code
-            for path in ("/once", "/run", "/landed/acme")
+            for path in ("/once", "/run", "/now", "/wait", "/get", "/landed/acme")
         },
         **{path: client.post(path).json() for path in ("/receive", "/receive-sync")},
         "dashboard": client.get("/landed/api/incidents").status_code,
@@ -93,3 +109,30 @@ def test_requests_get_503_if_the_server_refuses_new_connections(postgres_cluster
         statuses = send_each_request(client)
     postgres_cluster.drop(name)
     assert statuses == dict.fromkeys(statuses, 503)
+
+
+def test_a_wait_reports_that_the_effect_is_in_progress_if_the_database_fails_meanwhile(
+    postgres_cluster,
+):
+    name = postgres_cluster.create()
+    engine = create_engine(postgres_cluster.url(name), poolclass=NullPool)
+    landed = Landed("shop", engine)
+
+    @landed.effect(Api("bank", "http://127.0.0.1:1"), key="{n}")
+    def charge(api, n: int):
+        return api.post("/")
+
+    @event.listens_for(engine, "before_cursor_execute")
+    def fail_at_first_poll(_conn, _cursor, statement: str, *_: object) -> None:
+        if "UNION ALL" in statement and "cause_id" in statement:
+            polls.append(statement)
+            postgres_cluster.execute(f"ALTER DATABASE {name} ALLOW_CONNECTIONS false")
+            postgres_cluster.execute(
+                f"SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = '{name}'"
+            )
+
+    polls: list[str] = []
+    assert charge.options(wait=0.6).now_sync(1).succeeded is None
+    assert polls
+    landed.close_sync()
+    postgres_cluster.drop(name)

@@ -17,7 +17,7 @@ from sqlalchemy import make_url
 from sqlalchemy.util import await_only
 
 from landed import ConfigurationError, Rejected
-from landed.db.engines import in_greenlet
+from landed.db.pools import in_greenlet
 from landed.idempotency.records import KeyState
 from landed.ops.request_timeline import explain_requests
 from tests.both_databases.idempotency import sites

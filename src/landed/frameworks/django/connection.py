@@ -25,15 +25,16 @@ from landed._internal.process import running_loop
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.deadlines import connect_in_time, read_timeout_s
 from landed.db.drivers import CancellableConnection, CancellableCursor
-from landed.db.engines import adopt
+from landed.db.engines import adopt, allow_for_requests
 from landed.db.migrations import MIGRATE_COMMAND
+from landed.db.pools import NO_LIMIT, ClosingPool
 from landed.db.types import use_main_schema
 
 Wrapper = Any
 """Django's ``DatabaseWrapper``: what ``connections[alias]`` returns."""
 
 VENDORS: Final = ("postgresql", "sqlite")
-_IDLE_CONNECTIONS_MAX: Final = 16
+_IDLE_SQLITE_MAX: Final = 16
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -73,8 +74,20 @@ def database_url(alias: str | None) -> URL:
         settings.get("HOST") or None,
         int(settings["PORT"]) if settings.get("PORT") else None,
         str(settings["NAME"]),
-        {name: value for name, value in settings["OPTIONS"].items() if isinstance(value, str)},
     )
+
+
+def connect_parameters(alias: str | None) -> dict[str, Any]:
+    """Return the arguments with which Django would connect to a PostgreSQL database now.
+
+    A custom backend may fetch a password for them.
+    """
+    wrapper = connections.create_connection(alias or "default")
+    parameters: dict[str, Any] = wrapper.get_connection_params()
+    if role := wrapper.settings_dict["OPTIONS"].get("assume_role"):
+        escaped = role.replace("\\", "\\\\").replace(" ", "\\ ")
+        parameters["options"] = f"{parameters.get('options', '')} -c role={escaped}".strip()
+    return parameters
 
 
 def is_in_memory(wrapper: Wrapper) -> bool:
@@ -159,19 +172,21 @@ def close_before_test_teardown(close: Callable[[], None]) -> None:
     BaseDatabaseCreation.destroy_test_db = close_and_destroy
 
 
-def create_pool(alias: str) -> Engine:
+def create_pool(alias: str, pool_size: int) -> Engine:
     """Create a SQLAlchemy engine with its own connection pool for a Django database.
 
-    The connections use the settings in ``DATABASES``. The pool grows on demand, without a limit.
+    The connections use the settings in ``DATABASES``. On PostgreSQL, requests use ``pool_size`` at most.
     """
     wrapper = check_database(alias)
     options: dict[str, Any] = {
-        "poolclass": QueuePool,
-        "pool_size": _IDLE_CONNECTIONS_MAX,
-        "max_overflow": -1,
         "pool_use_lifo": True,
         "pool_pre_ping": wrapper.settings_dict["CONN_HEALTH_CHECKS"],
+        "pool_recycle": wrapper.settings_dict["CONN_MAX_AGE"] or -1,
     }
+    if wrapper.vendor == "sqlite":
+        options |= {"poolclass": QueuePool, "pool_size": _IDLE_SQLITE_MAX, "max_overflow": -1}
+    else:
+        options |= {"poolclass": ClosingPool, "pool_size": NO_LIMIT, "max_overflow": 0}
     if is_test_run():
         # An idle connection would keep the test runner from dropping its database.
         options = {"poolclass": NullPool}
@@ -188,7 +203,7 @@ def create_pool(alias: str) -> Engine:
 
     engine = _create_engine(url, creator=connect, **options)
     event.listen(engine, "checkout", _replace_if_closed)
-    return adopt(engine)
+    return allow_for_requests(adopt(engine), pool_size)
 
 
 def wrapper_of(conn: Connection) -> Wrapper | None:

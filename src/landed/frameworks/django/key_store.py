@@ -13,6 +13,7 @@ from sqlalchemy import Connection
 
 from landed._internal.errors import ConfigurationError
 from landed.db.deadlines import Deadline
+from landed.db.pools import Priority
 from landed.frameworks.django.connection import borrow, django_errors, is_isolated
 from landed.idempotency.key_store import KeyStore, Work
 from landed.idempotency.run import Call
@@ -72,17 +73,23 @@ class DjangoKeyStore(KeyStore):
         with self._connection() as conn:
             self.advance_fence(conn, resource, version, db)
 
-    def commit_sync(self, work: Work[T], *, is_atomic: bool = True) -> T:
+    def commit_sync(
+        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+    ) -> T:
         """Commit ``work`` on a connection of Landed's own, unless that could not write or be seen."""
         wrapper = connections[self._alias]
         # SQLite has one writer, and a transaction that has read cannot write after another's commit.
         if is_isolated(wrapper) or (wrapper.vendor == "sqlite" and wrapper.in_atomic_block):
             return self._atomically(work)
-        return super().commit_sync(work, is_atomic=is_atomic)
+        return super().commit_sync(work, is_atomic=is_atomic, priority=priority)
 
-    async def commit(self, work: Work[T], *, is_atomic: bool = True) -> T:
+    async def commit(
+        self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
+    ) -> T:
         """Call ``commit_sync`` on the thread that runs the request's ORM queries."""
-        result: T = await sync_to_async(self.commit_sync)(work, is_atomic=is_atomic)
+        result: T = await sync_to_async(self.commit_sync)(
+            work, is_atomic=is_atomic, priority=priority
+        )
         return result
 
     async def _on_application_engine(self, work: Work[T]) -> T:

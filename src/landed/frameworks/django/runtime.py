@@ -35,6 +35,7 @@ from landed.db.commit_guard import CommitGuard
 from landed.db.connection import AppConnection, AppContext, as_retry
 from landed.db.database import Database
 from landed.db.engines import start_in_background
+from landed.db.pools import read_pool_size
 from landed.db.roles import transaction_scoped_settings
 from landed.db.tables import meta
 from landed.frameworks.django.connection import (
@@ -181,7 +182,7 @@ class DjangoRuntime(_ProjectRuntime):
     @cached_property
     def engine(self) -> Engine:
         """The connection pool for the Django database, separate from the ORM's connections."""
-        return create_pool(self.alias)
+        return create_pool(self.alias, read_pool_size(self._pool_size))
 
     # --- Startup ----------------------------------------------------------------------------------
 
@@ -273,7 +274,11 @@ class DjangoRuntime(_ProjectRuntime):
                 return self._run_with_own_rights(work, running[1])
         if not _has_transaction(wrapper):
             self._reject_other_transactions()
-        self.prepare()
+        if not self.is_prepared and wrapper.vendor == "postgresql" and not is_isolated(wrapper):
+            import_urls()
+            self.prepare_for_enqueuing(self._connection)
+        else:
+            self.prepare()
         with self._connection() as conn:
             is_registered = any(hook == self.notify for _, hook, _ in wrapper.run_on_commit)
             # A test may count its on_commit functions.

@@ -275,7 +275,7 @@ class FlaskRuntime(Runtime):
         if self._is_opened_early or self.is_prepared or engine is None or engine.name != "sqlite":
             return
         self._is_opened_early = True
-        with self._preparing, suppress(LandedError):  # later() reports a failure that matters
+        with self._startup.lock, suppress(LandedError):  # later() reports a failure that matters
             try:
                 self.open(auto_migrate=self.auto_migrate)
             finally:  # a server may fork after the factory, and SQLite's connections do not survive that
@@ -286,4 +286,4 @@ class FlaskRuntime(Runtime):
         """Start up, unless the tables exist and ``session`` may hold SQLite's write lock."""
         is_locked = self._is_opened_early and not self.is_prepared and session.in_transaction()
         if not (is_locked and self._is_open):  # the worker records the release
-            self.prepare()
+            super().prepare_for(session)

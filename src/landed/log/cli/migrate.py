@@ -1,7 +1,9 @@
 """The log's part of ``landed migrate``."""
 
+from dataclasses import replace
+
 from landed.log.postgres.connections import open_connection
-from landed.log.postgres.dsn import SCHEME, parse_dsn, without_password
+from landed.log.postgres.dsn import SCHEME, ConnectParameters, parse_dsn, without_password
 from landed.log.postgres.migrations import grant
 from landed.log.postgres.migrations import migrate as apply
 from landed.log.projections.postgres import store
@@ -9,10 +11,11 @@ from landed.log.storage.postgres import schema
 from landed.log.storage.postgres.sessions import OPTIONS
 
 
-def migrate(database: str, grants: list[str]) -> None:
+def migrate(database: str, grants: list[str], parameters: ConnectParameters = dict) -> None:
     """Create or update the tables of the log and its projections on PostgreSQL, and run ``grants``."""
     url, password = without_password(SCHEME + database.partition("://")[2])
-    with open_connection(parse_dsn(url, own=OPTIONS, password=password)) as connection:
+    dsn = replace(parse_dsn(url, own=OPTIONS, password=password), parameters=parameters)
+    with open_connection(dsn) as connection:
         apply(connection, schema.PART, schema.STEPS)
         apply(connection, store.PART, store.STEPS)
         grant(connection, grants)

@@ -66,7 +66,7 @@ class ServeOptions(NamedTuple):
 
     listen: ListenAddress
     engine: str
-    extra: Mapping[str, str]
+    extra: Mapping[str, Any]
     """Engine options in addition to those in its URL."""
     admin: ListenAddress | None
     limits: Limits

@@ -270,7 +270,13 @@ def open_connection(dsn: Dsn, *, is_autocommit: bool = True) -> psycopg.Connecti
         StorageError: The connection failed.
     """
     try:
-        return psycopg.connect(dsn.conninfo, autocommit=is_autocommit)
+        parameters: dict[str, Any] = dict(dsn.parameters())
+    except ConfigurationError:
+        raise
+    except Exception as e:  # the application's code, which may ask another service for a password
+        raise StorageError(f"{dsn.label}: the connection settings are unavailable: {e!r}") from e
+    try:
+        return psycopg.connect(dsn.conninfo, autocommit=is_autocommit, **parameters)
     except psycopg.Error as e:
         raise storage_error(e, TransactionPhase.CONNECTING, doing=dsn.label) from e
 

@@ -13,7 +13,7 @@ before importing the others.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final
 from urllib.parse import unquote
@@ -23,6 +23,9 @@ from landed._internal.errors import ConfigurationError, install_hint
 
 SCHEME: Final = "postgresql://"
 HOW: Final = "postgresql://user@host[:port][,host2[:port]]/database?option=value"
+
+ConnectParameters = Callable[[], Mapping[str, str]]
+"""A function that returns libpq's parameters for a new connection, such as a password that rotates."""
 
 _SECRETS: Final = frozenset(
     {"password", "sslpassword", "oauth_client_secret", "scram_client_key", "scram_server_key"}
@@ -49,6 +52,8 @@ class Dsn:
     """Landed's own URL options."""
     label: str
     """The database and hosts, for use in messages."""
+    parameters: ConnectParameters = field(default=dict, repr=False)
+    """Its result overrides ``conninfo``."""
 
     def with_settings(self, settings: Mapping[str, str]) -> Dsn:
         """Return a copy of this URL that applies the given PostgreSQL settings to each connection.
@@ -72,6 +77,13 @@ def require_driver() -> None:
         import psycopg  # noqa: F401, PLC0415  # optional: the extra "postgres"
     except ImportError:
         raise ConfigurationError(install_hint("psycopg")) from None
+
+
+def list_parameters() -> set[str]:
+    """Return the names of the connection parameters that psycopg's libpq knows."""
+    from psycopg.pq import Conninfo  # noqa: PLC0415  # optional: the extra "postgres"
+
+    return {option.keyword.decode() for option in Conninfo.get_defaults()}
 
 
 def without_password(url: str) -> tuple[str, str | None]:
@@ -101,14 +113,12 @@ def parse_dsn(url: str, *, own: Collection[str] = (), password: str | None = Non
     require_driver()
     from psycopg import ProgrammingError  # noqa: PLC0415  # optional: the extra "postgres"
     from psycopg.conninfo import conninfo_to_dict, make_conninfo  # noqa: PLC0415
-    from psycopg.pq import Conninfo  # noqa: PLC0415
 
     if not url.startswith(SCHEME):
         raise ConfigurationError(f"Invalid database URL {redacted(url)!r}. Use {HOW}")
     address, _, query = url.partition("?")
     user, _, _ = address.removeprefix(SCHEME).rpartition("@")
-    known = {option.keyword.decode() for option in Conninfo.get_defaults()}
-    theirs, ours = _options(query, known, own)
+    theirs, ours = _options(query, list_parameters(), own)
     if ":" in user or _SECRETS & theirs.keys():
         raise ConfigurationError(
             "The URL must not contain a password, because process lists would show it. Use "

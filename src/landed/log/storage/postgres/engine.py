@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import os
+import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
 from landed._internal.clock import Clock
+from landed._internal.config import IDLE_CONNECTION_S
 from landed._internal.errors import (
     ConfigurationError,
     IncompatibleStorageError,
@@ -113,6 +115,7 @@ class PostgresEngine:
         self._is_slow = False
         self._is_stuck = False
         self._position = 0
+        self._written_at_s = time.monotonic()
         self._newer: dict[LogIdentity, LogIdentity] = {}
         """What a read has found, for as long as the commit connection has the older identity."""
         self._drained: asyncio.Future[None] | None = None
@@ -156,6 +159,16 @@ class PostgresEngine:
             on_event=self._on_event,
             on_finished=self._check_drained,
         )
+        self._close_unused()
+
+    def _close_unused(self) -> None:
+        """Close the connections that have not been needed lately, now and periodically."""
+        self._idle_timer = self._loop.call_later(IDLE_CONNECTION_S / 5, self._close_unused)
+        before_s = time.monotonic() - IDLE_CONNECTION_S
+        self._readers.close_unused(before_s)
+        # Only this loop gives work to the commit thread, so that thread is idle too.
+        if self._written_at_s < before_s and not self._is_running and self._reclaimer.is_idle:
+            self._committer.close()
 
     @property
     def identity(self) -> LogIdentity:
@@ -208,6 +221,7 @@ class PostgresEngine:
             await asyncio.shield(self._closed)
 
     async def _close(self) -> None:
+        self._idle_timer.cancel()
         self._readers.end_waiting()
         self._reclaimer.close()
         self.gate.release()
@@ -407,6 +421,7 @@ class PostgresEngine:
         self._arrivals.count -= len(self._running)
         self._arrivals.bytes -= self._running_bytes
         self._running = []
+        self._written_at_s = time.monotonic()
         self._uncommitted = None
         self._is_slow = self._is_stuck = False
         self._slow_timer.cancel()

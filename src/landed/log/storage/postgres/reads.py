@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -342,7 +343,8 @@ class Readers:
         self._loop = asyncio.get_running_loop()
         self._executor = ThreadPoolExecutor(limits.readers_max, "landed-read")
         # deque.pop and deque.append are atomic, so threads can share the pool.
-        self._idle: deque[StatementPipeline] = deque()
+        self._idle: deque[tuple[StatementPipeline, float]] = deque()
+        """The unused connections, each with the monotonic time of its last use. The oldest is first."""
         self._busy: set[StatementPipeline] = set()
         self._queued: list[tuple[ReadRequest, ResponseCallback]] = []
         self._running = 0
@@ -386,6 +388,11 @@ class Readers:
         self._is_ending = True
         for exchange in list(self._busy):
             exchange.interrupt()
+
+    def close_unused(self, before_s: float) -> None:
+        """Close the connections that were last used before a monotonic time, unless a read is running."""
+        while not self._running and self._idle and self._idle[0][1] < before_s:
+            self._idle.popleft()[0].close()
 
     def shut_down(self) -> None:
         """Stop the reader threads and close their PostgreSQL connections."""
@@ -457,7 +464,7 @@ class Readers:
                     raise storage_error(error, TransactionPhase.WORKING, doing="reading") from error
                 self._close_idle()
             else:
-                self._idle.append(exchange)
+                self._idle.append((exchange, time.monotonic()))
                 if needs_epoch:
                     ((position, epoch),) = found.pop()
                     self._loop.call_soon_threadsafe(self._on_position, position)
@@ -472,13 +479,13 @@ class Readers:
 
     def _borrow(self) -> StatementPipeline:
         try:
-            return self._idle.pop()
+            return self._idle.pop()[0]
         except IndexError:
             return StatementPipeline(self._sessions.open_reader(), prepares=self._sessions.prepares)
 
     def _close_idle(self) -> None:
         while self._idle:
-            self._idle.pop().close()
+            self._idle.pop()[0].close()
 
     # --- waiting for the feed
 

@@ -1,0 +1,295 @@
+"""How many of Landed's own PostgreSQL connections a process opens, and for how long.
+
+A process has one pool, which opens a connection only if none is idle. The pool itself has no limit.
+Each kind of work has an ``Allowance`` instead, so that a worker cannot take the connections of requests.
+The pool therefore never has more connections than its allowances and the running handlers together.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import enum
+import os
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from contextlib import contextmanager, suppress
+from typing import Any, Final, NamedTuple, Self
+
+from sqlalchemy import AsyncAdaptedQueuePool, QueuePool, event
+from sqlalchemy.exc import MissingGreenlet
+from sqlalchemy.exc import TimeoutError as PoolTimeoutError
+from sqlalchemy.pool import ConnectionPoolEntry, PoolProxiedConnection
+from sqlalchemy.util import await_only
+
+from landed._internal.config import IDLE_CONNECTION_S, read_setting
+from landed._internal.errors import ConfigurationError
+
+SETTING: Final = "LANDED_POOL_SIZE"
+POOL_SIZE: Final = 2
+"""The default number of connections for requests."""
+POOL_SIZE_MAX: Final = 50
+NO_LIMIT: Final = 100_000
+"""The size of a pool that allowances limit. With SQLAlchemy's 0, a pool would always seem to be full."""
+
+
+def read_pool_size(argument: int | None = None) -> int:
+    """Return ``argument``, or else ``LANDED_POOL_SIZE``, or else the default.
+
+    Raises:
+        ConfigurationError: The value is not a whole number from 1 to 50.
+    """
+    name, value = "pool_size", argument
+    if argument is None:
+        text = read_setting(SETTING).strip() or str(POOL_SIZE)
+        name, value = SETTING, int(text) if text.isdecimal() else text  # type: ignore[assignment]
+    if type(value) is not int or not 1 <= value <= POOL_SIZE_MAX:
+        raise ConfigurationError(
+            f"{name} must be a number of connections from 1 to {POOL_SIZE_MAX}, not {value!r}."
+        )
+    return value
+
+
+# --- Waiting on a thread or in a greenlet
+
+
+def in_greenlet() -> bool:
+    """Return whether the caller is synchronous code that SQLAlchemy runs on an event loop."""
+
+    async def do_nothing() -> None: ...
+
+    try:
+        await_only(do_nothing())
+    except MissingGreenlet:
+        return False
+    return True
+
+
+def create_waiter(future: Future[None]) -> Callable[[float], bool]:
+    """Return a function that waits for a future for some seconds, and returns whether it has ended.
+
+    In a transaction that runs on an event loop, the function does not block that loop.
+    """
+    on_loop = asyncio.wrap_future(future) if in_greenlet() else None
+    if (
+        on_loop is not None
+    ):  # otherwise asyncio would log an error that the caller reads from `future`
+        on_loop.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+
+    def wait(timeout_s: float) -> bool:
+        if on_loop is not None:
+            await_only(asyncio.wait([on_loop], timeout=timeout_s))
+        else:
+            with suppress(TimeoutError):
+                future.exception(timeout_s)
+        return future.done()
+
+    return wait
+
+
+# --- Allowances
+
+
+class Priority(enum.Enum):
+    """How work competes for the connections of an allowance."""
+
+    URGENT = enum.auto()
+    """It goes first, and waits for up to a minute. Without it, an outcome would be unknown."""
+    NORMAL = enum.auto()
+    BACKGROUND = enum.auto()
+    """It may be slow, so all such work together leaves one connection to the rest."""
+
+
+class _Turn(NamedTuple):
+    priority: Priority
+    granted: Future[None]
+
+
+class Allowance:
+    """A limit on the connections that one kind of work uses at once. Threads and event loops can share it.
+
+    Args:
+        name: The kind of work, such as ``requests``.
+        limit: The number of connections.
+    """
+
+    def __init__(self, name: str, limit: int) -> None:
+        self.name = name
+        self.limit = limit
+        self._states: dict[int, _AllowanceState] = {}
+        """By process id, because a forked child does not have the threads that hold connections."""
+
+    @contextmanager
+    def hold(self, priority: Priority, timeout_s: float) -> Iterator[None]:
+        """Count one connection as used within the block, after waiting for a free one.
+
+        Raises:
+            PoolTimeoutError: None became free within ``timeout_s``.
+        """
+        pid = os.getpid()
+        state = self._states.get(pid) or self._states.setdefault(pid, _AllowanceState(self.limit))
+        turn = state.enter(priority)
+        try:
+            if turn is not None and not create_waiter(turn.granted)(max(timeout_s, 0)):
+                raise PoolTimeoutError(
+                    f"all {self.limit} of Landed's connections for {self.name} stayed in use"
+                )
+            yield
+        finally:
+            state.leave(priority, turn)
+
+
+class _AllowanceState:
+    def __init__(self, limit: int) -> None:
+        self._lock = threading.Lock()
+        self._free = limit
+        self._free_for_background = max(limit - 1, 1)
+        self._waiting: deque[_Turn] = deque()
+
+    def enter(self, priority: Priority) -> _Turn | None:
+        """Take a connection and return ``None``, or return the caller's place in the queue."""
+        with self._lock:
+            if self._take(priority):
+                return None
+            turn = _Turn(priority, Future())
+            turn.granted.set_running_or_notify_cancel()  # only `leave` removes it from the queue
+            if priority is Priority.URGENT:
+                urgent = sum(other.priority is Priority.URGENT for other in self._waiting)
+                self._waiting.insert(urgent, turn)
+            else:
+                self._waiting.append(turn)
+            return turn
+
+    def leave(self, priority: Priority, turn: _Turn | None) -> None:
+        """Leave the queue, or pass the caller's connection to the next work that may have it."""
+        with self._lock:
+            if turn is not None and not turn.granted.done():
+                self._waiting.remove(turn)
+                return
+            self._free += 1
+            self._free_for_background += priority is Priority.BACKGROUND
+            while self._free:
+                following = next((one for one in self._waiting if self._take(one.priority)), None)
+                if following is None:
+                    break
+                self._waiting.remove(following)
+                following.granted.set_result(None)
+
+    def _take(self, priority: Priority) -> bool:
+        is_background = priority is Priority.BACKGROUND
+        if not self._free or (is_background and not self._free_for_background):
+            return False
+        self._free -= 1
+        self._free_for_background -= is_background
+        return True
+
+
+# --- Closing idle connections
+
+_IDLE_SINCE: Final = "landed_idle_since"
+_OWNER: Final = "landed_pool"
+_CHECK_S: Final = IDLE_CONNECTION_S / 5
+
+
+class ClosingPool(QueuePool):
+    """A pool that closes each connection that has been idle for ``IDLE_CONNECTION_S``.
+
+    Create it with ``use_lifo=True``, so that the connections that are not needed stay idle.
+    """
+
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self.run: Callable[[Callable[[], None]], None] = lambda function: function()
+        """Calls a function where it can use the pool's connections."""
+        self._pid = os.getpid()
+        self._idle_lock = threading.Lock()
+        self._entries: set[ConnectionPoolEntry] = set()
+        self._checkouts_in_progress = 0
+        self._disposed = threading.Event()
+        self._has_thread = False
+        if _on_checkin not in self.dispatch.checkin:  # `recreate` copies the listeners
+            event.listen(self, "checkin", _on_checkin)
+
+    def connect(self) -> PoolProxiedConnection:
+        """Check out a connection."""
+        with self._idle_lock:
+            self._checkouts_in_progress += 1
+        try:
+            pooled = super().connect()
+            assert pooled.record_info is not None
+            pooled.record_info.update({_OWNER: self, _IDLE_SINCE: None})
+            return pooled
+        finally:
+            with self._idle_lock:
+                self._checkouts_in_progress -= 1
+
+    def recreate(self) -> Self:
+        """Return an empty pool with the same settings."""
+        pool: Any = super().recreate()
+        pool.run = self.run
+        return pool  # type: ignore[no-any-return]
+
+    def dispose(self) -> None:
+        """Close the idle connections now."""
+        self._disposed.set()
+        super().dispose()
+
+    def watch(self, entry: ConnectionPoolEntry) -> None:
+        """Close a connection that was just returned, unless it is needed again in time."""
+        if self._pid != os.getpid():  # the connection belongs to the parent process
+            return
+        with self._idle_lock:
+            self._entries.add(entry)
+            if self._has_thread:
+                return
+            self._has_thread = True
+            self._disposed.clear()
+        with suppress(RuntimeError):  # the interpreter is shutting down
+            threading.Thread(target=self._keep_closing, name="landed pool", daemon=True).start()
+
+    def _keep_closing(self) -> None:
+        while True:
+            is_disposed = self._disposed.wait(_CHECK_S)
+            if not is_disposed:
+                with suppress(Exception):  # the event loop of the connections may have ended
+                    self.run(self._close_idle)
+            with self._idle_lock:
+                if is_disposed or not self._entries:
+                    self._has_thread = False
+                    return
+
+    def _close_idle(self) -> None:
+        for entry, connection in self._remove_idle():
+            with suppress(Exception):  # the server may have closed it
+                self.dispatch.close(connection, entry)
+                connection.close()
+
+    def _remove_idle(self) -> list[tuple[ConnectionPoolEntry, Any]]:
+        """Take the idle connections out of their entries, which reconnect when they are next used."""
+        removed = []
+        oldest_s = time.monotonic() - IDLE_CONNECTION_S
+        with self._idle_lock:
+            if self._checkouts_in_progress:  # it may have an entry that still looks idle
+                return []
+            for entry in list(self._entries):
+                since_s = (entry.record_info or {}).get(_IDLE_SINCE)
+                if since_s is not None and since_s > oldest_s:
+                    continue
+                self._entries.remove(entry)  # one that is in use returns at its checkin
+                if since_s is not None and entry.dbapi_connection is not None:
+                    removed.append((entry, entry.dbapi_connection))
+                    entry.dbapi_connection = None  # type: ignore[misc]  # the subclass has the slot
+        return removed
+
+
+class AsyncClosingPool(ClosingPool, AsyncAdaptedQueuePool):
+    """A ``ClosingPool`` for an async driver."""
+
+
+def _on_checkin(_connection: object, entry: ConnectionPoolEntry) -> None:
+    info = entry.record_info
+    if info is not None and _OWNER in info:
+        info[_IDLE_SINCE] = time.monotonic()
+        info[_OWNER].watch(entry)

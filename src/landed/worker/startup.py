@@ -1,0 +1,76 @@
+"""The startup of one process, which can run on a thread while requests that need it continue."""
+
+from __future__ import annotations
+
+import contextvars
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Final
+
+from landed.db.connection import is_outage
+from landed.db.pools import create_waiter
+
+_PATIENCE_S: Final = 2.0
+"""A startup that has a connection is much faster, unless it creates tables."""
+
+
+class StartupAttempt:
+    """One call of the startup function, on its own thread. Callers may wait on threads or in greenlets."""
+
+    def __init__(self, start: Callable[[], None]) -> None:
+        self._patient_until_s = time.monotonic() + _PATIENCE_S
+        self.result: Future[None] = Future()
+        self.result.set_running_or_notify_cancel()  # so that no waiter can cancel it for all
+        run = contextvars.copy_context().run
+        thread = threading.Thread(
+            target=run, args=[self._run, start], name="landed startup", daemon=True
+        )
+        try:
+            thread.start()
+        except RuntimeError:  # the interpreter is shutting down
+            self._run(start)
+
+    def _run(self, start: Callable[[], None]) -> None:
+        try:
+            start()
+        except BaseException as e:  # noqa: BLE001  # raised in the callers
+            self.result.set_exception(e)
+        else:
+            self.result.set_result(None)
+
+    def has_succeeded_in_time(self) -> bool:
+        """Wait briefly. Return ``False`` if it is still running, or could not reach the database.
+
+        Any other error of the startup is raised.
+        """
+        if not create_waiter(self.result)(max(self._patient_until_s - time.monotonic(), 0)):
+            return False
+        if is_outage(self.result.exception()):
+            return False
+        self.result.result()
+        return True
+
+    def wait(self) -> None:
+        """Wait until it has ended, and raise its error."""
+        has_ended_within = create_waiter(self.result)
+        while not has_ended_within(_PATIENCE_S):
+            pass
+        self.result.result()
+
+
+class Startup:
+    """The lock that the startup function holds, and its latest attempt in the background."""
+
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self._choosing = threading.Lock()
+        self._attempt: StartupAttempt | None = None
+
+    def run_in_background(self, start: Callable[[], None]) -> StartupAttempt:
+        """Return the attempt that is in progress, or begin a new one."""
+        with self._choosing:
+            if self._attempt is None or self._attempt.result.done():
+                self._attempt = StartupAttempt(start)
+            return self._attempt
