@@ -347,8 +347,9 @@ async def test_the_broker_guides_option_examples_are_accepted_at_startup(shop, m
         await shop.landed.close()
 
 
-async def test_the_worker_pool_example_runs(shop):
+async def test_the_pool_examples_run(shop):
     page = Page("docs/operations/database.md", **shop.names, url=shop.engine.url)
+    await page.run("pool_size=4")
     await page.run("pool_size=3")
     async with shop.database():
         await page["landed"].start()

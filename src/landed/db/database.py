@@ -26,7 +26,7 @@ from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
 from landed._internal.config import INVALID_URL, connection_fix
 from landed._internal.errors import ConfigurationError, LandedError, Problem, StorageError
-from landed._internal.process import on_thread
+from landed._internal.process import on_thread, running_loop
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.connection import (
     BY_KEY,
@@ -130,6 +130,7 @@ class Database:
         self._lock: asyncio.Lock | None = None
         self._allowance = self._task_allowance = allowance_of(engine)
         self._priority = Priority.NORMAL
+        self._is_worker = False
         self.is_shared_connection = False
         """Whether Landed and the application use one connection, as in the test harness."""
 
@@ -144,6 +145,7 @@ class Database:
         On SQLite, its writers queue instead of polling the lock.
         """
         worker = Database(self.engine, self.context)
+        worker._is_worker = True
         if self.is_postgres:
             worker._allowance = Allowance("polling", POLLING_CONNECTIONS)
             worker._task_allowance = Allowance("tasks", task_connections)
@@ -195,6 +197,7 @@ class Database:
         """Return a copy whose statements may take any time."""
         patient = Database(self.engine, self._context, is_patient=True)
         patient._allowance, patient._priority = self._allowance, self._priority
+        patient._is_worker = self._is_worker
         return patient
 
     @property
@@ -223,7 +226,7 @@ class Database:
 
     def transact_sync(self, work: Work[T], **options: Unpack[Options]) -> T:
         """Run ``work`` like ``transact``, and block until it has committed."""
-        return run_sync(self.engine, partial(self._run, work, **options))
+        return self._run_sync(work, **options)
 
     async def read(self, work: Work[T]) -> T:
         """Run ``work``, which only reads, without waiting for a writer or delaying one."""
@@ -231,7 +234,7 @@ class Database:
 
     def read_sync(self, work: Work[T]) -> T:
         """Run ``work`` like ``read``, and block until it has returned."""
-        return run_sync(self.engine, partial(self._run, work, is_reading=True))
+        return self._run_sync(work, is_reading=True)
 
     async def run_handler(
         self, work: Work[T], *, name: str, around: Callable[[], AbstractContextManager[object]]
@@ -244,9 +247,8 @@ class Database:
 
         def run() -> T:
             with around():
-                return run_sync(self.engine, partial(database._run, work, is_configured=True))
+                return self.for_functions()._run_sync(work, is_configured=True)
 
-        database = self.for_functions()
         return await on_thread(run, name=name)
 
     def ping(self) -> None:
@@ -267,9 +269,20 @@ class Database:
                 raise ConfigurationError(INVALID_URL) from None
             raise unreachable(e.__cause__ if isinstance(e.__cause__, DBAPIError) else e) from e
 
+    def call_with_engine(self, function: Callable[[Engine], T]) -> T:
+        """Call a function where it can use the engine that it gets, and block until it has returned."""
+        return run_sync(self.engine, function, is_worker=self._is_worker)
+
+    def _run_sync(self, work: Work[T], **options: Any) -> T:
+        # The allowance may be held by work that needs the event loop which this call blocks.
+        blocks_loop = self.engine.dialect.is_async and running_loop() is not None
+        database = self.for_functions() if blocks_loop else self
+        return self.call_with_engine(partial(database._run, work, **options))
+
     async def _run_async(self, run: Callable[..., T]) -> T:
         group = self._allowance and (self._allowance.name, self._priority)
-        return await run_async(self.engine, partial(run, since_s=time.monotonic()), group)
+        function = partial(run, since_s=time.monotonic())
+        return await run_async(self.engine, function, group, is_worker=self._is_worker)
 
     def _run(
         self, work: Work[T], engine: Engine, *, since_s: float | None = None, **options: Any

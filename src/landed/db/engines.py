@@ -16,9 +16,9 @@ import inspect
 import os
 import sqlite3
 import threading
-from collections.abc import Callable, Coroutine, Hashable
+from collections.abc import Callable, Coroutine, Hashable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any, Final, NamedTuple, TypeVar
@@ -90,6 +90,9 @@ _LOOP_THREAD: Final = "landed database loop"
 _CLOSE_S: Final = 1.0
 _STARTING: Final = threading.RLock()
 _APPLICATION_LOOPS: Final[WeakKeyDictionary[Engine, Loop]] = WeakKeyDictionary()
+_REQUEST_LOOPS: Final[WeakKeyDictionary[Engine, Loop]] = WeakKeyDictionary()
+_TASKS: Final[set[asyncio.Task[Any]]] = set()
+"""An event loop holds only weak references to its tasks."""
 _ALLOWANCES: Final[WeakKeyDictionary[Engine, Allowance]] = WeakKeyDictionary()
 
 
@@ -145,6 +148,21 @@ def use_running_loop(engine: Engine | AsyncEngine) -> None:
         return
     if loop is not None and (recorded is None or not recorded.is_running()):
         _APPLICATION_LOOPS[source] = loop
+
+
+@contextmanager
+def serving_on_running_loop(engine: Engine | AsyncEngine) -> Iterator[None]:
+    """Within the block, run all of Landed's work for requests on this event loop, if the driver is async.
+
+    That saves two thread switches for each transaction. It applies to all such work, because a second loop
+    would need connections of its own. Close Landed's engine before the block ends.
+    """
+    source = sync_engine_of(engine)
+    _REQUEST_LOOPS[source] = asyncio.get_running_loop()
+    try:
+        yield
+    finally:
+        _REQUEST_LOOPS.pop(source, None)
 
 
 def watch_engine(engine: Engine | AsyncEngine) -> None:
@@ -522,9 +540,9 @@ def _replace_if_of_another_thread(connection: Any, *_: object) -> None:
 class _LoopEngine(Engine):
     """An engine whose connections belong to one event loop.
 
-    That is normally a private loop, so that a busy application cannot delay a transaction that holds
-    locks. Custom connect code, such as a cloud connector, may depend on the application's loop. A twin of
-    the engine then serves while that loop runs.
+    For a worker, that is a private loop, so that a busy application cannot delay its leases. Requests use a
+    twin of the engine on the server's loop. Custom connect code, such as a cloud connector, may depend on
+    the application's loop. The twin then serves all work while that loop runs.
     """
 
     source: Engine
@@ -533,10 +551,13 @@ class _LoopEngine(Engine):
     create_twin: Callable[[], _LoopEngine]
     needs_twin = False
 
-    def choose(self, *, is_blocking: bool) -> _LoopEngine:
+    def choose(self, *, is_blocking: bool, is_worker: bool) -> _LoopEngine:
         """Return this engine or its twin."""
-        loop = _APPLICATION_LOOPS.get(self.source)
-        if not self.needs_twin or loop is None or not loop.is_running():
+        if self.needs_twin:
+            loop = _APPLICATION_LOOPS.get(self.source)
+        else:
+            loop = None if is_worker else _REQUEST_LOOPS.get(self.source)
+        if loop is None or not loop.is_running():
             return self
         if is_blocking and loop is running_loop():
             return self
@@ -624,16 +645,22 @@ def _start_threads(_pid: int, _group: Hashable) -> ThreadPoolExecutor:
     return ThreadPoolExecutor(_THREADS_MAX, thread_name_prefix="landed database")
 
 
-def run_sync(engine: Engine, function: Callable[[Engine], R]) -> R:
+def run_sync(engine: Engine, function: Callable[[Engine], R], *, is_worker: bool = False) -> R:
     """Call ``function`` with an engine that it can use, and block until it has returned."""
     notice_fork()
     if not isinstance(engine, _LoopEngine):
         return function(engine)
-    engine = engine.choose(is_blocking=True)
+    engine = engine.choose(is_blocking=True, is_worker=is_worker)
     return engine.wait_for(engine.submit(function))
 
 
-async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hashable = None) -> R:
+async def run_async(
+    engine: Engine,
+    function: Callable[[Engine], R],
+    group: Hashable = None,
+    *,
+    is_worker: bool = False,
+) -> R:
     """Call ``function`` like ``run_sync``, without blocking the caller's event loop.
 
     Each ``group`` has its own threads, so that calls that wait for a connection delay no other group.
@@ -646,10 +673,22 @@ async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hash
         loop = asyncio.get_running_loop()
         return await loop.run_in_executor(threads, context.run, function, engine)
     if blocking.is_blocking():
-        return run_sync(engine, function)
+        return run_sync(engine, function, is_worker=is_worker)
     if engine.needs_twin:
         use_running_loop(engine.source)
-    return await asyncio.wrap_future(engine.choose(is_blocking=False).submit(function))
+    engine = engine.choose(is_blocking=False, is_worker=is_worker)
+    if engine.loop is not asyncio.get_running_loop():
+        return await asyncio.wrap_future(engine.submit(function))
+    task = asyncio.create_task(greenlet_spawn(function, engine))
+    _TASKS.add(task)
+    task.add_done_callback(_forget_task)
+    return await asyncio.shield(task)  # as on another loop, the caller cannot cancel it
+
+
+def _forget_task(task: asyncio.Task[Any]) -> None:
+    _TASKS.discard(task)
+    if not task.cancelled():
+        task.exception()  # its caller may have left
 
 
 def call_blocking(function: Callable[[], R]) -> R:
