@@ -349,7 +349,7 @@ async def test_the_broker_guides_option_examples_are_accepted_at_startup(shop, m
 
 async def test_the_pool_examples_run(shop):
     page = Page("docs/operations/database.md", **shop.names, url=shop.engine.url)
-    await page.run("pool_size=4")
+    await page.run("pool_size=8")
     await page.run("pool_size=3")
     async with shop.database():
         await page["landed"].start()

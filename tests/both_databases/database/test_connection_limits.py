@@ -162,11 +162,30 @@ class Shop:
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
-def test_a_web_process_serves_a_burst_with_two_connections(plan, driver):
-    plan.limit_to(2)
+def test_a_web_process_serves_a_burst_with_four_connections(plan, driver):
+    plan.limit_to(4)
     shop = Shop(plan.engine(driver))
     with shop.client:
         assert shop.burst("once", "webhook", "wait", "dashboard") == set()
+
+
+DJANGO_BURST = """
+from concurrent.futures import ThreadPoolExecutor
+from landed import Api, Landed
+landed = Landed("shop")
+
+@landed.effect(Api("bank", "http://127.0.0.1:1"), key="{n}")
+def charge(api, n: int):
+    return api.post("/")
+
+with ThreadPoolExecutor(12) as threads:
+    list(threads.map(charge.options(wait=0.1).now_sync, range(24)))
+"""
+
+
+def test_a_django_process_serves_a_burst_with_two_connections(plan, tmp_path):
+    plan.limit_to(2)
+    run_django(plan, tmp_path, DJANGO_BURST)
 
 
 @pytest.mark.parametrize("source", ["argument", "environment"])
@@ -194,7 +213,7 @@ def test_idle_connections_are_closed_and_reopened_with_every_driver(postgres_clu
         shops = []
         for driver in DRIVERS:
             plan = stack.enter_context(create_plan(postgres_cluster))
-            plan.limit_to(2 + 3)
+            plan.limit_to(4 + 3)
             shop = Shop(plan.engine(driver), cards=True)
             stack.enter_context(shop.client)
             assert shop.burst("once", "webhook", "wait", "card") == set()
@@ -223,7 +242,7 @@ def test_a_busy_worker_leaves_the_requests_their_connections_and_keeps_three_whe
 
 @sync_and_async
 def test_a_slow_dashboard_delays_neither_requests_nor_webhooks(plan, driver):
-    shop = Shop(plan.engine(driver))
+    shop = Shop(plan.engine(driver), pool_size=2)
     with shop.client, ThreadPoolExecutor(1) as threads:
         assert shop.burst("once", "webhook", numbers=range(1)) == set()
         with plan.holding("LOCK landed.landed_incidents"):
@@ -238,7 +257,7 @@ def test_a_slow_dashboard_delays_neither_requests_nor_webhooks(plan, driver):
 @sync_and_async
 def test_a_full_pool_rejects_a_new_request_and_outlasts_one_that_has_run(plan, driver, monkeypatch):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", "8")
-    shop, may_return = Shop(plan.engine(driver)), threading.Event()
+    shop, may_return = Shop(plan.engine(driver), pool_size=2), threading.Event()
     shop.in_route = lambda n: n or may_return.wait(60)
     with shop.client, ThreadPoolExecutor(2) as threads:
         running = threads.submit(shop.send, "once", 0)
@@ -522,6 +541,6 @@ def test_doctor_prints_the_connections_of_each_process_beside_the_limit(plan, mo
     run(["doctor", "--app", "shop:landed"])
     printed = capsys.readouterr().out
     assert f"the server allows 20 (the limit of the role {plan.role})" in printed
-    assert "web process: at most 10 (2 for Landed, 3 for the event log, 5 in your pool)" in printed
+    assert "web process: at most 12 (4 for Landed, 3 for the event log, 5 in your pool)" in printed
     run(["doctor", "--app", "shop:landed", "--json"])
-    assert json.loads(capsys.readouterr().out)["connections"]["worker"]["landed"] == 17
+    assert json.loads(capsys.readouterr().out)["connections"]["worker"]["landed"] == 19
