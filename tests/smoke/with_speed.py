@@ -19,9 +19,9 @@ async def main():
     url = f"http://127.0.0.1:{listening.getsockname()[1]}"
     serving = asyncio.create_task(server.serve([listening]))
     pools = Api("smoke", http="aiohttp", trust_env=False).pools
-    transport = pools.get(httpx.URL(url), is_async=True, reuse=True)
-    async with httpx.AsyncClient(transport=transport, timeout=60) as client:
-        assert (await client.get(url)).text == "ok"
+    with pools.borrow(httpx.URL(url), is_async=True, reuse=True) as transport:
+        async with httpx.AsyncClient(transport=transport, timeout=60) as client:
+            assert (await client.get(url)).text == "ok"
     server.should_exit = True
     await serving
 

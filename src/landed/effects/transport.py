@@ -13,9 +13,9 @@ import ssl
 import threading
 import urllib.request
 import zlib
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import (
-    AbstractContextManager,
     aclosing,
     closing,
     contextmanager,
@@ -24,7 +24,7 @@ from contextlib import (
 )
 from datetime import UTC
 from email.utils import parsedate_to_datetime
-from typing import Any, Final, NoReturn, cast
+from typing import Any, Final, NamedTuple, NoReturn, cast
 
 import httpx
 
@@ -128,6 +128,8 @@ def proves_unsent(error: BaseException, library: Any = httpx) -> bool:
 _REUSED: Final = httpx.Limits(
     max_connections=None, max_keepalive_connections=32, keepalive_expiry=2
 )
+_REQUESTS_PER_POOL: Final = 8
+"""httpcore scans all of a pool's connections for each request, and keeps none once there are too many."""
 _NOT_REUSED: Final = httpx.Limits(max_connections=None, max_keepalive_connections=0)
 ACCEPT_ENCODING: Final = "gzip, deflate"
 """httpx would add Brotli and Zstandard if they are installed, and cannot limit their output."""
@@ -158,6 +160,14 @@ def _check_aiohttp(owner: str, http: object, proxy: object, transport: object) -
         )
     if importlib.util.find_spec("aiohttp") is None:
         raise ConfigurationError(f"{owner}: {install_hint('aiohttp')}")
+
+
+class _PoolKey(NamedTuple):
+    owner: Any
+    """An event loop, or the id of the process for blocking requests."""
+    proxy: object
+    is_reused: bool
+    number: int
 
 
 class ConnectionPools:
@@ -199,7 +209,8 @@ class ConnectionPools:
         self._trust_env = trust_env and transport is None
         self._variables: dict[str, str] | None = None
         self._lock = threading.Lock()
-        self._pools: dict[tuple[Any, object, bool], Any] = {}
+        self._pools: dict[_PoolKey, Any] = {}
+        self._in_progress: Counter[_PoolKey] = Counter()
 
     def proxy_for(self, url: httpx.URL) -> str | httpx.Proxy | None:
         """Return the proxy for a URL, from the options or from the environment."""
@@ -213,36 +224,57 @@ class ConnectionPools:
             return None
         return proxy if "://" in proxy else f"http://{proxy}"
 
-    def get(self, url: httpx.URL, *, is_async: bool, reuse: bool) -> Any:
-        """Return an httpx transport for a URL.
+    @contextmanager
+    def borrow(self, url: httpx.URL, *, is_async: bool, reuse: bool) -> Iterator[Any]:
+        """Yield an httpx transport for one request to a URL.
 
-        With ``reuse`` it is the shared pool of this process or event loop. Otherwise it is a
+        With ``reuse`` it is the first pool of this process or event loop that has room. Otherwise it is a
         transport that closes each connection after the response.
         """
         if self.transport is not None:
-            return self.transport
-        kind = httpx.AsyncHTTPTransport if is_async else httpx.HTTPTransport
-        verify, proxy = self._verify or trusted(), self.proxy_for(url)
+            yield self.transport
+            return
+        proxy = self.proxy_for(url)
         is_aiohttp = self.uses_aiohttp and is_async and _is_plain_proxy(proxy)
         if not reuse and not is_aiohttp:
-            return kind(verify=verify, proxy=proxy, limits=_NOT_REUSED)
-        key = (asyncio.get_running_loop() if is_async else os.getpid(), proxy, reuse)
+            yield self._create_pool(proxy, is_async=is_async, is_aiohttp=False, reuse=False)
+            return
+        key = _PoolKey(asyncio.get_running_loop() if is_async else os.getpid(), proxy, reuse, 0)
         with self._lock:
+            while not is_aiohttp and self._in_progress[key] >= _REQUESTS_PER_POOL:
+                key = key._replace(number=key.number + 1)
             if key not in self._pools:
-                self._pools = {
-                    one: pool
-                    for one, pool in self._pools.items()
-                    if isinstance(one[0], int) or not one[0].is_closed()
-                }
-                limits = _REUSED if reuse else _NOT_REUSED
-                pool: Any = kind(verify=verify, proxy=proxy, limits=limits)
-                if is_aiohttp:
-                    from landed.effects.aiohttp_transport import AiohttpTransport  # noqa: PLC0415
+                self._forget_closed_loops()
+                self._pools[key] = self._create_pool(
+                    proxy, is_async=is_async, is_aiohttp=is_aiohttp, reuse=reuse
+                )
+            pool = self._pools[key]
+            self._in_progress[key] += 1
+        try:
+            yield pool
+        finally:
+            with self._lock:
+                self._in_progress -= Counter([key])
 
-                    keepalive_s = limits.keepalive_expiry if reuse else None
-                    pool = AiohttpTransport(verify, cast("str | None", proxy), keepalive_s, pool)
-                self._pools[key] = pool
-            return self._pools[key]
+    def _create_pool(
+        self, proxy: str | httpx.Proxy | None, *, is_async: bool, is_aiohttp: bool, reuse: bool
+    ) -> Any:
+        kind = httpx.AsyncHTTPTransport if is_async else httpx.HTTPTransport
+        verify, limits = self._verify or trusted(), _REUSED if reuse else _NOT_REUSED
+        pool: Any = kind(verify=verify, proxy=proxy, limits=limits)
+        if not is_aiohttp:
+            return pool
+        from landed.effects.aiohttp_transport import AiohttpTransport  # noqa: PLC0415
+
+        keepalive_s = limits.keepalive_expiry if reuse else None
+        return AiohttpTransport(verify, cast("str | None", proxy), keepalive_s, pool)
+
+    def _forget_closed_loops(self) -> None:
+        self._pools = {
+            key: pool
+            for key, pool in self._pools.items()
+            if isinstance(key.owner, int) or not key.owner.is_closed()
+        }
 
     async def aclose(self) -> None:
         """Close the HTTP connections that belong to this process and the running event loop.
@@ -251,7 +283,7 @@ class ConnectionPools:
         """
         owners = (os.getpid(), running_loop())
         with self._lock:
-            pools = [self._pools.pop(key) for key in list(self._pools) if key[0] in owners]
+            pools = [self._pools.pop(key) for key in list(self._pools) if key.owner in owners]
         for pool in pools:
             if isinstance(pool, httpx.HTTPTransport):
                 pool.close()
@@ -411,9 +443,11 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         """Send the request and return the buffered response."""
         sent = self._pin(request) if self._is_pinned else request
-        transport = self._fake or self._pools.get(request.url, is_async=False, reuse=self._reuse)
         body = bytearray()
-        with self._sending(transport), closing(transport.handle_request(sent)) as response:
+        with (
+            self._sending(request.url, is_async=False) as transport,
+            closing(transport.handle_request(sent)) as response,
+        ):
             if self._deadline is not None:
                 self._deadline.watch(request, response.extensions.get("network_stream"))
             for chunk in cast("httpx.SyncByteStream", response.stream):
@@ -428,9 +462,8 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
         if self._is_pinned:
             pin = functools.partial(self._pin, request)
             request = await on_thread(pin, name="landed dns")
-        transport = self._fake or self._pools.get(url, is_async=True, reuse=self._reuse)
         body = bytearray()
-        with self._sending(transport):
+        with self._sending(url, is_async=True) as transport:
             async with aclosing(await transport.handle_async_request(request)) as response:
                 async for chunk in cast("httpx.AsyncByteStream", response.stream):
                     body += chunk
@@ -438,8 +471,16 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
                         break
         return self._decode(response, bytes(body))
 
-    def _sending(self, transport: object) -> AbstractContextManager[None]:
-        return sending_through(transport) if transport is self._pools.transport else nullcontext()
+    @contextmanager
+    def _sending(self, url: httpx.URL, *, is_async: bool) -> Iterator[Any]:
+        """Yield the transport for one request."""
+        if self._fake is not None:
+            yield self._fake
+            return
+        with self._pools.borrow(url, is_async=is_async, reuse=self._reuse) as transport:
+            is_custom = transport is self._pools.transport
+            with sending_through(transport) if is_custom else nullcontext():
+                yield transport
 
     def _pin(self, request: httpx.Request) -> httpx.Request:
         if self._pools.proxy_for(request.url):

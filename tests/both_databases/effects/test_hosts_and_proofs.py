@@ -4,7 +4,7 @@ import asyncio
 import socket
 import sys
 import threading
-from contextlib import suppress
+from contextlib import closing, suppress
 from datetime import timedelta
 
 import httpx
@@ -203,6 +203,32 @@ async def test_a_malformed_header_of_the_function_is_not_sent_and_not_quoted(app
             assert (await run(app, effect, 1), received) == (["retry"], [])
     assert "header authorization" in caplog.text
     assert SECRET not in caplog.text
+
+
+async def test_many_concurrent_calls_keep_their_connections(app):
+    at_once, rounds, connections = 40, 3, []
+    all_arrived = asyncio.Barrier(at_once)
+
+    async def respond_together(reader, writer):
+        connections.append(writer)
+        with suppress(asyncio.IncompleteReadError), closing(writer):
+            while await reader.readuntil(b"\r\n\r\n"):
+                await all_arrived.wait()
+                writer.write(status(200))
+
+    async with await asyncio.start_server(respond_together, "127.0.0.1", 0) as server:
+        url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        api = Api("bank", url, idempotency_ttl=DAY, trust_env=False, concurrency=at_once)
+
+        async def send(api, _order):
+            for _ in range(rounds):
+                await api.get("/")
+            return await api.post("/")
+
+        effect = register(app, api, send, is_async=True)
+        async with app:
+            assert await run(app, effect, *range(at_once)) == ["confirmed"] * at_once
+    assert len(connections) == at_once
 
 
 CUT = b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n{"
