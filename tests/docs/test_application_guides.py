@@ -312,13 +312,18 @@ async def test_the_outbox_example_runs(shop):
     page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
     install(shop.landed, page["app"])
     await page.run("async def place")
+    await page.run("async def announce", stripe=shop.landed.webhooks(Stripe("whsec_test")))
     async with shop.harness() as running:
         for _ in range(2):
             response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})
             assert response.status_code == 200, response.text
         await running.settle()
+        paid = {"client_reference_id": "7"}
+        await deliver(page["stripe"], "checkout.session.completed", paid)
+        await running.settle()
         assert [tuple(one) for one in running.published(page["stock"])] == [
-            ("order.placed", {"order": 7, "sku": "tea"}, "tea")
+            ("order.placed", {"order": 7, "sku": "tea"}, "tea"),
+            ("order.paid", {"order": "7"}, None),
         ]
 
 

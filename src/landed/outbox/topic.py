@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
+from contextlib import closing, nullcontext
 from dataclasses import replace
 from functools import partial
-from typing import Any, Literal, Unpack, cast, overload
+from typing import Any, Final, Literal, NamedTuple, Unpack, cast, overload
 from uuid import UUID
 
 import msgspec
@@ -36,7 +37,14 @@ from landed.worker.functions import LimitOptions, Limits, calling_module
 from landed.worker.registry import Destination, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import resolve_tenant
-from landed.worker.transactions import Tx
+from landed.worker.transactions import LIVE, Tx, with_item_cause
+
+Messages = Iterable[
+    tuple[str, object] | tuple[str, object, str | int | UUID | None] | dict[str, Any]
+]
+
+_PAGE: Final = 1000
+"""The messages that one statement stores."""
 
 
 class OutboxOptions(LimitOptions, total=False):
@@ -58,6 +66,15 @@ class OutboxOptions(LimitOptions, total=False):
     secret: str | Sequence[str] | None
     on_failure: Literal["block", "skip"]
     options: Mapping[str, Any] | None
+
+
+class _Message(NamedTuple):
+    """The encoded arguments of ``publish``. ``key`` includes the tenant."""
+
+    type: str
+    body: bytes
+    key: str | None
+    tenant: str | None
 
 
 class Topic:
@@ -140,33 +157,82 @@ class Topic:
             TypeError: ``data`` cannot be stored as JSON, or ``type`` or ``key`` has the wrong type.
         """
         db, args = self._runtime.split_session(f"{self.name}.publish", args)
-        return self._publish(db, *args, **kwargs)
+        message = self._encode(f"{self.name}.publish", db, *args, **kwargs)
+        return self._runtime.within(db, partial(self._store, message, None))
 
-    def _publish(self, db: Any, /, type: str, data: object, key: object = None) -> Any:
+    @overload
+    def publish_many(self, db: AsyncSession, messages: Messages, /) -> Awaitable[list[UUID]]: ...
+    @overload
+    def publish_many(self, db: Session, messages: Messages, /) -> list[UUID]: ...
+    @overload
+    def publish_many(self, messages: Messages, /) -> list[UUID]: ...
+    def publish_many(self, /, *args: Any) -> Any:
+        """Store messages like a loop over :meth:`publish`, and return their ids in order.
+
+        With an ``AsyncSession``, await the call. It writes 1,000 messages per statement, except in a
+        replay. In a function with ``batch=``, pass a generator that yields each message inside
+        ``with batch.cause(item):``.
+
+        Args:
+            args: Your session (omit it with Django), then the messages. Each has the arguments of
+                ``publish``, as a tuple such as ``(type, data, key)`` or as a dict.
+
+        Raises:
+            TypeError: A message is invalid. The error names its index, and no message is stored.
+        """
+        name = f"{self.name}.publish_many"
+        db, args = self._runtime.split_session(name, args)
+        if len(args) != 1 or not isinstance(args[0], Iterable):
+            raise TypeError(f"{name} takes one iterable of messages, such as [(type, data, key)].")
+        pending: list[tasks.NewTask] = []
+        writes: list[Callable[[Tx], UUID]] = []
+        # A generator that stays suspended would keep its item's cause active.
+        with closing(args[0]) if isinstance(args[0], Generator) else nullcontext():
+            for index, given in enumerate(args[0]):
+                message = self._encode_given(f"{name}, message {index}", db, given)
+                writes.append(with_item_cause(partial(self._store, message, pending)))
+
+        def store_all(tx: Tx) -> list[UUID]:
+            ids = [write(tx) for write in writes]
+            tx.run(partial(_insert_pending, tx, pending))
+            return ids
+
+        return self._runtime.within_transaction(db, store_all)
+
+    def _encode_given(self, subject: str, db: Any, given: Any) -> _Message:
+        if type(given) not in (tuple, dict):
+            raise TypeError(f"{subject}: pass a tuple such as (type, data, key), or a dict.")
+        args, kwargs = (given, {}) if type(given) is tuple else ((), given)
+        names = {*("type", "data", "key", "a fourth item")[: len(args)], *kwargs}
+        if not {"type", "data"} <= names <= {"type", "data", "key"}:
+            raise TypeError(f"{subject}: pass type and data, and optionally key.")
+        return self._encode(subject, db, *args, **kwargs)
+
+    def _encode(
+        self, subject: str, db: Any, /, type: str, data: object, key: object = None
+    ) -> _Message:
+        """Check and encode the arguments of ``publish``. Errors begin with ``subject``."""
         if not (type and isinstance(type, str)):
             raise TypeError(
-                f'{self.name}.publish: type must be a string such as "order.placed". Got {type!r}.'
+                f'{subject}: type must be a string such as "order.placed". Got {type!r}.'
             )
         if not isinstance(key, str | int | UUID | None):
             raise TypeError(
-                f"{self.name}.publish: key must be a string, an integer or a UUID. Got "
-                f"{key.__class__.__name__}."
+                f"{subject}: key must be a string, an integer or a UUID. Got {key.__class__.__name__}."
             )
         try:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
         except NotExactError as e:
-            raise TypeError(f"{self.name}.publish: data cannot be stored as JSON ({e}).") from None
-        tenant = resolve_tenant(self._runtime.tenants, f"{self.name}.publish", db)
-        order_key = None if key is None else scoped_order_key(str(key), tenant)
+            raise TypeError(f"{subject}: data cannot be stored as JSON ({e}).") from None
+        tenant = resolve_tenant(self._runtime.tenants, subject, db)
+        return _Message(
+            type, body, None if key is None else scoped_order_key(str(key), tenant), tenant
+        )
 
-        def store(tx: Tx) -> UUID:
-            return tx.run(lambda: self._store(tx, type, body, order_key, tenant))
-
-        return self._runtime.within(db, store)
-
-    def _store(self, tx: Tx, type: str, body: bytes, key: str | None, tenant: str | None) -> UUID:
-        db, ids = tx.db, tx.cause.ids
-        digest = None if ids is None else db.context.content_digest(body)
+    def _store(self, message: _Message, pending: list[tasks.NewTask] | None, tx: Tx) -> UUID:
+        """Store a message, or append it to ``pending`` for the caller to store, and return its id."""
+        db, ids, key = tx.db, tx.cause.ids, message.key
+        digest = None if ids is None else db.context.content_digest(message.body)
         domain = None if key is None else f"outbox:{self.name}"
 
         def find(id: UUID) -> tasks.TaskRow | None:
@@ -178,12 +244,12 @@ class Topic:
                 if ids is not None and find(id) is not None:
                     return False  # before it takes a sequence number
                 order_seq = tasks.next_seq(db, domain=domain, key=key)
-            message = tasks.NewTask(
+            task = tasks.NewTask(
                 kind="message",
                 function=self.name,
                 key=str(id),
-                type=type,
-                body=body,
+                type=message.type,
+                body=message.body,
                 arguments_digest=digest,
                 cause_id=None if tx.event is None else tx.event.receipt_id,
                 cause_digest=tx.cause.digest if tx.event is None else None,
@@ -191,15 +257,24 @@ class Topic:
                 order_key=key,
                 order_seq=order_seq,
                 origin=tx.cause.origin,
-                tenant=tenant,
+                tenant=message.tenant,
             )
-            return tasks.add_once(db, message)
+            # Only a handler that runs again needs to know whether each of its messages is new.
+            if pending is not None and (ids is None or tx.cause.origin == LIVE):
+                pending.append(task)
+                return True
+            _insert_pending(tx, pending or [])  # they come first
+            return tasks.add_once(db, task)
 
-        if ids is None or digest is None:
-            add(id := db.new_id())
-            return id
-        label, series = f"message {type} to {self.name}", (tenant or "", key or "")
-        return ids.enqueue(db, label, series, digest, find=find, add=add)[0]
+        def store() -> UUID:
+            if ids is None or digest is None:
+                add(id := db.new_id())
+                return id
+            label = f"message {message.type} to {self.name}"
+            series = message.tenant or "", key or ""
+            return ids.enqueue(db, label, series, digest, find=find, add=add)[0]
+
+        return tx.run(store)
 
     def load(self, environ: Mapping[str, str]) -> None:
         """Configure the outbox's destination from its arguments or environment variables.
@@ -292,6 +367,13 @@ class _CurrentSink:
     async def close(self) -> None:
         if self._topic.sink is not None:
             await self._topic.sink.close()
+
+
+def _insert_pending(tx: Tx, pending: list[tasks.NewTask]) -> None:
+    """Store the messages in their order, and empty the list."""
+    for start in range(0, len(pending), _PAGE):
+        tasks.add_each_once(tx.db, pending[start : start + _PAGE])
+    pending.clear()
 
 
 def _to_json(value: object) -> Json:

@@ -535,9 +535,12 @@ class Runtime:
     def within(self, db: Any, work: Callable[[Tx], R]) -> Any:
         """Call ``work`` in the transaction of the application's session ``db``; return its result.
 
-        With an ``AsyncSession``, return an awaitable.
+        With an ``AsyncSession``, return an awaitable. In a batch, ``work`` gets the current item's cause.
         """
-        work = with_item_cause(work)
+        return self.within_transaction(db, with_item_cause(work))
+
+    def within_transaction(self, db: Any, work: Callable[[Tx], R]) -> Any:
+        """Call ``work`` like ``within``. In a batch, it must apply ``with_item_cause`` to its own parts."""
         return within(db, lambda session: self._run_with_own_rights(work, self.join(session)))
 
     def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:

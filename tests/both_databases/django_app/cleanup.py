@@ -129,7 +129,7 @@ def enqueue():
         for task in (sync_job, async_job, async_effect, atomic_job):
             task.later(*session)
         for topic in topics:
-            topic.publish(*session, "changed", {})
+            topic.publish_many(*session, [("changed", {})])
         if not USES_ORM:
             db.commit()
 

@@ -149,6 +149,7 @@ async def test_job_effect_and_outbox_calls_raise_when_no_tenant_is_active(app):
             lambda: charge.later(db, 7),
             lambda: charge.reschedule(db, 7, after=timedelta(0)),
             lambda: stock.publish(db, "changed", {}),
+            lambda: stock.publish_many(db, [("changed", {})]),
             lambda: app.landed.run_sync(place, request_key("k"), db),
             lambda: app.landed.fence(db, "account", 1),
         ):

@@ -236,9 +236,13 @@ class Shop:
         task = task.options(**options) if options else task
         details: dict[str, Any] = {"cause": cause, "by": by, "key": function.options.get("key")}
         if work.kind == "outbox":
-            key = work.customer if work.item % 3 else None
-            data = {"item": work.item, "customer": work.customer}
-            id = yield task.publish(db, f"changed.i{work.item}", data, key=key)
+            type, data, key = message = _message_of(work)
+            if handle is not None:
+                id, handle = handle, None
+            elif work.item % 2:
+                (id,) = yield task.publish_many(db, [message])
+            else:
+                id = yield task.publish(db, type, data, key=key)
             self._history.names[str(id)] = work
             details |= {"id": str(id), "order": key and (work.function, work.tenant, key)}
         elif work.kind == "job":
@@ -290,8 +294,12 @@ class Shop:
         return None
 
     def enqueue_many(self, db: Any, works: list[Work], cause: object, **options: Any) -> Calls:
-        calls = [self._job_arguments(work) for work in works]
-        handles = yield self.tasks[works[0].function].options(**options).later_many(db, calls)
+        task = self.tasks[works[0].function]
+        if works[0].kind == "outbox":
+            handles = yield task.publish_many(db, map(_message_of, works))
+        else:
+            calls = [self._job_arguments(work) for work in works]
+            handles = yield task.options(**options).later_many(db, calls)
         for work, handle in zip(works, handles, strict=True):
             yield from self.enqueue(db, work, cause, handle, **options)
 
@@ -523,3 +531,9 @@ def _status(error: Exception) -> int | None:
 
 def moment(seconds: float) -> datetime:
     return datetime.fromtimestamp(seconds, UTC)
+
+
+def _message_of(work: Work) -> tuple[str, dict[str, Any], Any]:
+    """Return the type, the data and the key that an outbox gets."""
+    key = work.customer if work.item % 3 else None
+    return f"changed.i{work.item}", {"item": work.item, "customer": work.customer}, key

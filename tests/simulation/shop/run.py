@@ -158,7 +158,7 @@ class Run:
             if step.request and not step.is_rolled_back:
                 yield shop.record(db, "requested", first._replace(item=0), key=step.request)
             works = [first._replace(item=step.item + n) for n in range(step.count)]
-            if step.is_bulk:
+            if step.is_bulk or (first.kind == "outbox" and step.item % 2):
                 yield from shop.enqueue_many(db, works, cause, **options)
             else:
                 for work in works:

@@ -59,7 +59,6 @@ from landed.worker.transactions import (
     await_result,
     check_finished,
     in_managed_transaction,
-    with_item_cause,
 )
 
 R = TypeVar("R")
@@ -251,7 +250,7 @@ class DjangoRuntime(_ProjectRuntime):
         """Call ``before_wait`` on the thread that runs the request's async ORM queries."""
         await sync_to_async(self.before_wait)()
 
-    def within(self, db: Any, work: Callable[[Tx], R]) -> R:
+    def within_transaction(self, db: Any, work: Callable[[Tx], R]) -> R:
         """Call ``work`` in Django's current transaction, and return its result.
 
         Outside of ``atomic()``, ``work`` runs in a new transaction that commits when ``work``
@@ -262,7 +261,7 @@ class DjangoRuntime(_ProjectRuntime):
                 "With Django, Landed uses the current transaction. Omit the session argument "
                 "from this call."
             )
-        wrapper, running, work = connections[self.alias], _RUNNING.get(), with_item_cause(work)
+        wrapper, running = connections[self.alias], _RUNNING.get()
         if running is not None:
             if wrapper is not running[0]:
                 raise ConfigurationError(

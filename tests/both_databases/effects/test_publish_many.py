@@ -1,0 +1,95 @@
+"""``publish_many`` has the result of a loop over ``publish``."""
+
+import random
+
+import pytest
+from sqlalchemy import select
+from sqlalchemy.orm import Session
+
+from landed import Batch, ReceivedEvent
+from landed.db.tables import tasks
+from landed.outbox import topic
+from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.effects.test_publisher import Bus
+from tests.both_databases.sample_app import SampleApp
+
+
+def sent_by_key(bus: Bus) -> dict[object, list[object]]:
+    found: dict[object, list[object]] = {}
+    for message in bus.reached:
+        found.setdefault(message.order_key, []).append(message.type)
+    found[None].sort()  # they have no order
+    return found
+
+
+async def test_messages_are_sent_as_those_of_a_loop_are_and_their_ids_are_returned(
+    app_db, monkeypatch
+):
+    monkeypatch.setattr(topic, "_PAGE", 7)
+    app, rng, buses = SampleApp(app_db), random.Random(1), (Bus(), Bus())
+    loop, many = app.landed.outbox("loop", buses[0]), app.landed.outbox("many", buses[1])
+    messages = [(f"type{n}", {"n": n}, rng.choice(["a", 2, None])) for n in range(24)]
+    async with app:
+        with app.sessions.begin() as db:
+            for message in messages:
+                loop.publish(db, *message)
+            first = dict(zip(("type", "data", "key"), messages[0], strict=True))
+            ids = many.publish_many(db, [first, *messages[1:]])
+            assert many.publish_many(db, []) == []
+        await app.work()
+    assert sent_by_key(buses[1]) == sent_by_key(buses[0])
+    types = {str(message.message_id): message.type for message in buses[1].reached}
+    assert [types[str(id)] for id in ids] == [type for type, _, _ in messages]
+
+
+async def test_each_message_of_a_batch_has_its_own_cause_and_a_replay_adds_none(app_db):
+    app, bus, causes = SampleApp(app_db), Bus(), {}
+    stock = app.landed.outbox("stock", bus)
+
+    @app.stripe.on("paid", batch=10)
+    def paid(events: Batch[ReceivedEvent], db: Session) -> None:
+        def messages():
+            for event in events:
+                with events.cause(event):
+                    causes.setdefault(event.id, []).append(event.receipt_id)
+                    yield event.id, {"part": 1}, "key"
+                    yield event.id, {"part": 2}, "key"
+
+        stock.publish_many(db, messages())
+
+    async with app:
+        for id in "ab":
+            await app.deliver("paid", {}, id)
+        await app.landed.worker(queues=["handle"]).run_until_idle()
+        stored = app_db.rows(select(tasks.c.type, tasks.c.cause_id))
+        assert sorted(stored) == [(id, causes[id][0]) for id in "aabb"]
+        await app.work()
+        replay = {"reason": "the handler was fixed"}
+        response = await app.http(
+            "POST", f"/api/handled/{causes['a'][0]}", json=replay, headers={"idempotency-key": "1"}
+        )
+        assert response.status_code == 200, response.text
+        await app.work()
+    assert len(causes["a"]) == 2
+    assert sorted(message.type for message in bus.reached) == ["a", "a", "b", "b"]
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("invalid", "problem"),
+    [
+        (("", {}), "type must be a string"),
+        (("placed", object()), "data cannot be stored as JSON"),
+        (("placed", {}, 1.5), "key must be a string"),
+        (("placed",), "pass type and data"),
+        ("placed", "pass a tuple"),
+    ],
+)
+async def test_an_invalid_message_is_named_and_no_message_is_stored(app_db, invalid, problem):
+    app, bus = SampleApp(app_db), Bus()
+    stock = app.landed.outbox("stock", bus)
+    async with app:
+        with app.sessions.begin() as db, pytest.raises(TypeError, match=f"message 1: {problem}"):
+            stock.publish_many(db, [("placed", {}), invalid])
+        await app.work()
+    assert bus.reached == []
