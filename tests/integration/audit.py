@@ -62,7 +62,7 @@ def audit(path: Path) -> Audit:
     found: list[Found] = []
     versions: dict[int, list[int]] = {number: [] for number in heads}
     event_seqs: dict[int, list[int]] = {number: [] for number in heads}
-    for position, number, kind, version, client, _user, _ms, body in entries:
+    for position, number, kind, version, client, _user, _ms, _checksum, body in entries:
         if kind == WRITTEN:
             versions[number].append(version)
             for seq, event_seq, event_id, *_, value, _iv in msgspec.msgpack.decode(body):

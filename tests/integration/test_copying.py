@@ -196,10 +196,10 @@ def test_log_copy_rejects_a_source_that_is_in_use_or_corrupt(new_log, capsys):
     assert code == 1
     assert "stop that process first" in err
     with raw(path_of(source)) as file:
-        file.execute("UPDATE entries SET body = x'c1' WHERE position = 100")
+        file.execute("UPDATE entries SET server_ms = server_ms + 1 WHERE position = 100")
     code, _, err = copy(capsys, source, target)
     assert code == 1
-    assert "a row is corrupt" in err
+    assert "The entry at position 100 of" in err
 
 
 def test_an_invalid_argument_of_log_copy_prints_a_one_line_error(new_log, capsys, tmp_path):

@@ -23,14 +23,14 @@ from landed.log.protocol.codec import decode_events
 from landed.log.storage.interface import AggregateState, LogIdentity, Staged
 from landed.log.storage.postgres.loading import LogLoader
 from landed.log.storage.sqlite.file import LogFile
-from landed.log.storage.sqlite.schema import decode_head, decode_ids
+from landed.log.storage.sqlite.schema import ENTRY_COLUMNS, decode_head, decode_ids, verify_entry
 
 ROWS_MAX: Final = 2_000
 BYTES_MAX: Final = 8 * MIB
 """Limits of one INSERT statement."""
 
 _ENTRIES: Final = (
-    "SELECT heads.*, position, kind, entries.version, client, user, server_ms, body "
+    f"SELECT heads.*, {ENTRY_COLUMNS} "  # noqa: S608  # a constant
     "FROM entries LEFT JOIN heads USING (aggregate) ORDER BY position"
 )
 _COUNTS: Final = (
@@ -71,15 +71,17 @@ def copy_log(
                 )
             counts = db.execute(_COUNTS).fetchone()
             done = 0
-            for copied in _copy_rows(db, loader):
+            for copied in _copy_rows(db, loader, file.path):
                 done += copied
                 progress(done, sum(counts))
             return CopyResult(loader.commit(), *counts)
 
 
-def _copy_rows(db: sqlite3.Connection, loader: LogLoader) -> Iterator[int]:
+def _copy_rows(db: sqlite3.Connection, loader: LogLoader, path: object) -> Iterator[int]:
     """Copy all rows, and yield the number of rows of each statement."""
     for rows in _chunks(db, _ENTRIES):
+        for row in rows:  # the copy would give a damaged entry a valid checksum
+            verify_entry(row[1], row[_HEAD_WIDTH:], path)
         loader.add_entries([_decode_entry(row) for row in rows], _numbers(rows))
         yield len(rows)
     for rows in _chunks(db, "SELECT * FROM heads"):
@@ -115,7 +117,7 @@ def _decode_entry(row: Any) -> Staged:
     generation and the current event number too, because no reader uses them.
     """
     key, head = AggregateKey.from_packed(row[1]), decode_head(row[:_HEAD_WIDTH])
-    position, kind, version, client, user, server_ms, body = row[_HEAD_WIDTH:]
+    position, kind, version, client, user, server_ms, _, body = row[_HEAD_WIDTH:]
     events = None if body is None else decode_events(body)
     client_id, user_id = decode_ids(client, user)
     head = replace(

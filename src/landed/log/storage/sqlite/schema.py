@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 from uuid import UUID
+from zlib import crc32
 
-from landed.log.ids import ClientId, UserId
+from landed._internal.errors import StorageDamagedError
+from landed.log.ids import AggregateKey, ClientId, UserId
 from landed.log.model import Head, Lifecycle
 
 APPLICATION_ID: Final = 0x4C4E4431
 """``LND1``, which identifies a Landed log in the SQLite header."""
-SCHEMA_VERSION: Final = 2
+SCHEMA_VERSION: Final = 3
 """Stored in the SQLite header. Files with another version are rejected."""
 
 # Rows refer to an aggregate by a number. With its 48-byte key, the index has five times as many pages,
@@ -32,6 +36,7 @@ CREATE TABLE entries (  -- One row per batch, trim or delete, in feed order.
   client BLOB NOT NULL,
   user BLOB,
   server_ms INTEGER NOT NULL,
+  checksum INTEGER NOT NULL,  -- CRC-32 of the other columns, with the key instead of `aggregate`
   body BLOB  -- the batch's events as MessagePack, or NULL for a trim or delete
 );
 CREATE UNIQUE INDEX entries_by_version ON entries (aggregate, version) WHERE kind = 1;
@@ -56,6 +61,46 @@ CREATE TABLE sequences (  -- Each client's highest sequence. Trims and deletes r
   PRIMARY KEY (aggregate, client)
 ) WITHOUT ROWID;
 """
+ENTRY_COLUMNS: Final = "position, kind, entries.version, client, user, server_ms, checksum, body"
+"""What ``verify_entry`` takes."""
+_KEY_BYTES: Final = 48
+_pack_numbers: Final = struct.Struct("<4q").pack
+
+
+def entry_checksum(
+    key: bytes,
+    position: int,
+    kind: int,
+    version: int,
+    client: bytes | bytearray,
+    user: bytes | None,
+    server_ms: int,
+    body: bytes | bytearray | None,
+) -> int:
+    """Return the CRC-32 of a row of ``entries``. SQLite itself does not notice a changed value."""
+    numbers = _pack_numbers(position, kind, version, server_ms)
+    return crc32(body or b"", crc32(b"".join((numbers, key, client, user or b""))))
+
+
+def verify_entry(key: bytes | None, row: Sequence[Any], path: object) -> None:
+    """Check the ``ENTRY_COLUMNS`` of an entry of the aggregate with the packed key ``key``.
+
+    Raises:
+        StorageDamagedError: The row does not match its checksum.
+    """
+    position, kind, version, client, user, server_ms, checksum, body = row
+    with suppress(TypeError, struct.error):  # damage can change the type of a value
+        found = entry_checksum(key or b"", position, kind, version, client, user, server_ms, body)
+        if found == checksum:
+            return
+    has_key = isinstance(key, bytes) and len(key) == _KEY_BYTES
+    owner = (
+        f"aggregate {AggregateKey.from_packed(key)}" if key and has_key else "an unknown aggregate"
+    )
+    raise StorageDamagedError(
+        f"The entry at position {position} of {path}, version {version} of {owner}, is corrupt. "
+        "Find out what modified it, and restore the log from a backup."
+    )
 
 
 @lru_cache(1024)

@@ -30,7 +30,13 @@ from landed.log.model.requests import select, selects_batch
 from landed.log.protocol.codec import decode_events
 from landed.log.storage.interface import LogIdentity, Staged, Stored
 from landed.log.storage.sqlite.file import LogFile
-from landed.log.storage.sqlite.schema import decode_head, decode_ids
+from landed.log.storage.sqlite.schema import (
+    ENTRY_COLUMNS,
+    decode_head,
+    decode_ids,
+    entry_checksum,
+    verify_entry,
+)
 
 ENTRY_BYTES: Final = 128
 """Approximate size of an entry in a response, without its events."""
@@ -53,11 +59,11 @@ _HIGHEST: Final = (
     "SELECT highest FROM heads JOIN sequences USING (aggregate) WHERE key = ? AND client = ?"
 )
 _BATCHES: Final = (
-    "SELECT version, client, user, server_ms, body FROM entries "
+    f"SELECT {ENTRY_COLUMNS} FROM entries "
     "WHERE aggregate = ? AND kind = 1 AND version BETWEEN ? AND ? ORDER BY version"
 )
 _FEED: Final = (
-    "SELECT position, key, kind, entries.version, client, user, server_ms, body "
+    f"SELECT key, {ENTRY_COLUMNS} "
     "FROM entries LEFT JOIN heads USING (aggregate) WHERE position > ? ORDER BY position"
 )
 
@@ -133,7 +139,7 @@ class SqliteStore:
         """Return one page of an aggregate's events. See ``LogStore.read``.
 
         Raises:
-            StorageDamagedError: A batch is missing although it was not trimmed or deleted.
+            StorageDamagedError: A batch is corrupt, or is missing although it was not removed.
         """
         filters = read.filters
         version = max(filters.from_version, head.first_version)
@@ -148,7 +154,9 @@ class SqliteStore:
             if version < now.first_version:
                 return BelowFirstVersion(filters.from_version, now.first_version)
             with closing(db.execute(_BATCHES, (row[0], version, end))) as rows:
-                for found, client, user, server_ms, body in rows:
+                for entry in rows:
+                    verify_entry(read.key.packed, entry, self._file.path)
+                    _, _, found, client, user, server_ms, _, body = entry
                     if found != version:
                         break
                     size, selected = ENTRY_BYTES + len(body), None
@@ -173,11 +181,24 @@ class SqliteStore:
         return Page(tuple(batches), None)
 
     def feed(self, read: FeedRead, budget: int) -> FeedPage:
-        """Return one page of the changes to all aggregates after position ``read.after``."""
+        """Return one page of the changes to all aggregates after position ``read.after``.
+
+        The page ends before an entry that is corrupt.
+
+        Raises:
+            StorageDamagedError: The first entry is corrupt.
+        """
         entries: list[FeedEntry] = []
         spent, after = 0, read.after
         with self._file.reading() as db, closing(db.execute(_FEED, (after,))) as rows:
-            for position, packed, kind, version, client, user, server_ms, body in rows:
+            for packed, *entry in rows:
+                try:
+                    verify_entry(packed, entry, self._file.path)
+                except StorageDamagedError:
+                    if not entries:
+                        raise
+                    return FeedPage(tuple(entries), after, False)
+                position, kind, version, client, user, server_ms, _, body = entry
                 spent += ENTRY_BYTES + len(body or b"")
                 if entries and (len(entries) >= read.limit or spent > budget):
                     return FeedPage(tuple(entries), after, False)
@@ -257,9 +278,9 @@ def _write(db: sqlite3.Connection, group: Sequence[Staged], numbers: dict[bytes,
             db.execute(_REMOVE, (number, version if is_trim else version + 1))
         elif staged.highest_seq:
             sequences.append((number, client, bytearray(staged.highest_seq.to_bytes(8))))
-        entries.append(
-            (staged.position, number, int(staged.kind), version, client, user, last_ms, body)
-        )
+        position, kind = staged.position, int(staged.kind)
+        checksum = entry_checksum(key, position, kind, version, client, user, last_ms, body)
+        entries.append((position, number, kind, version, client, user, last_ms, checksum, body))
     _insert(db, _ADD_ENTRIES, entries)
     _insert(db, _SET_HEADS, list(heads.values()))
     _insert(db, _RAISE_SEQUENCES, sequences)

@@ -11,6 +11,8 @@ import pytest
 
 from landed._internal.clock import SystemClock
 from landed._internal.errors import StorageDamagedError, StorageError
+from landed.log import FeedRead, connect
+from landed.log.errors import NodeFailedError
 from landed.log.limits import Limits
 from landed.log.model import ANY, Appended, NotLoaded, Page, Part, Read, Unknown, Write
 from landed.log.storage.interface import submit_all, submit_request
@@ -149,7 +151,10 @@ async def test_a_corrupt_aggregate_is_unreadable_while_other_aggregates_stay_ava
     [
         ("DELETE FROM entries WHERE version = 2", "Version 2 of aggregate .* is missing"),
         ("DELETE FROM entries WHERE version = 3", "Version 3 of aggregate .* is missing"),
-        ("UPDATE entries SET body = x'c1' WHERE version = 2", "a row is corrupt"),
+        (
+            "UPDATE entries SET body = x'c1' WHERE version = 2",
+            "version 2 of aggregate .* is corrupt",
+        ),
     ],
 )
 def test_a_read_raises_if_a_batch_is_missing_or_cannot_be_decoded(
@@ -160,3 +165,45 @@ def test_a_read_raises_if_a_batch_is_missing_or_cannot_be_decoded(
         connection.execute(damage)
         with pytest.raises(StorageDamagedError, match=message):
             log.page(key(1))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "body = CAST(replace(body, '250', '950') AS BLOB)",
+        "body = 'text'",
+        "body = NULL",
+        "client = zeroblob(16)",
+        "user = zeroblob(16)",
+        "server_ms = server_ms + 1",
+        "server_ms = 'noon'",
+        "checksum = checksum + 1",
+    ],
+)
+async def test_a_changed_entry_raises_an_error_that_names_it_and_other_entries_stay_readable(
+    path: Path, change: str
+) -> None:
+    with opened(path) as file:
+        for number, seq in (2, 1), (1, 1), (1, 2), (2, 2):
+            file.write(key(number), seq, value=b"250 cents")
+    with raw(path) as connection:
+        connection.execute(f"UPDATE entries SET {change} WHERE position = 3")
+    named = f"position 3 of .*{path.name}, version 2 of aggregate {key(1)}, is corrupt"
+    async with await connect(f"sqlite:///{path}") as log:
+        with pytest.raises(NodeFailedError, match=named):
+            await log.read(Read(key(1)))
+        assert len((await log.read(Read(key(2)))).batches) == 2
+        page = await log.feed(FeedRead(0))
+        assert (len(page.entries), page.next_after, page.is_at_end) == (2, 2, False)
+        with pytest.raises(NodeFailedError, match=named):
+            await log.feed(FeedRead(2))
+
+
+def test_an_entry_that_has_moved_to_another_aggregate_is_not_returned(path: Path) -> None:
+    with opened(path) as log, raw(path) as connection:
+        log.fill(key(1), key(2), seqs=[1])
+        connection.execute("UPDATE entries SET aggregate = -aggregate")
+        connection.execute("UPDATE entries SET aggregate = 3 + aggregate")
+        for read in (lambda: log.page(key(1)), log.feed):
+            with pytest.raises(StorageDamagedError, match="is corrupt"):
+                read()

@@ -78,7 +78,7 @@ def test_a_log_in_another_format_is_rejected_and_left_unchanged(path: Path, vers
         Path(f"{path}{end}").write_bytes(content)
     message = rejection(path, IncompatibleStorageError)
     assert (
-        f"is a log in format {version}, but this version of Landed reads only format 2" in message
+        f"is a log in format {version}, but this version of Landed reads only format 3" in message
     )
     assert before == {end: Path(f"{path}{end}").read_bytes() for end in before}
 
