@@ -41,18 +41,27 @@ def keygen(
         ),
     ] = None,
     read_only: Annotated[bool, typer.Option("--read-only", help="Allow reads only.")] = False,
+    allow_delete: Annotated[
+        bool,
+        typer.Option(
+            "--allow-delete",
+            help="Also allow trims and deletes. A service needs them for erasure and snapshots.",
+        ),
+    ] = False,
 ) -> None:
     """Generate an API key for a caller of the log server.
 
     The key is printed once, to standard error. The entry for the callers file is printed to
     standard output, so you can append it with >> callers.toml.
 
-    Example: landed log keygen till-1 --app-name shop
+    Example: landed log keygen shop-service --app-name shop --allow-delete
     """
     from landed.log.ids import organisation_of
     from landed.log.protocol.key_pair import KeyPair
     from landed.log.server.access import ANYBODY, KEY_BYTES, hashed
 
+    if read_only and allow_delete:
+        raise ConfigurationError("Pass --read-only or --allow-delete, not both.")
     organisation = None if program is None else organisation_of(program)
     try:
         if client_id is None:
@@ -73,6 +82,8 @@ def keygen(
         lines.append(f'organisation = "{organisation}"')
     if read_only:
         lines.append('may = "read"')
+    if allow_delete:
+        lines.append('may = "delete"')
     typer.echo(f"[{json.dumps(name, ensure_ascii=False)}]\n" + "\n".join(lines) + "\n")
     if public_key is None:
         typer.echo(f"LANDED_API_KEY={base64.b64encode(secret).decode()}", err=True)

@@ -14,7 +14,6 @@ from landed.log.errors import (
     BusyError,
     NodeFailedError,
     NoFeedError,
-    NotAllowedError,
     NotLeaderError,
     PoolClosedError,
     ReadFailedError,
@@ -120,8 +119,6 @@ class FeedFollower:
                     after = await self._position()
                     self.miss()
                 page = await self._feed(FeedRead(after, wait_ms=WAIT_MS))
-            except NotAllowedError:  # a client restricted to one organization cannot read the feed
-                break
             except NoFeedError:
                 self.miss()
                 await asyncio.sleep(PAUSE_S)
@@ -136,9 +133,6 @@ class FeedFollower:
                     reader.add(entry)
             if page.is_at_end:
                 await asyncio.sleep(GATHER_S)
-        while True:
-            self.miss()
-            await asyncio.sleep(PAUSE_S)
 
 
 # --- The implementation of ``Log.watch``.

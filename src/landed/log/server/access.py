@@ -6,7 +6,7 @@ Callers are listed in a TOML file::
     key = "sha256:9f86d081…"      # or certificate = "till-1.example", a name in its certificate
     client_id = "6f1d3c…"         # the client ID it must write with, or "any" for a gateway
     organisation = "6f1d3c…"      # optional, restricts it to one organization
-    may = "write"                 # or "read"
+    may = "write"                 # or "read", or "delete", which also allows trims and deletes
 
 ``landed log keygen`` generates a key and its entry. The file contains only hashes of keys.
 """
@@ -30,7 +30,7 @@ import msgspec
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback
 from landed.log.ids import ClientId
-from landed.log.model import Delete, Deleted, FeedRead, Trim, Trimmed, Write
+from landed.log.model import Delete, Deleted, FeedPage, FeedRead, Trim, Trimmed, Write
 from landed.log.model.requests import PlainWrite
 from landed.log.protocol.key_pair import client_id_of, verify_proof
 from landed.log.protocol.messages import (
@@ -57,6 +57,9 @@ KEY_MISSING: Final = 10005
 KEY_UNKNOWN: Final = 10006
 NOT_ALLOWED: Final = 10007
 
+Right = Literal["read", "write", "delete"]
+"""What a caller may do. Each right includes those before it."""
+
 
 class _Entry(msgspec.Struct, forbid_unknown_fields=True):
     """One client's credential and permissions, as listed in the server's callers file."""
@@ -65,7 +68,7 @@ class _Entry(msgspec.Struct, forbid_unknown_fields=True):
     key: str | None = None
     certificate: str | None = None
     organisation: UUID | None = None
-    may: Literal["read", "write"] = "write"
+    may: Right = "write"
 
 
 class Caller(NamedTuple):
@@ -77,23 +80,25 @@ class Caller(NamedTuple):
     client_id: ClientId | None
     """The client ID that its writes must use. ``None`` allows any."""
     organisation: UUID | None
-    may_write: bool
+    may: Right
     has_proven_id: bool = False
     """Whether ``client_id`` comes from a key pair presented with an API key, not from the file."""
 
     def check_permission(self, request: Any) -> Failure | None:
         """Return the rejection if the caller may not make this request, or ``None``."""
         if isinstance(request, (PlainWrite, Write, Trim, Delete)):
-            if not self.may_write:
-                return Failure(NOT_ALLOWED, {"detail": f"{self.name} has read-only access"})
             if self.client_id is not None and request.client_id != self.client_id:
                 detail = f"{self.name} must use client ID {self.client_id}, not {request.client_id}"
                 return Failure(WRONG_CLIENT, {"detail": detail})
-        if self.organisation is None or isinstance(request, Probe):
-            return None
-        if isinstance(request, FeedRead):
-            detail = f"{self.name} is restricted to one organization and cannot read the feed"
-            return Failure(NOT_ALLOWED, {"detail": detail})
+            if self.may == "read":
+                return Failure(NOT_ALLOWED, {"detail": f"{self.name} has read-only access"})
+            if self.may != "delete" and isinstance(request, (Trim, Delete)):
+                detail = (
+                    f'{self.name} may not trim or delete; set may = "delete" in the callers file'
+                )
+                return Failure(NOT_ALLOWED, {"detail": detail})
+        if self.organisation is None or isinstance(request, Probe | FeedRead):
+            return None  # see `restrict_feed`
         if isinstance(request, ListRequest | WatchChanges):
             asked = (
                 request.orgs
@@ -110,10 +115,17 @@ class Caller(NamedTuple):
             return Failure(NOT_ALLOWED, {"detail": detail})
         return None
 
+    def restrict_feed(self, page: FeedPage) -> FeedPage:
+        """Return a page of the feed without the entries of organizations that the caller cannot read."""
+        if self.organisation is None:
+            return page
+        own = tuple(entry for entry in page.entries if entry.key.org == self.organisation)
+        return page._replace(entries=own)
+
     @property
     def identified(self) -> Identified:
         """The response that confirms this client's authentication, with its ID and access level."""
-        level = AccessLevel.READ_WRITE if self.may_write else AccessLevel.READ_ONLY
+        level = AccessLevel.READ_ONLY if self.may == "read" else AccessLevel.READ_WRITE
         return Identified(self.client_id, level)
 
 
@@ -238,7 +250,7 @@ def _read(path: Path) -> dict[str, Caller]:
                 f"{path}: client_id of [{name}] must be a UUID or '{ANYBODY}', not "
                 f"{entry.client_id!r}."
             ) from None
-        callers[proof] = Caller(name, proof, client_id, entry.organisation, entry.may == "write")
+        callers[proof] = Caller(name, proof, client_id, entry.organisation, entry.may)
     if not callers:
         raise ConfigurationError(
             f"{path} lists no callers. Create one with `landed log keygen NAME`."

@@ -458,7 +458,9 @@ class RequestPipeline:
         done: Callable[[WireResponse | Failure], None] = exchange.done
         if operation in MUTATIONS:
             done = partial(self._removed, exchange)
-        elif not isinstance(request, FeedRead):  # a feed request mostly waits, so it is not charged
+        elif isinstance(request, FeedRead):
+            done = partial(self._fed, exchange)
+        else:
             done = self._weighed(exchange, 0.0)
         if self._is_ending and isinstance(request, FeedRead):
             request = request._replace(wait_ms=0)
@@ -506,6 +508,14 @@ class RequestPipeline:
             exchange.done(response)
 
         return done
+
+    def _fed(self, exchange: PipelinedRequest, response: WireResponse | Failure) -> None:
+        """Respond with the caller's part of a page of the feed."""
+        if self.caller is not None and isinstance(response, FeedPage):
+            # A feed request mostly waits, so it is charged for its entries and not for its time.
+            self.owed_s += len(response.entries) * EVENT_S
+            response = self.caller.restrict_feed(response)
+        exchange.done(response)
 
     def _removed(self, exchange: PipelinedRequest, response: WireResponse | Failure) -> None:
         who = self.address if self.caller is None else self.caller.name

@@ -8,7 +8,7 @@ import errno
 import socket
 import ssl
 from collections.abc import AsyncIterator, Iterator
-from contextlib import ExitStack, asynccontextmanager, contextmanager
+from contextlib import ExitStack, asynccontextmanager, contextmanager, nullcontext
 from pathlib import Path
 from uuid import UUID
 
@@ -21,9 +21,19 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.sockets import client_context, load_certificate, server_context
 from landed.cli import app as door
 from landed.log.errors import ConnectFailedError, IdentityRejectedError, NotAllowedError
-from landed.log.ids import ClientId
+from landed.log.ids import AggregateKey, ClientId
 from landed.log.limits import Limits
-from landed.log.model import Delete, DeletePart, FeedRead, GetDetails, Read, Trim
+from landed.log.model import (
+    Delete,
+    DeletePart,
+    Event,
+    FeedPage,
+    FeedRead,
+    GetDetails,
+    Read,
+    Trim,
+    Write,
+)
 from landed.log.protocol.key_pair import WRONG_SIGNATURE, KeyPair
 from landed.log.protocol.messages import Failure, Identified, Identify
 from landed.log.server.access import KEY_UNKNOWN, Access, hashed, now_ms
@@ -92,22 +102,52 @@ async def test_a_key_pair_caller_is_authenticated_only_with_the_matching_private
         assert access.by_key(Identify(api_key=public)) == Failure(KEY_UNKNOWN)
 
 
-async def test_an_organisation_scoped_caller_can_watch_but_cannot_read_the_feed(
-    tmp_path, monkeypatch
-):
-    """Guards against a log of rejections that hides the important ones."""
-    monkeypatch.setattr("landed.log.client.watch.PAUSE_S", 0.01)
-    access = Access(callers(tmp_path, organisation=str(key(1).org)))
-    async with running(host=str(tmp_path / "log"), access=access) as scene:
-        async with await landed.log.connect(
-            f"landed+unix://{scene.server.host}", api_key=KEY
-        ) as log:
+async def test_an_organisation_scoped_caller_gets_only_its_own_part_of_the_feed(tmp_path):
+    path = callers(tmp_path, organisation=str(key(1).org))
+    admin = bytes(32)
+    path.write_text(f"{path.read_text()}[admin]\nkey = '{hashed(admin)}'\nclient_id = 'any'\n")
+    foreign = AggregateKey(OTHER, key(1).type, key(1).id)
+    async with running(host=str(tmp_path / "log"), access=Access(path)) as scene:
+        url = f"landed+unix://{scene.server.host}"
+        async with (
+            await landed.log.connect(url, api_key=KEY) as log,
+            await landed.log.connect(url, api_key=base64.b64encode(admin).decode()) as whole,
+        ):
             batches = log.watch(key(1))
-            for seq in range(1, 9):
+            for seq in range(1, 4):
+                event = Event.new(1, b"secret", client_seq=seq, event_id=None)
+                await whole.write(
+                    Write.to(foreign, [event], client_id=OTHER, expected_version=None)
+                )
                 await log.write(write(1, seq))
                 assert (await anext(batches)).version == seq
             await batches.aclose()
-        assert [name for name, _ in scene.facts].count("audit.rejected") == 1
+            everything = (await whole.feed(FeedRead(0))).entries
+            assert [entry.key for entry in everything] == [foreign, key(1)] * 3
+            assert (await log.feed(FeedRead(0))).entries == everything[1::2]
+            hidden = await log.feed(FeedRead(0, limit=1))
+            assert hidden == FeedPage((), everything[0].position, False)
+
+
+@pytest.mark.parametrize("options", [[], ["--allow-delete"]])
+async def test_trimming_and_deleting_need_a_right_that_a_key_lacks_by_default(
+    tmp_path, capsys, options
+):
+    assert door.run(["log", "keygen", "till", *options]) == 0
+    entry, variable = capsys.readouterr()
+    (path := tmp_path / "callers.toml").write_text(entry)
+    part = DeletePart(key(1), None, allow_recreate=False, allow_continuation=False)
+    async with running(host=str(tmp_path / "log"), access=Access(path)) as scene:
+        url, api_key = f"landed+unix://{scene.server.host}", variable.strip().partition("=")[2]
+        async with await landed.log.connect(url, api_key=api_key) as log:
+            for seq in 1, 2:
+                await log.write(write(1, seq))
+            for removal in log.trim(Trim(key(1), 2, CLIENT)), log.delete(Delete(CLIENT, (part,))):
+                with nullcontext() if options else rejected('set may = "delete"'):
+                    await removal
+            details = await log.details(key(1))
+    assert details.is_deleted == bool(options)
+    assert options or details.first_version == 1
 
 
 def test_an_unregistered_public_key_is_rejected_without_checking_its_signature(
@@ -140,7 +180,7 @@ async def test_a_read_only_caller_cannot_write(tmp_path):
 
 async def test_a_caller_cannot_access_another_organisations_aggregates(tmp_path):
     """Guards against one tenant that reads, changes or lists what another one has."""
-    elsewhere = Access(callers(tmp_path, organisation=str(OTHER)))
+    elsewhere = Access(callers(tmp_path, organisation=str(OTHER), may="delete"))
     async with running(host=str(tmp_path / "log"), access=elsewhere) as scene:
         url = f"landed+unix://{scene.server.host}"
         async with await landed.log.connect(url, api_key=KEY) as log:
@@ -153,8 +193,6 @@ async def test_a_caller_cannot_access_another_organisations_aggregates(tmp_path)
             ):
                 with rejected(f"till is restricted to organization {OTHER}"):
                     await requested
-            with rejected("cannot read the feed"):
-                await log.feed(FeedRead(0))
             assert [found async for found in log.aggregates(org=OTHER)] == []
 
 
@@ -440,7 +478,7 @@ async def test_with_both_credentials_the_api_key_sets_permissions_and_the_key_pa
             with pytest.raises(NotAllowedError, match=str(pair.client_id)):
                 await log.write(write(1, 1, client=OTHER))
             with pytest.raises(NotAllowedError, match="organi"):
-                await log.feed(FeedRead(0))
+                await log.read(Read(AggregateKey(OTHER, OTHER, OTHER)))
     proof = pair.proof(now_ms())._replace(api_key=KEY)
     assert access.by_key(proof._replace(signature=KEY)) == Failure(WRONG_SIGNATURE)
     wrong_key = base64.b64encode(bytes(32)).decode()

@@ -96,7 +96,8 @@ async def test_a_deleted_aggregate_is_listed_without_a_timestamp():
 
 
 @pytest.mark.parametrize(
-    ("may", "client", "code"), [("read", CLIENT, 10007), ("write", OTHER, 10003)]
+    ("may", "client", "code"),
+    [("read", CLIENT, 10007), ("read", OTHER, 10003), ("write", OTHER, 10003)],
 )
 async def test_a_request_is_routed_before_its_permission_is_checked(tmp_path, may, client, code):
     one, other = (write(number, client=client) for number in (1, 2))
