@@ -16,7 +16,16 @@ import pytest
 
 from demo.accounts import AccountService, Settings
 from landed._internal.errors import NotSentError
-from landed.log import ServiceIdentity, connect
+from landed.log import (
+    Command,
+    Done,
+    NewEvent,
+    PostgresProjection,
+    SafeLoop,
+    ServiceIdentity,
+    connect,
+    fingerprint,
+)
 from landed.log.errors import (
     AggregateClosedError,
     AggregateMissingError,
@@ -104,7 +113,7 @@ async def test_the_log_client_works_with_a_celeriant_server_except_for_the_chang
 ) -> None:
     """Guards against a client that understands its own server only."""
     async with serving(server) as url, await connect(url) as log:
-        key, other = new_key(), new_key()
+        key = new_key()
 
         def write(seq: int, expected: int | None) -> Write:
             return Write.to(key, [event(seq)], client_id=ME, expected_version=expected)
@@ -114,16 +123,6 @@ async def test_the_log_client_works_with_a_celeriant_server_except_for_the_chang
         with pytest.raises(VersionConflictError) as conflict:
             await log.write(write(8, 3))
         assert (conflict.value.expected, conflict.value.actual) == (3, 7)
-        stale = [
-            Part(key, (event(8),), version, True, True) for key, version in ((other, 2), (key, 3))
-        ]
-        with pytest.raises(VersionConflictError) as conflict:
-            await log.write(Write(ME, tuple(stale)))
-        reported = conflict.value
-        assert {(reported.key, reported.expected, reported.actual), *reported.others} == {
-            (other, 2, 0),
-            (key, 3, 7),
-        }
         with pytest.raises(SequenceTakenError) as taken:
             await log.write(write(7, None))
         assert (taken.value.highest_seq, taken.value.attempted_seq) == (7, 7)
@@ -138,9 +137,6 @@ async def test_the_log_client_works_with_a_celeriant_server_except_for_the_chang
         await log.trim(Trim(key, 3, ME))
         with pytest.raises(TrimmedError):
             await log.read(Read(key, ReadFilters(1)))
-        guarded = Part(other, (event(1),), 0, allow_create=True, enforce_sequence=True)
-        unless = Part(key, (), 8, allow_create=False, enforce_sequence=False)
-        await log.write(Write(ME, (guarded, unless)))
         with pytest.raises(AggregateMissingError):
             await log.details(new_key())
         part = DeletePart(key, 8, allow_recreate=False, allow_continuation=False)
@@ -150,11 +146,81 @@ async def test_the_log_client_works_with_a_celeriant_server_except_for_the_chang
         for seq, each in enumerate(there, start=1):
             await log.write(Write.to(each, [event(seq)], client_id=ME, expected_version=0))
         listed = [found async for found in log.aggregates(org=key.org)]
-        assert sorted(listed) == sorted((each, 1) for each in [other, *there])
+        assert sorted(listed) == sorted((each, 1) for each in there)
         with pytest.raises(AggregateClosedError):
             await log.write(write(9, None))
         with pytest.raises(NoFeedError):
             await log.feed(FeedRead(0))
+
+
+async def test_the_log_client_understands_the_conflicts_and_guards_of_celeriant_0_3() -> None:
+    """Release 0.1.1 names only one conflict, and rejects a part without events."""
+    async with serving("stand-in") as url, await connect(url) as log:
+        key, other = new_key(), new_key()
+        await log.write(Write.to(key, [event(1)], client_id=ME, expected_version=0))
+        stale = [
+            Part(each, (event(2),), version, True, True) for each, version in ((other, 2), (key, 3))
+        ]
+        with pytest.raises(VersionConflictError) as conflict:
+            await log.write(Write(ME, tuple(stale)))
+        reported = conflict.value
+        assert {(reported.key, reported.expected, reported.actual), *reported.others} == {
+            (other, 2, 0),
+            (key, 3, 1),
+        }
+        guarded = Part(other, (event(1),), 0, allow_create=True, enforce_sequence=True)
+        guard = Part(key, (), 1, allow_create=False, enforce_sequence=False)
+        await log.write(Write(ME, (guarded, guard)))
+        assert [(await log.details(each)).version for each in (other, key)] == [1, 1]
+
+
+class Counter:
+    """A domain whose state is the number of events."""
+
+    def __init__(self) -> None:
+        self.folded = 0
+
+    def initial(self, key: AggregateKey) -> int:
+        return 0
+
+    def fold(self, count: int, event: Event, key: AggregateKey) -> int:
+        self.folded += 1
+        return count + 1
+
+    def fingerprint_of(self, event: Event, key: AggregateKey) -> bytes:
+        return fingerprint("add")
+
+
+@on_each
+async def test_replicas_share_a_postgres_projection_although_the_server_has_no_log_identity(
+    server: str, postgres_url: str
+) -> None:
+    identity, key = ServiceIdentity.from_config(UUID(int=99)), new_key()
+
+    async def run_replica(url: str, requests: str) -> tuple[list[object], int]:
+        domain, config = Counter(), {"window": 90.0, "margin": 10.0}
+        shared = PostgresProjection(
+            postgres_url, name="counts", client_id=identity.client_id, state_type=int, config=config
+        )
+        results: list[object] = []
+        async with await connect(url) as log, shared.running():
+            loop = SafeLoop(log, identity=identity, domain=domain, projection=shared)
+            for request in requests:
+                outcome = await loop.execute(
+                    Command.on(
+                        key,
+                        event_id=identity.event_id_of(request),
+                        fingerprint=fingerprint("add"),
+                        decide=lambda _: NewEvent(1, b"x"),
+                        respond=lambda count, _: count,
+                    )
+                )
+                results.append(outcome.result if isinstance(outcome, Done) else outcome)
+        return results, domain.folded
+
+    async with serving(server) as url:
+        assert await run_replica(url, "aab") == ([1, 1, 2], 2)
+        assert await run_replica(url, "bc") == ([2, 3], 1)
 
 
 @on_each

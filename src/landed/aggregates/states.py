@@ -34,7 +34,7 @@ from landed.log.errors import (
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import Batch, Event, Part, Read, ReadFilters, Trim, Write
 from landed.log.model.validation import build_epoch_guard
-from landed.log.projections.base import Advance, Domain, View
+from landed.log.projections.base import UNIDENTIFIED_LOG, Advance, Domain, View
 from landed.log.projections.memory import MemoryProjection
 
 TIMEOUT_S: Final = 5.0
@@ -199,7 +199,7 @@ class States(MemoryProjection[Folded]):
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
         """Drop all states if the log was restored or replaced."""
         await super().bind_log(log_id=log_id, restore_epoch=restore_epoch)
-        self.epoch = log_id, restore_epoch
+        self.epoch = None if log_id == UNIDENTIFIED_LOG else (log_id, restore_epoch)
 
     def read_batches(self, key: AggregateKey, first_version: int = 1) -> AsyncIterator[Batch]:
         """Yield an aggregate's writes from a version of the log on."""

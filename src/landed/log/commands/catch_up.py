@@ -25,6 +25,7 @@ from landed.log.errors import (
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import Batch, Details, Page, Read, ReadFilters
 from landed.log.projections.base import (
+    UNIDENTIFIED_LOG,
     Advance,
     Domain,
     Folded,
@@ -123,14 +124,15 @@ class CatchUpReader(Generic[S]):
                     "The server no longer reports the log's identity. If it was replaced by "
                     "another kind of server, restart this process."
                 ) from error
-            known.is_known = True
-            return
-        epoch = info.log_id, info.restore_epoch
+            epoch = None
+        else:
+            epoch = info.log_id, info.restore_epoch
         if epoch != known.epoch:
             # Set before the projection changes, so that running calls store nothing in the new one.
             known.epoch, known.is_known = epoch, False
         if not known.is_known:
-            await self.projection.bind_log(log_id=info.log_id, restore_epoch=info.restore_epoch)
+            log_id, restore_epoch = epoch or (UNIDENTIFIED_LOG, 0)
+            await self.projection.bind_log(log_id=log_id, restore_epoch=restore_epoch)
             if epoch != known.epoch:
                 raise ReadFailedError("The log was restored while its identity was being checked.")
             known.is_known = True

@@ -8,7 +8,7 @@ update both atomically, because a result is lost if the cursor passes its event 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Generic, NamedTuple, Protocol, TypeVar, runtime_checkable
+from typing import Final, Generic, NamedTuple, Protocol, TypeVar, runtime_checkable
 from uuid import UUID
 
 from landed.log.ids import AggregateKey, ClientId, EventId
@@ -17,6 +17,9 @@ from landed.log.model import Batch, Event
 # --- The ``Domain`` and ``Projection`` protocols, and the values that they exchange.
 
 S = TypeVar("S")
+
+UNIDENTIFIED_LOG: Final = UUID(int=0)
+"""The id to which a projection is bound if the server reports none, as a Celeriant server does."""
 
 
 class Domain(Protocol[S]):
@@ -171,6 +174,7 @@ class Projection(Protocol[S]):
         """Record which log the cached states come from, and stop using states from any other log.
 
         A log that was restored from a backup has a new ``restore_epoch`` and counts as another log.
+        All servers that report no identity share the nil UUID and the epoch 0.
 
         Raises:
             StorageError: The projection belongs to another log and cannot reset itself.
