@@ -6,6 +6,6 @@ Start with :class:`Store`. See docs/log/aggregates.md.
 from landed.aggregates.events import AggregateEvent
 from landed.aggregates.model import Loaded
 from landed.aggregates.store import Store
-from landed.aggregates.values import Event, Value
+from landed.aggregates.values import Event, Value, readable_by_older_code
 
-__all__ = ["AggregateEvent", "Event", "Loaded", "Store", "Value"]
+__all__ = ["AggregateEvent", "Event", "Loaded", "Store", "Value", "readable_by_older_code"]

@@ -22,6 +22,7 @@ from landed.aggregates.values import (
     NAME,
     Event,
     compile_codec,
+    count_optional_upcasts,
     dump_value,
     list_fields,
     load_value,
@@ -101,6 +102,8 @@ class Envelope(msgspec.Struct, omit_defaults=True):
     tenant: str | None = None
     upcasts: int = 0
     """The number of upcasts that the event's class had when the event was written."""
+    optional_upcasts: int = 0
+    """How many of the last of them were declared with ``readable_by_older_code``."""
 
 
 decode_envelope: Final = msgspec.json.Decoder(Envelope).decode
@@ -211,8 +214,11 @@ class Aggregate(Generic[S, E]):
         assert event.__landed_name__ is not None
         data = msgspec.Raw(msgspec.json.encode(dump_value(event)))
         upcasts = len(event.__landed_upcasts__)
+        optional = count_optional_upcasts(type(event)) if upcasts else 0
         return msgspec.json.encode(
-            Envelope(event.__landed_name__, id, data, caller, tenant, upcasts)
+            Envelope(
+                event.__landed_name__, id, data, caller, tenant, upcasts, optional_upcasts=optional
+            )
         )
 
     def _decode(self, stored: Envelope, version: int) -> E:
@@ -229,7 +235,7 @@ class Aggregate(Generic[S, E]):
                 version=version,
             )
         upcasts = kind.__landed_upcasts__
-        if not 0 <= stored.upcasts <= len(upcasts):
+        if stored.upcasts < 0 or stored.upcasts - stored.optional_upcasts > len(upcasts):
             raise UndecodableEventError(
                 f"{about} was written with {stored.upcasts} upcasts, but {kind.__name__} has "
                 f"{len(upcasts)}. Deploy the release that wrote it, and never remove an upcast.",

@@ -14,6 +14,7 @@ from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import Enum
 from functools import partial
+from itertools import takewhile
 from types import NoneType, UnionType
 from typing import Any, ClassVar, Final, NamedTuple, NoReturn, Self, dataclass_transform
 from uuid import UUID
@@ -154,10 +155,43 @@ class Event(Value):
 
     A field that is ``None`` is not stored, so a new ``X | None`` field needs nothing else. For any other
     change of the fields, append a function to ``upcasts=[...]``. It takes the JSON of an event that was
-    written before that function was added, as a dict, and returns the new JSON.
+    written before that function was added, as a dict, and returns the new JSON. A release without
+    that function cannot read later events, unless you wrap it in :func:`readable_by_older_code`.
     """
 
     __slots__ = ()
+
+
+class _OptionalUpcast(NamedTuple):
+    """An upcast that a release does not need in order to read later events."""
+
+    convert: Upcast
+
+    def __call__(self, old: dict[str, Any]) -> dict[str, Any]:
+        return self.convert(old)
+
+
+def readable_by_older_code(upcast: Upcast, /) -> Upcast:
+    """Declare that the release before an upcast understands the events that are written after it.
+
+    Write ``upcasts=[readable_by_older_code(add_currency)]``. Each new event stores this, so a release
+    without the upcast reads the event's fields as they are. That allows a rolling deploy and a rollback.
+
+    The older class must already have every field that the new one writes, or it raises
+    ``UndecodableEventError``. Each field must keep its meaning, which Landed cannot check.
+
+    Raises:
+        TypeError: ``upcast`` is not a function.
+    """
+    if not callable(upcast):
+        raise TypeError(f"readable_by_older_code takes one upcast, not {type(upcast).__name__}.")
+    return _OptionalUpcast(upcast)
+
+
+def count_optional_upcasts(kind: type[Event]) -> int:
+    """Return how many of an event's last upcasts a release may lack, and still read the event."""
+    newest_first = reversed(kind.__landed_upcasts__)
+    return len(list(takewhile(lambda one: isinstance(one, _OptionalUpcast), newest_first)))
 
 
 class _Constant(NamedTuple):
