@@ -72,6 +72,29 @@ cards = store.aggregate("card", Card(), evolve_card)
 carts = store.aggregate("cart", Cart(), evolve_cart)
 
 
+def create_card(card: Card | None, event: Issued | Redeemed) -> Card:
+    return Card(event.cents)
+
+
+def create_cart(cart: Cart | Closed | None, event: Submitted) -> Cart | Closed:
+    return Closed()
+
+
+vouchers = store.aggregate("voucher", None, create_card)
+baskets = store.aggregate("basket", None, create_cart)
+
+
+def existing_excludes_the_initial_none(key: Key) -> None:
+    assert_type(store.load_sync(vouchers["a"]).state, Card | None)
+    assert_type(store.execute_sync(vouchers["a"].existing(), redeem, 5, key=key), Loaded[Card])
+    assert_type(store.load_sync(vouchers.many(["a"]).existing())["a"].state, Card)
+    assert_type(store.load_sync(baskets["a"].existing()).state, Cart | Closed)
+    assert_type(store.load_sync(carts["a"].existing()).state, Cart | Closed)
+    both = baskets["a"].existing(), vouchers.related(cards_of).existing()
+    assert_type(store.execute_sync(both, submit, key=key)[1], dict[str, Loaded[Card]])
+    store.execute_sync(vouchers["a"], redeem, 5, key=key)  # type: ignore[arg-type]
+
+
 async def accepted(key: Key) -> None:
     assert_type(await store.execute(cards["a"].existing(), redeem, 5, key=key), Loaded[Card])
     both = store.execute_sync((cards["a"], cards["b"].at(3)), move, 5, key=key)

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Mapping
 from contextvars import Context
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any, Final, Generic, Literal, NamedTuple, Self, TypeVar
+from types import NoneType
+from typing import Any, Final, Generic, Literal, NamedTuple, Optional, Self, TypeVar, overload
 from uuid import UUID, uuid5
 
 import msgspec
@@ -35,6 +36,7 @@ S = TypeVar("S")
 E = TypeVar("E", bound=Event)
 K = TypeVar("K", bound=str)
 First = TypeVar("First")
+Events = TypeVar("Events")
 First_contra = TypeVar("First_contra", contravariant=True)
 States_co = TypeVar("States_co", covariant=True)
 Events_contra = TypeVar("Events_contra", contravariant=True)
@@ -134,6 +136,8 @@ class Aggregate(Generic[S, E]):
         if not (snapshot_version is None or type(snapshot_version) is int):
             raise ConfigurationError(f"snapshot_version must be an int, not {snapshot_version!r}.")
         state_hint, self._events = _inspect_evolve(name, evolve)
+        if initial is None and _takes_none(name, evolve):
+            state_hint = Optional[state_hint]  # noqa: UP045  # not every annotation supports `|`
         try:
             self._codec = compile_codec(state_hint)
             self._initial: S = self._codec.freeze(initial)
@@ -296,6 +300,16 @@ def _inspect_evolve(name: str, evolve: Callable[..., Any]) -> tuple[Any, dict[st
     return state, events
 
 
+def _takes_none(name: str, evolve: Callable[..., Any]) -> bool:
+    """Return whether the annotation of the state that ``evolve`` receives allows ``None``."""
+    state, _event = signature_of(evolve).parameters.values()
+    try:
+        hint = resolve_annotation(evolve, state.annotation)
+    except NameError as error:
+        raise undefined_type(f"The types in {name}'s evolve describe its state", error) from None
+    return hint in (state.empty, Any) or NoneType in members_of(hint)
+
+
 def _suggest_upcast(kind: type[Event], data: object) -> str:
     """Return the code of an upcast from the stored fields to those of the class.
 
@@ -371,8 +385,19 @@ class Target(Generic[First_contra, States_co, Events_contra, Result_co]):
         self._choose = choose
         self._expected: Literal["existing", "new"] | int | None = None
 
-    def existing(self) -> Self:
-        """Require that each aggregate has events. Otherwise ``not_found`` (404) is raised."""
+    @overload
+    def existing(self: Ref[S | None, E]) -> Ref[S, E]: ...
+    @overload
+    def existing(
+        self: Target[First, Mapping[K, S | None], Events, dict[K, Loaded[S | None]]],
+    ) -> Target[First, Mapping[K, S], Events, dict[K, Loaded[S]]]: ...
+    @overload
+    def existing(self) -> Self: ...
+    def existing(self) -> Any:
+        """Require that each aggregate has events. Otherwise ``not_found`` (404) is raised.
+
+        If the initial state is ``None``, the type of the state then excludes it.
+        """
         return self._expect("existing")
 
     def new(self) -> Self:

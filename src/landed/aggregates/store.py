@@ -106,6 +106,17 @@ class Store:
             erase=partial(_erase_by_name, self),
         )
 
+    @overload
+    def aggregate(  # type: ignore[overload-overlap]  # None is an object too
+        self,
+        name: str,
+        initial: None,
+        evolve: Callable[[S | None, E], S | None],
+        *,
+        snapshot_version: int | None = None,
+        shared: bool = False,
+    ) -> Aggregate[S | None, E]: ...
+    @overload
     def aggregate(
         self,
         name: str,
@@ -114,13 +125,22 @@ class Store:
         *,
         snapshot_version: int | None = None,
         shared: bool = False,
-    ) -> Aggregate[S, E]:
+    ) -> Aggregate[S, E]: ...
+    def aggregate(
+        self,
+        name: str,
+        initial: object,
+        evolve: Callable[[Any, E], Any],
+        *,
+        snapshot_version: int | None = None,
+        shared: bool = False,
+    ) -> Aggregate[Any, E]:
         """Define a kind of aggregate, such as ``store.aggregate("card", Card(), evolve)``.
 
         Args:
             name: 1 to 63 letters, digits, ``_`` and ``-``. Its events are stored under this name, so it
                 must not change.
-            initial: The state before the first event.
+            initial: The state before the first event. It may be ``None``, if ``evolve`` takes that.
             evolve: A pure function that takes a state and an event, and returns the next state. Its
                 annotations name the state's type and the union of all event classes. It must accept
                 every stored event, and never return ``None``.
