@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections import OrderedDict
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -45,6 +46,8 @@ SNAPSHOT_EVERY: Final = 100
 """The number of writes to an aggregate between two snapshots."""
 _SNAPSHOTS_KEPT: Final = 2
 """The older one serves a retry from before the newer, and the other release during a deploy."""
+_REPLAYS_KEPT: Final = 4
+"""The number of replays of one aggregate that can resume. Each projection is at its own version."""
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -69,6 +72,15 @@ class Folded(NamedTuple):
     version: int
     """The number of events. The log's own version counts writes."""
     is_erased: bool = False
+
+
+class _Replay(NamedTuple):
+    """An earlier state of an aggregate, and the place in the log at which its replay continues."""
+
+    folded: Folded
+    next_write: int
+    pending: Sequence[Event] = ()
+    """The events of earlier writes that were read, but are not applied yet."""
 
 
 class _Snapshot(msgspec.Struct):
@@ -161,6 +173,8 @@ class States(MemoryProjection[Folded]):
         self._event_log = log
         self._names = names
         self._folder = folder
+        self._replays: OrderedDict[bytes, list[_Replay]] = OrderedDict()
+        """Where the latest replays ended, by packed key. The most recently used come last."""
 
     async def load(
         self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[Folded], /
@@ -199,7 +213,10 @@ class States(MemoryProjection[Folded]):
     async def bind_log(self, *, log_id: UUID, restore_epoch: int) -> None:
         """Drop all states if the log was restored or replaced."""
         await super().bind_log(log_id=log_id, restore_epoch=restore_epoch)
-        self.epoch = None if log_id == UNIDENTIFIED_LOG else (log_id, restore_epoch)
+        epoch = None if log_id == UNIDENTIFIED_LOG else (log_id, restore_epoch)
+        if epoch != self.epoch:
+            # A new dict, because a replay that is in progress stores its end in the old one.
+            self.epoch, self._replays = epoch, OrderedDict()
 
     def read_batches(self, key: AggregateKey, first_version: int = 1) -> AsyncIterator[Batch]:
         """Yield an aggregate's writes from a version of the log on."""
@@ -207,18 +224,45 @@ class States(MemoryProjection[Folded]):
         return batches_of(Read(key, ReadFilters(first_version)), read)
 
     async def replay(self, key: AggregateKey, version: int) -> Folded:
-        """Return the state after ``version`` events, or after all if the log has fewer."""
-        folded, first_version = self._folder.initial(key), 1
+        """Return the state after ``version`` events, or after all if the log has fewer.
+
+        It resumes where an earlier replay ended, so loading each version in turn takes linear time.
+        """
+        start = _Replay(self._folder.initial(key), 1)
         if not version:
-            return folded
-        if self._has_snapshots(key) and (snapshot := await self._find_snapshot(key, version)):
-            folded, first_version = snapshot.state, snapshot.version + 1
-        async for batch in self.read_batches(key, first_version):
-            for event in batch.events:
-                if folded.version == version:
-                    return folded
+            return start.folded
+        replays = self._replays
+        earlier = [one for one in replays.get(key.packed, ()) if one.folded.version <= version]
+        start = resumed = max([start, *earlier], key=lambda one: one.folded.version)
+        if version - start.folded.version > SNAPSHOT_EVERY and self._has_snapshots(key):
+            snapshot = await self._find_snapshot(key, version)
+            if snapshot is not None and snapshot.state.version > start.folded.version:
+                start = _Replay(snapshot.state, snapshot.version + 1)
+        end = await self._continue_replay(key, start, version)
+        others = [one for one in replays.pop(key.packed, ()) if one is not resumed]
+        replays[key.packed] = [*others, end][-_REPLAYS_KEPT:]
+        if len(replays) > STATES_MAX:
+            replays.popitem(last=False)
+        return end.folded
+
+    async def _continue_replay(self, key: AggregateKey, start: _Replay, version: int) -> _Replay:
+        folded, next_write, pending = start
+        while True:
+            count = min(len(pending), version - folded.version)
+            for event in pending[:count]:
                 folded = self._folder.fold(folded, event, key)
-        return folded
+            pending = pending[count:]
+            if folded.version == version:
+                return _Replay(folded, next_write, pending)
+            if not pending:
+                # Each write has an event, so more writes than this would be read in vain.
+                last_write = next_write + version - folded.version - 1
+                read = Read(key, ReadFilters(next_write, last_write))
+                page = await self._event_log.read(read, timeout_s=TIMEOUT_S)
+                if not page.batches:
+                    return _Replay(folded, next_write)
+                pending = [event for batch in page.batches for event in batch.events]
+                next_write = page.batches[-1].version + 1
 
     # --- Snapshots
 
