@@ -1,4 +1,4 @@
-"""``AggregateEvent``: a committed event, as handlers, projections and ``history`` see it."""
+"""A committed event, as handlers and projections (``AggregateEvent``) and ``history`` see it."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import typing
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
-from typing import Any, ClassVar, Final, NamedTuple
+from typing import Any, ClassVar, Final, Generic, NamedTuple
 from uuid import UUID, uuid5
 
 import msgspec
@@ -53,6 +53,27 @@ class AggregateEvent(ReceivedEvent[T]):
         return _EPOCH + timedelta(microseconds=self.occurred_us or 0)
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HistoryEntry(Generic[T]):
+    """One event in the result of ``Store.history``.
+
+    Attributes:
+        version: The aggregate's version after this event, starting at 1.
+        type: The stored names of the aggregate and the event, such as ``card.redeemed``.
+        data: The event, as an instance of its class, after any upcasts.
+        at: The time at which the log stored the event, in UTC, truncated to milliseconds.
+        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or a device.
+        id: A UUID string that is unique to the event. Handlers and projections get the same one.
+    """
+
+    version: int
+    type: str
+    data: T
+    at: datetime
+    caller: str | None
+    id: str
+
+
 class StoredEvent(msgspec.Struct):
     """An event with its fields still encoded. The inbox stores this as JSON for the handlers."""
 
@@ -97,6 +118,21 @@ class LoggedEvent(NamedTuple):
             occurred_us=self.occurred_us,
             content_type="application/json",
             data=msgspec.json.encode(self.stored),
+        )
+
+    def as_history_entry(self, aggregate: Aggregate[Any, Any], version: int) -> HistoryEntry[Any]:
+        """Return the event as ``history`` lists it.
+
+        Raises:
+            UndecodableEventError: The event does not fit its class.
+        """
+        return HistoryEntry(
+            version=version,
+            type=self.event_type,
+            data=aggregate._decode(self.stored.event, version),
+            at=_EPOCH + timedelta(microseconds=self.occurred_us),
+            caller=self.stored.event.caller,
+            id=str(self.id),
         )
 
     def decode(self, aggregate: Aggregate[Any, Any]) -> AggregateEvent[Any]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import nullcontext
-from dataclasses import replace
 from datetime import timedelta
 from functools import cached_property, partial
 from typing import (
@@ -26,7 +25,7 @@ from landed._internal.errors import ConfigurationError, KeyProblem, Rejected
 from landed._internal.fingerprint import digest_parts
 from landed._internal.process import run_coroutine
 from landed.aggregates.commands import AnyTarget, Call, Executor, Group, erased, locate
-from landed.aggregates.events import AggregateEvent, read_events
+from landed.aggregates.events import HistoryEntry, read_events
 from landed.aggregates.handlers import AggregateHandlers
 from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
 from landed.aggregates.projections import Projections, TableProjection
@@ -333,20 +332,20 @@ class Store:
             )
         return lambda executor: executor.load(target, group)
 
-    async def history(self, ref: Ref[Any, E], /) -> list[AggregateEvent[E]]:
+    async def history(self, ref: Ref[Any, E], /) -> list[HistoryEntry[E]]:
         """Return an aggregate's events, oldest first, each with its version, time and caller.
 
         With ``cards[id].at(version)``, the list ends at that version. It raises like ``load``.
         """
         return await self._log.run(partial(self._read_history, ref, self._address(ref)))
 
-    def history_sync(self, ref: Ref[Any, E], /) -> list[AggregateEvent[E]]:
+    def history_sync(self, ref: Ref[Any, E], /) -> list[HistoryEntry[E]]:
         """Return an aggregate's events. This is the blocking form of ``history``."""
         return self._log.run_sync(partial(self._read_history, ref, self._address(ref)))
 
     async def _read_history(
         self, ref: Ref[Any, E], address: Address, executor: Executor
-    ) -> list[AggregateEvent[E]]:
+    ) -> list[HistoryEntry[E]]:
         key, aggregate = address.key, address.aggregate
         batches = await executor.read_history(key)
         if any(batch.events[0].type_major == ERASING for batch in batches):
@@ -362,7 +361,7 @@ class Store:
             del logged[version:]
         ref._check(len(logged))
         # The log also numbers the marks that stand for "no event" on a Celeriant server.
-        return [replace(one.decode(aggregate), version=at) for at, one in enumerate(logged, 1)]
+        return [one.as_history_entry(aggregate, at) for at, one in enumerate(logged, 1)]
 
     # --- Erasure
 

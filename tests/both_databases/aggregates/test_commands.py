@@ -363,7 +363,7 @@ async def test_tenants_have_their_own_aggregates_unless_those_are_shared(log):
         with shop.landed.for_tenant("b"):
             await store.erase(shop.cards["c"])
         with shop.landed.for_tenant("a"):
-            assert [one.tenant for one in await store.history(shop.cards["c"])] == ["a"]
+            assert len(await store.history(shop.cards["c"])) == 1
         with pytest.raises(TenantError):
             await store.load(shop.cards["c"])
 
