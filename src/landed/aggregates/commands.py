@@ -67,6 +67,7 @@ _READS_MAX: Final = 64
 """The number of concurrent reads of one call."""
 _BEFORE, _AFTER = 0, 1
 """Indexes into the versions of a receipt."""
+_NEVER_WRITTEN: Final = UUID(int=0)
 _NO_CHANGE: Final = (loop.NewEvent(UNCHANGED, b""),)
 
 AnyTarget = Target[Any, Any, Any, Any]
@@ -474,7 +475,12 @@ class Executor:
         """Make every later command on an aggregate fail. Return ``False`` if it is already deleted.
 
         This also creates an aggregate that has no events, so that the log can delete it permanently.
+
+        Raises:
+            NotAllowedError: The key for the log server may not delete. Nothing was changed.
         """
+        # Without that right, the erasure could not finish, and all handlers would wait for it.
+        await self._delete(AggregateKey(self._names.org, INTERNAL, _NEVER_WRITTEN))
         event = model.Event.new(ERASING, b"", client_seq=0, event_id=None)
         write = model.Write(self._names.client_id, (model.Part(key, (event,), None, True, False),))
         with reading(), suppress(AggregateClosedError, AggregateMissingError):
@@ -484,13 +490,15 @@ class Executor:
 
     async def delete_aggregate(self, key: AggregateKey) -> bool:
         """Delete a closed aggregate and its snapshots. Return whether they have left the storage."""
+        await self._delete(self._names.snapshots_of(key))
+        await self._delete(key)
         with reading():
-            for each in (self._names.snapshots_of(key), key):
-                part = model.DeletePart(each, None, allow_recreate=False, allow_continuation=False)
-                with suppress(AggregateMissingError):
-                    delete = model.Delete(self._names.client_id, (part,))
-                    await self.log.delete(delete, timeout_s=TIMEOUT_S)
             return await self.log.reclaim()
+
+    async def _delete(self, key: AggregateKey) -> None:
+        part = model.DeletePart(key, None, allow_recreate=False, allow_continuation=False)
+        with reading(), suppress(AggregateMissingError):
+            await self.log.delete(model.Delete(self._names.client_id, (part,)), timeout_s=TIMEOUT_S)
 
 
 def _build_result(

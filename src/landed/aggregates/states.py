@@ -316,4 +316,4 @@ class States(MemoryProjection[Folded]):
         except VersionConflictError:
             pass  # the aggregate has moved on, and a later snapshot will follow
         except (LandedError, TypeError, ValueError, AttributeError, RecursionError) as error:
-            _LOG.warning("A snapshot of a %s was not stored: %s", aggregate.name, error)
+            _LOG.warning("The snapshots of a %s were not updated: %s", aggregate.name, error)

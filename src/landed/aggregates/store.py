@@ -378,6 +378,7 @@ class Store:
 
         Raises:
             Problem: ``temporarily_unavailable`` (503). The aggregate may be closed, but is not deleted.
+            NotAllowedError: The key for the log server lacks ``--allow-delete``. Nothing was changed.
         """
         check_may_commit("erase an aggregate")
         address = self._address(ref)
