@@ -545,14 +545,15 @@ class Landed:
     def lifespan(self, app: object = None) -> AbstractAsyncContextManager[None]:
         """Start Landed and its background worker, and stop both when the ``async with`` block ends.
 
-        With FastAPI, ``install`` does this for you.
+        With FastAPI, ``install`` does this for you. Lifespans nest, also on different event loops. Only
+        the outermost starts and stops anything, so it must end last.
 
         Args:
             app: A FastAPI application whose idempotent routes are validated first.
 
         Raises:
             ConfigurationError: A secret is missing, or a route, handler or job is misconfigured. Or
-                the application has a ``Store``, and its lifespan is running on another event loop.
+                the application has a ``Store``, and the event loop of an outer lifespan is blocked.
         """
         return self._resources.lifespan(app)
 

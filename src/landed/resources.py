@@ -116,6 +116,8 @@ class StoreHooks(NamedTuple):
     owner: object
     lifespan: Callable[[], AbstractAsyncContextManager[None]]
     """Entered around the application's own lifespan."""
+    check_host: Callable[[], Awaitable[None]]
+    """Called instead at the beginning of a nested lifespan."""
     close: Callable[[], Awaitable[None]]
     resolve_url: Callable[[], str]
     has_own_url: bool
@@ -159,7 +161,6 @@ class Resources:
         self.grace_s: float | None = None
         """The option ``grace=`` of that worker."""
         self.is_running = False
-        self._loop: asyncio.AbstractEventLoop | None = None
         self._entering = threading.Lock()
         self._owner = owner
         if is_django_project():
@@ -346,13 +347,9 @@ class Resources:
         loop = asyncio.get_running_loop()
         with self._entering:
             was_running, self.is_running = self.is_running, True
-            self._loop = self._loop if was_running else loop
-        if was_running:  # an application may use both this and install()
-            if self.store is not None and self._loop not in (None, loop):
-                raise ConfigurationError(
-                    "The event log is already open in a lifespan on another event loop, whose end would "
-                    "close it. Enter the lifespan once per process. A view needs none for execute_sync."
-                )
+        if was_running:  # an application may use both this and install(), and a test two clients
+            if self.store is not None:
+                await self.store.check_host()
             yield
             return
         async with AsyncExitStack() as stack:

@@ -179,8 +179,8 @@ class AggregateHandlers:
     async def start(self, test_database: Database | None = None) -> None:
         """Check at startup that the event log is reachable and can feed ``@store.on`` handlers.
 
-        In a test, the handlers start at the current end of the log. The log is not rolled back with a
-        test's transaction, so it still has the events of earlier tests.
+        In a test, the handlers start at the current end of the log. Unless it is in memory, it still
+        has the events of earlier tests.
         """
         info = await self._log.run_on_log(lambda log: log.info())
         if test_database is not None:

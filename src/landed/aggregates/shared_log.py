@@ -47,6 +47,7 @@ _NEEDS_OPERATOR: Final = (
     StorageInUseError,
     StorageRejectedError,
 )
+_HOST_WAIT_S: Final = 5.0
 _LOG: Final = logging.getLogger("landed")
 
 
@@ -104,6 +105,24 @@ class SharedLog:
             yield
         finally:
             await self.close()
+
+    async def check_host(self) -> None:
+        """Raise ``ConfigurationError`` if the log is hosted on another event loop that does not run.
+
+        Each call of the store would wait for that loop forever.
+        """
+        host = self._loop
+        if not self._is_hosted or host is None or host is running_loop() or host.is_closed():
+            return
+        response: Future[None] = Future()
+        host.call_soon_threadsafe(response.set_result, None)
+        try:
+            await asyncio.to_thread(response.result, _HOST_WAIT_S)
+        except TimeoutError:
+            raise ConfigurationError(
+                "The event log runs on the event loop of an outer lifespan, which is blocked. In an "
+                "async test, use httpx.AsyncClient instead of TestClient."
+            ) from None
 
     async def run(self, work: Work[T], problem: type[Problem] | None = Problem) -> T:
         """Call the async function ``work`` with the ``Executor``, and return its result.

@@ -99,6 +99,7 @@ class Store:
         landed._resources.store = StoreHooks(
             self,
             lifespan=self._log.host_on_current_loop,
+            check_host=self._log.check_host,
             close=self._log.close,
             resolve_url=self._log.resolve_url,
             has_own_url=bool(log),

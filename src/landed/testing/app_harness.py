@@ -88,6 +88,7 @@ async def harness(
     The application's sessions use that connection too, and their ``commit()`` releases a savepoint. An
     effect's ``api`` responds with 200 unless you call :meth:`Harness.respond`. Effects without an HTTP API
     are not called and count as succeeded. Any other network access from an effect fails the test.
+    If the application's ``Store`` has the log ``memory:``, the harness begins by emptying it.
 
     Args:
         landed: The application.
@@ -243,6 +244,9 @@ class Harness:
         self._registry = runtime.registry
         await self._database.transact(self._register)
         self._schemas = await self._database.transact(_read_schemas)
+        store = self._landed._resources.store
+        if store is not None and store.resolve_url().startswith("memory"):
+            await store.close()  # its next use opens an empty log
         for follower in runtime.followers:
             await follower.start(self._database)
         for name, topic in self._landed._resources.topics.items():
