@@ -204,7 +204,9 @@ class Landed:
         if (attempt := find_attempt(request)) is not None:
             attempt.is_released = True
 
-    def idempotency_key(self, request: object = None, /, *, caller: Caller | None = None) -> Any:
+    def idempotency_key(
+        self, request: object = None, /, *, caller: Caller | None = None, require_key: bool = True
+    ) -> Any:
         """Return a request's ``Key`` for :meth:`run` or a command, which also identifies its caller and its content.
 
         In FastAPI, this returns a dependency: ``key: Key = landed.idempotency_key()``. In Flask, call
@@ -215,12 +217,14 @@ class Landed:
         Args:
             request: With Django, the view's request.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
+            require_key: With ``False``, a request without a key gets a random one instead of a 400.
+                Its retry is then another operation, and takes effect again.
 
         Raises:
             KeyProblem: The request has no caller (401), or its key is missing or invalid (400).
             ConfigurationError: There is no ``caller`` or no request, or the route has ``once``.
         """
-        return find_key(request, self._resources.choose_caller(caller))
+        return find_key(request, self._resources.choose_caller(caller), is_required=require_key)
 
     def webhooks(self, provider: Provider, **options: Unpack[WebhookOptions]) -> Source:
         """Receive a provider's webhooks at ``/landed/NAME``. Register handlers with ``@source.on(…)``.

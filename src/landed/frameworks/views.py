@@ -173,20 +173,20 @@ def _find_begin(
     return None  # other code calls a FastAPI route's function directly
 
 
-def find_key(request: object, caller: Caller) -> Any:
+def find_key(request: object, caller: Caller, *, is_required: bool) -> Any:
     """Return the ``Key`` of a Django request or of the current Flask request, or a FastAPI dependency."""
     if request is not None and "django" in sys.modules:
         from landed.frameworks.django import requests
 
-        return requests.find_key(request, caller)
+        return requests.find_key(request, caller, is_required=is_required)
     if request is None and _has_flask_request():
-        from landed.frameworks.flask.keys import current_attempt, read_request
+        from landed.frameworks.flask.keys import current_key
 
-        return current_attempt().key_of(read_request(caller))
+        return current_key(caller, is_required=is_required)
     if request is None and "fastapi" in sys.modules:
         from landed.frameworks.fastapi.keys import key_dependency
 
-        return key_dependency(caller)
+        return key_dependency(caller, is_required=is_required)
     raise ConfigurationError(
         "idempotency_key found no request. In FastAPI, import fastapi and add the parameter `key: Key = "
         "landed.idempotency_key()`. In Flask, call it in a view. In Django, pass the request."

@@ -12,7 +12,7 @@ from decimal import Decimal
 from enum import Enum
 from pathlib import Path
 from typing import Any, Final, NamedTuple, final
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import msgspec
 import sqlalchemy
@@ -22,7 +22,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fences import FenceText
 from landed._internal.fingerprint import digest_parts
 from landed.idempotency.problems import Code, key_problem
-from landed.idempotency.requests import Form, read_expiry, read_fence, read_key
+from landed.idempotency.requests import HEADER, Form, read_expiry, read_fence, read_key
 
 _LABEL_MAX: Final = 12
 """A longer string that names a caller may be a token, so an operator sees only its beginning."""
@@ -173,6 +173,18 @@ def identify(
     return Identity(
         name, name_of(caller, is_label=True), key, read_fence(lines), read_expiry(lines)
     )
+
+
+def mint_request(
+    caller: object, headers: Iterable[tuple[str, str]], route: str, path: str
+) -> KeyedRequest:
+    """Give a random key to a request that has none. No retry can have it, so the body is not read.
+
+    Raises:
+        KeyProblem: The request has no caller (401), or another header is invalid (400).
+    """
+    identity = identify(caller, [*headers, (HEADER, str(uuid4()))])
+    return KeyedRequest(identity, digest_parts(identity.key.encode()), route, path)
 
 
 def create_key(request: KeyedRequest) -> Key:

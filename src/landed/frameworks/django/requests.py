@@ -13,7 +13,7 @@ from django.http import HttpRequest
 from landed._internal.errors import ConfigurationError, KeyProblem
 from landed._internal.fingerprint import digest_file, digest_parts
 from landed.frameworks.django.middleware import problem_response
-from landed.idempotency.keys import Key, KeyedRequest, identify
+from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
 from landed.idempotency.once import Attempt, Caller, Route
 from landed.idempotency.requests import (
     FORM_FIELD,
@@ -62,8 +62,11 @@ def _read_prefix(raw: Any) -> bytes:
     return recorded.read_prefix()
 
 
-def find_key(request: Any, caller: Caller) -> Key:
-    """Return the key of a Django or DRF request, from its header or its hidden form field."""
+def find_key(request: Any, caller: Caller, *, is_required: bool) -> Key:
+    """Return the key of a Django or DRF request, from its header or its hidden form field.
+
+    Unless one is required, a request without a key gets a random one.
+    """
     if (raw := unwrap_request(request)) is None:
         raise ConfigurationError(
             f"idempotency_key takes Django's request, not {type(request).__name__}. In FastAPI and "
@@ -71,7 +74,10 @@ def find_key(request: Any, caller: Caller) -> Key:
         )
     # `run` needs no middleware, so it also works with a test's RequestFactory.
     attempt: Attempt = vars(raw).get("landed_attempt") or vars(raw).setdefault(_KEYS, Attempt())
-    return attempt.key_of(_read_request(request, caller))
+    if is_required or _has_key(raw, request):
+        return attempt.key_of(_read_request(request, caller))
+    user = caller(request) if callable(caller) else caller
+    return attempt.key_of(mint_request(user, raw.headers.items(), _name_route(raw), raw.path))
 
 
 def _attempt_of(raw: Any) -> Attempt:
@@ -87,8 +93,11 @@ def _attempt_of(raw: Any) -> Attempt:
 def _read_request(request: Any, caller: Caller) -> KeyedRequest:
     raw, user = unwrap_request(request), caller(request) if callable(caller) else caller
     identity = identify(user, raw.headers.items(), find_form(request))
-    route = f"{raw.method} /{getattr(raw.resolver_match, 'route', '')}"
-    return KeyedRequest(identity, fingerprint_request(raw, request), route, raw.path)
+    return KeyedRequest(identity, fingerprint_request(raw, request), _name_route(raw), raw.path)
+
+
+def _name_route(raw: Any) -> str:
+    return f"{raw.method} /{getattr(raw.resolver_match, 'route', '')}"
 
 
 def unwrap_request(request: Any) -> Any:

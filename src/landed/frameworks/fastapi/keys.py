@@ -13,7 +13,7 @@ from fastapi import Depends, Header, Request
 from landed._internal.annotations import resolve_annotation, signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Problem
 from landed.frameworks.fastapi.middleware import AsgiAttempt
-from landed.idempotency.keys import Key, KeyedRequest, identify
+from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
 from landed.idempotency.once import ATTEMPT, FASTAPI_PARAMETER, Attempt, Caller, Route
 from landed.idempotency.requests import SAFE_METHODS, hash_request
 
@@ -36,16 +36,19 @@ def _describe_header(description: str) -> Any:
     return Header(None, alias="Idempotency-Key", description=description)
 
 
-def key_dependency(caller: Caller) -> Any:
+def key_dependency(caller: Caller, *, is_required: bool) -> Any:
     """Return the dependency that provides a request's ``Key``."""
 
     async def idempotency_key(
         request: Request,
         user: Annotated[Any, depend_on(caller)],
-        _idempotency_key: str = _describe_header(_DESCRIPTION),
+        _idempotency_key: str = _describe_header(_DESCRIPTION if is_required else _OPTIONAL),
     ) -> Key:
         attempt = _attempt_of(request)
-        return attempt.key_of(await _read(request, attempt, user))
+        if is_required or attempt.has_key:
+            return attempt.key_of(await _read(request, attempt, user))
+        route, path = f"{request.method} {_name_route(request)}", request.scope["path"]
+        return attempt.key_of(mint_request(user, request.headers.items(), route, path))
 
     return Depends(idempotency_key)
 

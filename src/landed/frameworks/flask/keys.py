@@ -12,7 +12,7 @@ from werkzeug.local import LocalProxy
 from werkzeug.wsgi import get_input_stream
 
 from landed._internal.errors import ConfigurationError
-from landed.idempotency.keys import KeyedRequest, identify
+from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
 from landed.idempotency.once import ATTEMPT, Attempt, Caller
 from landed.idempotency.requests import (
     FORM_FIELD,
@@ -55,6 +55,15 @@ def has_key() -> bool:
     """Return whether the current request has a key in its header or in a form's hidden field."""
     form = _find_form()
     return HEADER in flask.request.headers or bool(form and form.read_keys())
+
+
+def current_key(caller: Caller, *, is_required: bool) -> Key:
+    """Return the key of the current request. Unless one is required, it may be a random one."""
+    attempt, request = current_attempt(), flask.request
+    if is_required or has_key():
+        return attempt.key_of(read_request(caller))
+    user, route = resolve_caller(caller), f"{request.method} {request.url_rule}"
+    return attempt.key_of(mint_request(user, request.headers.items(), route, request.path))
 
 
 def read_request(caller: Caller) -> KeyedRequest:
