@@ -36,6 +36,7 @@ S = TypeVar("S")
 E = TypeVar("E", bound=Event)
 K = TypeVar("K", bound=str)
 First = TypeVar("First")
+Present = TypeVar("Present")
 Events = TypeVar("Events")
 First_contra = TypeVar("First_contra", contravariant=True)
 States_co = TypeVar("States_co", covariant=True)
@@ -386,8 +387,6 @@ class Target(Generic[First_contra, States_co, Events_contra, Result_co]):
         self._expected: Literal["existing", "new"] | int | None = None
 
     @overload
-    def existing(self: Ref[S | None, E]) -> Ref[S, E]: ...
-    @overload
     def existing(
         self: Target[First, Mapping[K, S | None], Events, dict[K, Loaded[S | None]]],
     ) -> Target[First, Mapping[K, S], Events, dict[K, Loaded[S]]]: ...
@@ -429,6 +428,17 @@ class Ref(Target[object, S, Iterable[E], Loaded[S]], Generic[S, E]):
     def id(self) -> str:
         """The aggregate's id."""
         return next(iter(self._ids.values()))
+
+    @overload  # type: ignore[override]  # a Ref has no mapping of states
+    def existing(self: Ref[Present | None, E]) -> Ref[Present, E]: ...
+    @overload
+    def existing(self) -> Self: ...
+    def existing(self) -> Any:
+        """Require that the aggregate has events. Otherwise ``not_found`` (404) is raised.
+
+        If the initial state is ``None``, the type of the state then excludes it.
+        """
+        return self._expect("existing")
 
     def at(self, version: int | None) -> Self:
         """Refer to one version, or with ``None`` to any.

@@ -234,7 +234,8 @@ class States(MemoryProjection[Folded]):
         replays = self._replays
         earlier = [one for one in replays.get(key.packed, ()) if one.folded.version <= version]
         start = resumed = max([start, *earlier], key=lambda one: one.folded.version)
-        if version - start.folded.version > SNAPSHOT_EVERY and self._has_snapshots(key):
+        is_near = bool(earlier) and version - start.folded.version < SNAPSHOT_EVERY
+        if not is_near and self._has_snapshots(key):
             snapshot = await self._find_snapshot(key, version)
             if snapshot is not None and snapshot.state.version > start.folded.version:
                 start = _Replay(snapshot.state, snapshot.version + 1)

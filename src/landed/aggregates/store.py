@@ -107,7 +107,7 @@ class Store:
         )
 
     @overload
-    def aggregate(  # type: ignore[overload-overlap]  # None is an object too
+    def aggregate(
         self,
         name: str,
         initial: None,

@@ -162,7 +162,8 @@ class Event(Value):
     __slots__ = ()
 
 
-class _OptionalUpcast(NamedTuple):
+@dataclasses.dataclass(frozen=True)
+class _OptionalUpcast:
     """An upcast that a release does not need in order to read later events."""
 
     convert: Upcast
