@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import cached_property, partial
 from importlib.util import find_spec
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from uuid import UUID
 from weakref import WeakSet
 
 from sqlalchemy import Engine
@@ -43,6 +44,9 @@ from landed.worker.loops import Grace
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime, Secrets
 from landed.worker.tenants import Tenants
+
+if TYPE_CHECKING:
+    from landed.ops.aggregates import FindHistory, History
 
 T = TypeVar("T", bound=Effect[Any] | Job[Any])
 
@@ -124,6 +128,9 @@ class StoreHooks(NamedTuple):
     """Whether the log's URL was given, and not derived from the application's database."""
     erase: Callable[..., int]
     """Previews or erases one aggregate, for ``landed erase --aggregate``."""
+    find_history: FindHistory
+    find_id: Callable[[str], UUID | None]
+    """Returns the id under which the audit log names an aggregate such as ``account/42``."""
 
 
 class Resources:
@@ -196,6 +203,7 @@ class Resources:
         from landed.ops.releases import record_release
 
         self.keys.runtime = runtime = self._create_runtime()
+        runtime.find_history = self.find_history
         runtime.declarations.append(self._declare_settings)
         runtime.on_open.append(records.register_all)
         runtime.on_prepare.append(
@@ -251,6 +259,16 @@ class Resources:
     def has_work(self) -> bool:
         """Whether anything is registered that a worker runs. Idempotent routes need none."""
         return self.has_runtime and bool(self.runtime.declarations[1:] or self.runtime.followers)
+
+    def has_dashboard(self, *, has_auth: bool) -> bool:
+        """Return whether to serve ``/landed``. For aggregates alone, that needs a login and a database."""
+        return self.has_runtime or (has_auth and self.store is not None and self.has_database)
+
+    async def find_history(self, subject: str, /, *, has_payloads: bool) -> History | None:
+        """Return the history of an aggregate such as ``account/42``, if there is a store that has it."""
+        if self.store is None:
+            return None
+        return await self.store.find_history(subject, has_payloads=has_payloads)
 
     # --- Registration
 
@@ -360,7 +378,7 @@ class Resources:
                 self.has_once or self.settings.caller is not None
             ):
                 await self.keys.check_tables()
-            if self.has_runtime and not self.runtime.is_in_harness:
+            if not (self.has_runtime and self.runtime.is_in_harness):  # a dashboard may create it
                 stack.push_async_callback(self._close_runtime)
             if self.has_work and not self.runtime.is_in_harness:
                 await self.start()

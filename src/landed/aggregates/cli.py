@@ -1,4 +1,4 @@
-"""``landed projection``: list, rebuild and remove projections."""
+"""``landed aggregates``, and ``landed projection``, which lists, rebuilds and removes projections."""
 
 from __future__ import annotations
 
@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
+from landed._internal.blocking import run_blocking
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
 from landed.aggregates.store import find_store
-from landed.cli.operator import CommandResult, command
+from landed.cli.operator import AppOption, CommandResult, command, target_of, when
+from landed.cli.options import load_app
 from landed.worker import projections
 
 if TYPE_CHECKING:
@@ -18,11 +20,42 @@ if TYPE_CHECKING:
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
 
+aggregates = typer.Typer(no_args_is_help=True, rich_markup_mode=None)
 projection = typer.Typer(no_args_is_help=True, rich_markup_mode=None)
 
 _PROGRESS_S: Final = 1.0
 _Name = Annotated[str, typer.Argument(metavar="NAME", help="The projection's name.")]
 _Yes = Annotated[bool, typer.Option("--yes", help="Do it. Without this, only show a preview.")]
+
+
+@command(aggregates, "list")
+def list_aggregates(
+    name: Annotated[
+        str | None, typer.Argument(metavar="NAME", help="Only this kind, such as account.")
+    ] = None,
+    app: AppOption = None,
+    limit: Annotated[int, typer.Option(min=1, help="The maximum number of aggregates.")] = 1000,
+) -> CommandResult:
+    """Show each aggregate's name, version and last change. Pass a name to landed explain.
+
+    This reads the log's whole feed, which can take long.
+
+    Example: landed aggregates list account --app shop:landed
+    """
+    if (target := target_of(None, app)[1]) is None:
+        raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
+    landed = load_app(target)
+    if (store := find_store(landed)) is None:
+        raise ConfigurationError(f"{landed.name} has no Store, and therefore no aggregates.")
+    try:
+        found = run_blocking(store._inspector.list_aggregates(name, limit + 1))
+    finally:
+        landed.close_sync()
+    shown = found[:limit]
+    lines = [f"{one.subject}  version {one.version}  {when(one.changed_us)}" for one in shown]
+    if len(found) > limit:
+        typer.echo(f"There are more than {limit:,}. Raise --limit to see the others.", err=True)
+    return CommandResult([one._asdict() for one in shown], lines or ["There are no aggregates."])
 
 
 @command(projection, "list")

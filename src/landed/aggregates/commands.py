@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import logging
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from copy import deepcopy
@@ -67,6 +68,7 @@ _READS_MAX: Final = 64
 """The number of concurrent reads of one call."""
 _BEFORE, _AFTER = 0, 1
 """Indexes into the versions of a receipt."""
+_LOG: Final = logging.getLogger("landed")
 _NEVER_WRITTEN: Final = UUID(int=0)
 _NO_CHANGE: Final = (loop.NewEvent(UNCHANGED, b""),)
 
@@ -200,7 +202,8 @@ def erased() -> Rejected:
 
 
 def unavailable(reason: str, kind: type[Problem] = Problem) -> Problem:
-    """Build the error for a log that is busy or unreachable. ``reason`` is not sent to the client."""
+    """Build the error for a log that is busy or unreachable. ``reason`` is logged, and not sent."""
+    _LOG.warning("The event log is unavailable: %s", reason)
     advice = "Retry with the same idempotency key." if kind is KeyProblem else "Retry the request."
     detail = f"The event log is busy or unavailable. {advice}"
     problem = kind("temporarily_unavailable", detail, status=503, retryable=True)
@@ -348,7 +351,7 @@ class Executor:
             case loop.KeyReused():
                 pass
             case _:
-                raise unavailable(repr(outcome), KeyProblem)
+                raise unavailable(getattr(found, "detail", type(found).__name__), KeyProblem)
         detail = "This idempotency key was already used for a different request."
         raise KeyProblem("idempotency_key_reused", detail, status=422)
 

@@ -429,7 +429,7 @@ class Ref(Target[object, S, Iterable[E], Loaded[S]], Generic[S, E]):
         """The aggregate's id."""
         return next(iter(self._ids.values()))
 
-    @overload  # type: ignore[override]  # a Ref has no mapping of states
+    @overload
     def existing(self: Ref[Present | None, E]) -> Ref[Present, E]: ...
     @overload
     def existing(self) -> Self: ...

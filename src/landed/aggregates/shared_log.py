@@ -8,7 +8,6 @@ long as the application, so it can host the log instead and avoid the thread swi
 from __future__ import annotations
 
 import asyncio
-import logging
 import os
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
@@ -48,7 +47,6 @@ _NEEDS_OPERATOR: Final = (
     StorageRejectedError,
 )
 _HOST_WAIT_S: Final = 5.0
-_LOG: Final = logging.getLogger("landed")
 
 
 class SharedLog:
@@ -145,6 +143,10 @@ class SharedLog:
     async def read_info(self) -> LogInfo:
         """Return the log's identity and position. Unlike ``run``, this works within ``on_first_use``."""
         return await self._run(lambda executor: executor.log.info(), None)
+
+    async def inspect(self, work: Work[T]) -> T:
+        """Call ``work`` like ``run``, for an operator. It starts no handler's or projection's cursor."""
+        return await self._run(work, None)
 
     async def _run(self, work: Work[T], problem: type[Problem] | None) -> T:
         if blocking.is_blocking():
@@ -253,6 +255,4 @@ def _reporting_outages(problem: type[Problem] | None) -> Iterator[None]:
         is_transient = after_read(error) is StepResult.READ_FAILED
         if problem is None or not is_transient or isinstance(error, _NEEDS_OPERATOR):
             raise
-        # The response does not have the reason, which may also be a wrong address.
-        _LOG.warning("The event log cannot be opened: %s", error)
-        raise unavailable(str(error), problem) from error
+        raise unavailable(f"It cannot be opened: {error}", problem) from error

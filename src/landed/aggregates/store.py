@@ -27,6 +27,7 @@ from landed._internal.process import run_coroutine
 from landed.aggregates.commands import AnyTarget, Call, Executor, Group, erased, locate
 from landed.aggregates.events import HistoryEntry, read_events
 from landed.aggregates.handlers import AggregateHandlers
+from landed.aggregates.inspection import Inspector
 from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
 from landed.aggregates.projections import Projections, TableProjection
 from landed.aggregates.shared_log import SharedLog, Work
@@ -96,6 +97,10 @@ class Store:
             partial(Executor, names=self._names, aggregates=self._aggregates),
             auto_migrate=landed._resources.settings.auto_migrate,
         )
+        has_tenants = landed._resources.settings.tenants is not None
+        self._inspector = Inspector(
+            self._log, self._names, self._aggregates, has_tenants=has_tenants
+        )
         landed._resources.store = StoreHooks(
             self,
             lifespan=self._log.host_on_current_loop,
@@ -104,6 +109,8 @@ class Store:
             resolve_url=self._log.resolve_url,
             has_own_url=bool(log),
             erase=partial(_erase_by_name, self),
+            find_history=self._inspector.find_history,
+            find_id=self._inspector.find_id,
         )
 
     @overload

@@ -143,7 +143,10 @@ def audit(
     db: OpenedDatabase,
     what: Annotated[
         str | None,
-        typer.Argument(metavar="SUBJECT", help="Only this subject: order/77, or any id."),
+        typer.Argument(
+            metavar="SUBJECT",
+            help="Only this subject: order/77, or any id. An aggregate needs --app.",
+        ),
     ] = None,
     limit: Annotated[
         int, typer.Option(min=1, help="The maximum number of entries, newest first.")
@@ -156,11 +159,13 @@ def audit(
     from landed.ops import audit as audit_log
     from landed.ops.timeline import subjects_named
 
-    rows = db.read_sync(
-        lambda tx: audit_log.list_payload_access(
-            tx.conn, None if what is None else subjects_named(tx.conn, what), limit=limit
-        )
-    )
+    ids = None
+    if what is not None:
+        ids = db.read_sync(lambda tx: subjects_named(tx.conn, what))
+        store = None if db.app is None else db.app._resources.store
+        if store is not None and (id := store.find_id(what)) is not None:
+            ids.append(id)
+    rows = db.read_sync(lambda tx: audit_log.list_payload_access(tx.conn, ids, limit=limit))
     lines = [
         (
             f"{when(row['at'])}  {row['actor']}  {row['subject']}  "

@@ -44,11 +44,12 @@ COMMANDS: Final = {
         "resume": ("pauses", "End a pause."),
         "explain": (
             "doctor",
-            "Show the timeline of an event, effect, job or request.",
+            "Show the timeline of an event, effect, job, request or aggregate.",
         ),
         "backfill": ("replay", "Import saved webhook deliveries from a file."),
         "replay": ("replay", "Pass retained events to their handlers again."),
         "catch-up": ("catch_up", "Fetch missed webhooks from Stripe's event list."),
+        "aggregates": ("landed.aggregates.cli", "List aggregates by name."),
         "projection": ("landed.aggregates.cli", "List, rebuild and remove projections."),
         "restore": ("restore", "Prepare a database that was restored from a backup."),
         "erase": ("erase", "Erase stored payloads by subject, key or id."),

@@ -216,13 +216,14 @@ def _find_old_snapshot(conn: Connection) -> list[str]:
 
 
 def _explain(
-    db: OpenedDatabase,
+    db: OpenedDatabase | None,
+    app: Landed | None,
     action: Action,
     what: Annotated[
         str,
         typer.Argument(
             metavar="SUBJECT",
-            help="order/77, request/5f0c2a9be317, a provider's event id, an idempotency key, or any id.",
+            help="order/77, request/5f0c2a9be317, an aggregate such as account/42, a provider's event id, an idempotency key, or any id.",
         ),
     ],
     reveal: Annotated[
@@ -231,8 +232,34 @@ def _explain(
 ) -> CommandResult:
     """Show the state, the timeline and the next step of an event, effect, job or request.
 
+    With --app, it also shows an aggregate's history, and with --reveal its state.
+
     Example: landed explain order/77 --database sqlite:///app.db
     """
+    from landed.cli.aggregate_history import explain_aggregate
+
+    if db is None and (app is None or app._resources.store is None):
+        raise ConfigurationError(
+            "No database was specified. Pass --app MODULE:APP or --database URL."
+            if app is None
+            else "No application has started on this database yet, or it uses only landed.run."
+        )
+    work = CommandResult([], []) if db is None else _explain_work(db, action, what, reveal=reveal)
+    aggregate = explain_aggregate(app, db, action, what, reveal=reveal)
+    if not work.document and not aggregate.document:
+        raise ActionRejectedError(
+            f"Nothing matches {what}. Pass a subject such as order/77, a provider's event "
+            "id, or an id. Finished work is deleted after the retention period."
+            + " An aggregate needs --app."
+            * (app is None)
+        )
+    is_success = aggregate.is_success or bool(work.document)
+    return CommandResult(
+        aggregate.document + work.document, aggregate.lines + work.lines, is_success
+    )
+
+
+def _explain_work(db: OpenedDatabase, action: Action, what: str, *, reveal: bool) -> CommandResult:
     from landed.ops import audit
     from landed.ops.request_timeline import explain_requests
     from landed.ops.timeline import load_timelines, subjects_named
@@ -242,11 +269,6 @@ def _explain(
 
     found = db.read_sync(output)
     document = db.read_sync(lambda tx: explain_requests(tx, what))
-    if not found and not document:
-        raise ActionRejectedError(
-            f"Nothing matches {what}. Pass a subject such as order/77, a provider's event "
-            "id, or an id. Finished work is deleted after the retention period."
-        )
     db.act(audit.audit_timelines, action, {timeline.id: timeline.kind for timeline in found})
     lines = [line for request in document for line in _lines(request)]
     for timeline in found:

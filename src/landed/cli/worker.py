@@ -457,16 +457,19 @@ def dev(
     import uvicorn
 
     os.environ["LANDED_DEV"] = "1"
-    _check_asgi_app(app)
+    has_events_page = _check_asgi_app(app)
     url = f"http://127.0.0.1:{port}"
-    typer.echo(f"application: {url}   events: {url}/landed/dev?token={dev_token()}")
+    events = f"   events: {url}/landed/dev?token={dev_token()}" if has_events_page else ""
+    typer.echo(f"application: {url}{events}")
     uvicorn.run(app, host="127.0.0.1", port=port, reload=reload, log_level="warning")
 
 
-def _check_asgi_app(target: str) -> None:
+def _check_asgi_app(target: str) -> bool:
     """Check an ASGI application and its database before Uvicorn starts it.
 
     Uvicorn would print a traceback, and its reloader would then wait for a file to change.
+
+    Return ``False`` if it has no page of events, as with only a ``Store`` or ``run``.
     """
     from landed.app import Landed
     from landed.db.engines import close_engine
@@ -477,12 +480,14 @@ def _check_asgi_app(target: str) -> None:
             f"{target} is not an ASGI application. Name your FastAPI object, such as "
             f"{module.__name__}:app."
         )
-    for value in list(vars(module).values()):
-        if isinstance(value, Landed) and value._resources.has_runtime:
-            try:
-                value.runtime.database.ping()
-            finally:
-                close_engine(value.runtime.engine)
+    applications = [value for value in vars(module).values() if isinstance(value, Landed)]
+    runtimes = [one.runtime for one in applications if one._resources.has_runtime]
+    for runtime in runtimes:
+        try:
+            runtime.database.ping()
+        finally:
+            close_engine(runtime.engine)
+    return bool(runtimes) or not applications  # another module may have the Landed object
 
 
 def _send(port: int, what: str, data: str) -> None:

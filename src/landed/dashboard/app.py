@@ -37,7 +37,7 @@ from landed._internal.process import on_thread
 from landed._internal.replies import Reply
 from landed._internal.static_files import PAGE_HEADERS, shared_files, static_file
 from landed._internal.task_errors import ActionRejectedError
-from landed.dashboard import activity
+from landed.dashboard import activity, aggregates
 from landed.dashboard.activity import InvalidRequestError, check_text
 from landed.dashboard.events import Events
 from landed.db.connection import AppConnection
@@ -319,6 +319,9 @@ class Dashboard:
                 text = check_text("q", query.get("q", ""))
                 await self._audit_access(actor, lambda conn: subjects_named(conn, text))
                 return JSONResponse({"found": await self._read(lambda t: t.find(text))})
+            case ["api", "aggregates"]:
+                text = check_text("q", query.get("q", ""))
+                return JSONResponse({"aggregate": await aggregates.find(self._runtime, text)})
             case ["api", "events"] if self._runtime.is_dev:
                 result = {"app": self._name, "total": await self._read(lambda t: t.total())}
                 return JSONResponse({**await Events(self._intake).all(), **result})
@@ -376,6 +379,8 @@ class Dashboard:
                 case ["api", "activity", id, "payload"]:
                     reveal = partial(activity.reveal, self._runtime, UUID(id), body, actor=actor)
                     status, result = 200, await self._runtime.off_loop(reveal)
+                case ["api", "aggregates", "payload"]:
+                    status, result = await aggregates.reveal(self._runtime, body, actor=actor)
                 case ["api", "handled", id]:
                     why = check_text("reason", body.get("reason", ""))
                     status, result = await self._replay(UUID(id), actor, why, key)

@@ -54,7 +54,7 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         context = {
             **self.admin_site.each_context(request),
             "title": "Incidents",
-            "applications": [landed.name for landed in applications()],
+            "applications": [landed.name for landed in _with_dashboard()],
             **(extra_context or {}),
         }
         request.current_app = self.admin_site.name
@@ -67,7 +67,7 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         if request.method not in ("GET", "HEAD") and not self.has_change_permission(request):
             title = "You need the permission landed.change_incident."
             return JsonResponse({"title": title}, status=403)
-        if int(number) >= len(found := applications()):
+        if int(number) >= len(found := _with_dashboard()):
             raise Http404(f"There is no Landed application number {number}.")
         query = request.META.get("QUERY_STRING", "")
         # Django has checked the origin, and knows about proxies and CSRF_TRUSTED_ORIGINS.
@@ -84,6 +84,11 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         if request.method == "GET":  # payloads, which must stay as they are, come from a POST
             response.content = _COMMAND.sub(_for_manage_py, response.content)
         return response
+
+
+def _with_dashboard() -> list[Any]:
+    found = applications(with_runtime=False)
+    return [landed for landed in found if landed._resources.has_dashboard(has_auth=True)]
 
 
 def _for_manage_py(command: re.Match[bytes]) -> bytes:

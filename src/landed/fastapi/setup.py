@@ -87,7 +87,8 @@ def install(
                 yield state
 
     def build_asgi() -> ASGIApp | None:
-        return landed.asgi(auth=auth) if landed._resources.has_runtime else None
+        has_dashboard = landed._resources.has_dashboard(has_auth=auth is not None)
+        return landed.asgi(auth=auth) if has_dashboard else None
 
     app.add_middleware(Middleware, check=check)
     if Problem not in app.exception_handlers:

@@ -62,8 +62,9 @@ class _Extension:
         self._store, self._database = landed._resources.keys, landed._resources.flask_database
 
     def _intake(self) -> Intake | None:
-        """Return the receiver of webhooks, or ``None`` if the application has no webhooks, jobs or effects."""
-        return self.landed.intake if self.landed._resources.has_runtime else None
+        """Return the receiver of webhooks, or ``None`` if the application needs neither it nor a dashboard."""
+        has_dashboard = self.landed._resources.has_dashboard(has_auth=self._auth is not None)
+        return self.landed.intake if has_dashboard else None
 
     def install(self, app: flask.Flask, url_prefix: str) -> None:
         """Add Landed's request hooks, routes, template function and CLI command to a Flask app."""

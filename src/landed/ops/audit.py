@@ -187,6 +187,8 @@ REVEAL: Final = "payload.reveal"
 """The audit action for showing a payload."""
 TIMELINE: Final = "payload.timeline"
 """The audit action for showing a timeline, whose errors may quote a payload."""
+AGGREGATE: Final = "aggregate"
+"""The kind of subject whose payloads are in the event log."""
 _CONTENTS: Final = {
     "receipt": ((receipts.c.receipt_id, receipts.c.body),),
     "effect": ((effects.c.effect_id, effects.c.payload), (effects.c.effect_id, effects.c.result)),
@@ -244,6 +246,6 @@ def list_payload_access(
     """Return the audit records of payload access, newest first, optionally only for ``ids``."""
     query = select(audit_log).where(audit_log.c.action.in_([REVEAL, TIMELINE]))
     if ids is not None:
-        subjects = [f"{kind}/{id}" for kind in _CONTENTS for id in ids]
+        subjects = [f"{kind}/{id}" for kind in (*KINDS, AGGREGATE) for id in ids]
         query = query.where(audit_log.c.subject.in_(subjects))
     return list(conn.execute(query.order_by(audit_log.c.at.desc()).limit(limit)).mappings())

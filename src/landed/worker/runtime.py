@@ -150,6 +150,8 @@ class Runtime:
         """Callbacks that ``prepare`` runs in one transaction. Operator commands skip them."""
         self.around_hooks: list[AroundHook] = []
         self.followers: list[Follower] = []
+        self.find_history: Callable[..., Awaitable[Any]]
+        """Set by the application. Finds an aggregate, as ``FindHistory`` in ``ops/aggregates.py``."""
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
         """Set by tests that have no background worker. Runs the due work of the named queue."""
         self._borrowed: Database | None = None

@@ -1,0 +1,52 @@
+"""The part of ``landed explain`` that shows an aggregate. It is imported late, so that ``--help`` is quick."""
+
+from __future__ import annotations
+
+from landed._internal.blocking import run_blocking
+from landed.app import Landed
+from landed.cli.database import OpenedDatabase
+from landed.cli.operator import CommandResult, when
+from landed.ops.aggregates import History, record_reveal
+from landed.ops.audit import AGGREGATE, Action
+
+
+def explain_aggregate(
+    app: Landed | None, db: OpenedDatabase | None, action: Action, subject: str, *, reveal: bool
+) -> CommandResult:
+    """Return the history of the aggregate ``subject``. The result is empty if there is none."""
+    if app is None or (store := app._resources.store) is None:
+        return CommandResult([], [])
+
+    async def find() -> History | None:
+        try:
+            return await store.find_history(subject, has_payloads=reveal)
+        finally:
+            await store.close()
+
+    if (history := run_blocking(find())) is None:
+        return CommandResult([], [])
+    lines = _format(history)
+    if history.events:
+        if not reveal:
+            lines.append("  To see its state and the fields of its events, add --reveal")
+        elif db is None:
+            lines.append("  This was not audited, because no database has Landed's tables")
+        else:
+            db.act(record_reveal, action, history)
+    events = [one._asdict() for one in history.events]
+    document = {"kind": AGGREGATE, **history._asdict(), "events": events}
+    return CommandResult([document], lines, is_success=history.problem is None)
+
+
+def _format(history: History) -> list[str]:
+    summary = f"is at version {len(history.events)}" if history.events else "has no history to show"
+    lines = [f"{history.subject} {summary}", f"  {AGGREGATE} {history.id}"]
+    for one in history.events:
+        caller = "" if one.caller is None else f", by {one.caller}"
+        payload = "" if one.payload is None else f": {one.payload}"
+        lines.append(f"  {when(one.at_us)}  {one.version}  {one.name}{caller}{payload}")
+    if history.state is not None:
+        lines.append(f"  state: {history.state}")
+    if history.problem is not None:
+        lines.append(f"  {history.problem}")
+    return lines
