@@ -18,6 +18,7 @@ from sqlalchemy.orm import sessionmaker
 
 from landed import Landed, Operator
 from landed.fastapi import install
+from tests.browser import accounts
 from tests.browser.bookshop import Bookshop, served
 from tests.browser.conftest import BROWSER, FLAGS
 from tests.integration.accounts_process import Process
@@ -100,6 +101,24 @@ def shoot_unknown_requests(page: Page, folder: Path) -> None:
         save(page, "unknown-requests", is_full_page=True)
 
 
+def shoot_aggregate(page: Page, folder: Path) -> None:
+    bookings = [
+        ("customer-42", 250_00, "opening deposit"),
+        ("customer-42", -39_90, "order 1043"),
+        ("customer-42", -12_50, "order 1046"),
+        ("support-7", 39_90, "refund of order 1043"),
+        ("customer-42", -80_00, "transfer to account 57"),
+    ]
+    with accounts.served(folder, bookings) as url:
+        page.set_viewport_size({"width": 1200, "height": 780})
+        page.goto(f"{url}?find=account/42")
+        page.get_by_label("Reason for viewing").fill("ticket 481")
+        page.get_by_role("button", name="Show state and fields").click()
+        page.get_by_text("Stored fields").wait_for()
+        page.evaluate("document.activeElement.blur()")
+        save(page, "aggregate")
+
+
 def shoot_demo(page: Page, folder: Path) -> None:
     ready = "demo ready at http://127.0.0.1:"
     with Process(module="demo", ready=ready, cwd=folder, LANDED_DEMO_PORT="0") as demo:
@@ -120,7 +139,7 @@ def main() -> None:
         sync_playwright() as playwright,
     ):
         browser = playwright.chromium.launch(executable_path=BROWSER, args=FLAGS)
-        for shoot in shoot_dashboard, shoot_unknown_requests, shoot_demo:
+        for shoot in shoot_dashboard, shoot_unknown_requests, shoot_aggregate, shoot_demo:
             with browser.new_page(
                 viewport={"width": 1200, "height": 1060},
                 extra_http_headers={"x-staff": "ann@example.org"},

@@ -125,6 +125,30 @@ async def test_the_example_of_an_upcast_runs():
     await new.close()
 
 
+async def test_the_two_releases_of_a_rename_read_each_others_events():
+    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
+    await page.run("def cents_to_amount")
+    await page.run("not written yet")
+    prepared, evolve_prepared = page["Spent"], page["evolve"]
+    await page.run("import readable_by_older_code")
+    renamed = page["Spent"]
+
+    def evolve_renamed(card: Card, event: renamed) -> Card:
+        return Card(card.cents - event.amount)
+
+    releases = [(evolve_prepared, prepared(cents=5)), (evolve_renamed, renamed(amount=5))] * 2
+    for count, (evolve, event) in enumerate(releases, 1):
+        store = Store(release := Landed("shop"), "sqlite:///log.sqlite")
+        card = store.aggregate("card", Card(), evolve)["gift-1"]
+        spent = await store.execute(card, record, event, key=Key.shared(str(count)))
+        await release.close()
+        assert spent.state == Card(-5 * count)
+
+
+def record(_card: Card, event: aggregates.Event) -> list[aggregates.Event]:
+    return [event]
+
+
 async def test_the_log_server_url_example_runs():
     """Nothing connects here. The server's own tests cover TLS and keys."""
     page = Page("docs/log/storage.md", Store=Store, landed=Landed("shop"))

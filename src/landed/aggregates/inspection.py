@@ -94,7 +94,7 @@ class Inspector:
         """Describe an event without its class, so that one which cannot be decoded is shown too."""
         try:
             stored = open_event(self._names, address.aggregate.name, address.key, event)
-            name, caller, fields = stored.name, stored.caller, bytes(stored.data)
+            name, caller, fields = stored.name, stored.caller, _format(stored.data)
         except UndecodableEventError:
             name, caller, fields = "(not an event of this aggregate)", None, bytes(event.value)
         payload = fields.decode(errors="replace") if has_payload else None
@@ -145,7 +145,12 @@ class Inspector:
 async def _load_state(address: Address, version: int, executor: Executor) -> str:
     aggregate = address.aggregate
     loaded = await executor.load(aggregate[address.id].at(version), {address.id: address})
-    return msgspec.json.encode(aggregate._codec.dump(loaded.state)).decode()
+    return _format(msgspec.json.encode(aggregate._codec.dump(loaded.state))).decode()
+
+
+def _format(document: bytes | msgspec.Raw) -> bytes:
+    """Return JSON on one line, with the spaces at which it can wrap."""
+    return msgspec.json.format(bytes(document), indent=0)
 
 
 def _describe(error: LandedError) -> str:

@@ -3,6 +3,7 @@
 from typing import Annotated
 from uuid import uuid4
 
+import pytest
 from fastapi import Body, FastAPI, Header
 from fastapi.testclient import TestClient
 
@@ -76,3 +77,31 @@ def test_a_route_gives_each_key_of_a_caller_and_tenant_one_decision():
 def test_a_route_responds_with_503_if_the_log_cannot_be_opened():
     service = Service("postgresql://nobody@127.0.0.1:1/shop")
     assert service.post("1") == (503, "temporarily_unavailable")
+
+
+@pytest.mark.parametrize("log", ["memory:", "sqlite:///{}/log.sqlite"])
+def test_test_clients_nest_and_share_the_log(log, tmp_path):
+    service = Service(log.format(tmp_path))
+    with service.http as outer:
+        assert service.post("1") == (200, 5)
+        with TestClient(outer.app) as service.http:
+            assert [service.post(key) for key in "12"] == [(200, 5), (200, 10)]
+        service.http = outer
+        assert service.post("3") == (200, 15)
+
+
+def test_a_command_with_an_optional_key_runs_for_each_request_without_one():
+    landed, app = Landed("shop", caller="anonymous"), FastAPI()
+    store = Store(landed, "memory:")
+    cards = store.aggregate("card", Card(), evolve_card)
+
+    @app.post("/")
+    def top_up(key: Annotated[Key, landed.idempotency_key(require_key=False)]) -> int:
+        return store.execute_sync(cards["c"], issue, 5, key=key).state.cents
+
+    install(landed, app)
+    with TestClient(app) as http:
+        keys = [{}, {}, {"idempotency-key": "a"}, {"idempotency-key": "a"}]
+        assert [http.post("/", headers=key).json() for key in keys] == [5, 10, 15, 15]
+    (header,) = app.openapi()["paths"]["/"]["post"]["parameters"]
+    assert not header["required"]

@@ -4,26 +4,31 @@ from __future__ import annotations
 
 import asyncio
 import os
+import sqlite3
 import sys
 import threading
-from contextlib import AsyncExitStack, asynccontextmanager
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, asynccontextmanager, closing
 
 import pytest
 from psycopg.conninfo import conninfo_to_dict
-from sqlalchemy import make_url
+from sqlalchemy import create_engine, make_url
 from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import sessionmaker
 
-from landed import ConfigurationError, KeyProblem, LandedError, Problem, Rejected
+from landed import ConfigurationError, Key, KeyProblem, LandedError, Problem, Rejected
 from landed._internal.instrumentation import ignore_event
 from landed.aggregates.urls import default_log_url
 from landed.log import connect
 from landed.log.postgres.dsn import parse_dsn
 from landed.log.server.listener import serve
+from landed.testing import harness_sync
 from tests.both_databases.aggregates.shop import Card, Shop, issue, redeem
 from tests.both_databases.aggregates.test_commands import new_key, started
 from tests.both_databases.internals import SystemClock
 from tests.support import forked
 from tests.support.logs_on_postgres import look_into
+from tests.support.sqlite import wal_url
 
 
 async def change(shop: Shop, command, cents: int) -> int:
@@ -55,7 +60,9 @@ async def test_a_store_works_before_during_and_after_the_lifespan(tmp_path):
         assert shop.store.load_sync(shop.cards["c"]).state == Card(10)
 
 
-async def test_a_second_lifespan_on_another_event_loop_is_refused(tmp_path):
+async def test_a_lifespan_nests_in_one_on_another_event_loop_unless_that_is_blocked(
+    tmp_path, monkeypatch
+):
     async with started(f"sqlite:///{tmp_path}/log.sqlite") as shop:
 
         async def view() -> int:
@@ -64,9 +71,45 @@ async def test_a_second_lifespan_on_another_event_loop_is_refused(tmp_path):
 
         async with shop.landed.lifespan():
             assert await view() == 5
-            with pytest.raises(ConfigurationError, match="already open"):
-                await asyncio.to_thread(asyncio.run, view())
-        assert await asyncio.to_thread(asyncio.run, view()) == 10
+            assert await asyncio.to_thread(asyncio.run, view()) == 10
+            monkeypatch.setattr("landed.aggregates.shared_log._HOST_WAIT_S", 0.05)
+            with ThreadPoolExecutor(1) as pool, pytest.raises(ConfigurationError, match="blocked"):
+                pool.submit(asyncio.run, view()).result()
+            assert await change(shop, issue, 5) == 15
+        assert await asyncio.to_thread(asyncio.run, view()) == 20
+
+
+def test_each_harness_starts_with_an_empty_memory_log_and_unused_keys(tmp_path):
+    engine = create_engine(wal_url(tmp_path / "shop.db"))
+    shop = Shop("memory:", database=sessionmaker(engine))
+    for cents in 5, 7:
+        with engine.connect() as conn, harness_sync(shop.landed, conn):
+            card = shop.store.execute_sync(shop.cards["c"], issue, cents, key=Key.shared("k"))
+            assert (card.version, card.state) == (1, Card(cents))
+    shop.landed.close_sync()
+    engine.dispose()
+
+
+@pytest.mark.slow  # a read is retried until its deadline
+@pytest.mark.parametrize("is_served", [False, True])
+async def test_a_damaged_event_is_never_applied_and_is_named_in_the_log(
+    tmp_path, caplog, is_served
+):
+    url = f"sqlite:///{tmp_path}/log.sqlite"
+    async with started(url) as shop:
+        await change(shop, issue, 250)
+    with closing(sqlite3.connect(tmp_path / "log.sqlite")) as file, file:
+        file.execute("UPDATE entries SET body = CAST(replace(body, ':250', ':950') AS BLOB)")
+    async with AsyncExitStack() as stack:
+        if is_served:
+            url, _ = await stack.enter_async_context(served(url))
+        shop = await stack.enter_async_context(started(url))
+        card = shop.cards["c"]
+        uses = shop.store.load(card), shop.store.history(card), change(shop, redeem, 900)
+        for error in await asyncio.gather(*uses, return_exceptions=True):
+            assert isinstance(error, Problem)
+            assert (error.status, "The entry at position 2 of" in error.__notes__[0]) == (503, True)
+    assert caplog.text.count("is corrupt") >= len(uses)
 
 
 async def test_a_log_that_is_unreachable_at_first_use_is_a_retryable_problem(caplog):

@@ -62,7 +62,7 @@ class Site:
     def add_route(self, path: str, handle: Callable, decorate: Callable) -> None:
         raise NotImplementedError
 
-    def add_run(self, path: str, function: Callable) -> None:
+    def add_run(self, path: str, function: Callable, **options: Any) -> None:
         raise NotImplementedError
 
     def once(
@@ -76,9 +76,9 @@ class Site:
         self.add_route(path := f"/{uuid.uuid4().hex}", handle, lambda view: above(once(view)))
         return self._sender(path)
 
-    def run(self, function: Callable[[Any], Any]) -> Callable[..., httpx.Response]:
+    def run(self, function: Callable[[Any], Any], **options: Any) -> Callable[..., httpx.Response]:
         """Add a route that responds with ``landed.run`` of ``function(db)``. ``db`` is ``None`` in Django."""
-        self.add_run(path := f"/{uuid.uuid4().hex}", function)
+        self.add_run(path := f"/{uuid.uuid4().hex}", function, **options)
         return self._sender(path)
 
     def _sender(self, path: str) -> Callable[..., httpx.Response]:
@@ -148,15 +148,15 @@ class FastApiSite(Site):
             path, decorate(async_route if self.is_async else route), methods=METHODS
         )
 
-    def add_run(self, path, function):
-        def route(key=self.landed.idempotency_key()):
+    def add_run(self, path, function, **options):
+        def route(key=self.landed.idempotency_key(**options)):
             with self.sessions() as db:
                 return self.landed.run_sync(function, key, db)
 
         async def awaited(db):
             return await db.run_sync(function)
 
-        async def async_route(key=self.landed.idempotency_key()):
+        async def async_route(key=self.landed.idempotency_key(**options)):
             async with self.sessions() as db:
                 return await self.landed.run(awaited, key, db)
 
@@ -190,9 +190,9 @@ class FlaskSite(Site):
             path, path, decorate(async_view if self.is_async else view), methods=METHODS
         )
 
-    def add_run(self, path, function):
+    def add_run(self, path, function, **options):
         def view():
-            key = self.landed.idempotency_key()
+            key = self.landed.idempotency_key(**options)
             return flask.jsonify(self.landed.run_sync(function, key, self.db.session))
 
         self.app.add_url_rule(path, path, view, methods=METHODS)
@@ -277,16 +277,18 @@ class DjangoSite(Site):
 
         self.add_view(path, decorate(async_view if self.is_async else view))
 
-    def add_run(self, path, function):
+    def add_run(self, path, function, **options):
         from asgiref.sync import sync_to_async
         from django.http import HttpResponse
 
         def view(request):
-            value = self.landed.run_sync(function, self.landed.idempotency_key(request), None)
+            value = self.landed.run_sync(
+                function, self.landed.idempotency_key(request, **options), None
+            )
             return HttpResponse(json.dumps(value))
 
         async def async_view(request):
-            key = await sync_to_async(self.landed.idempotency_key)(request)
+            key = await sync_to_async(self.landed.idempotency_key)(request, **options)
             return HttpResponse(json.dumps(await self.landed.run(function, key, None)))
 
         self.add_view(path, async_view if self.is_async else view)

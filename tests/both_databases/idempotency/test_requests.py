@@ -80,7 +80,7 @@ class Counted:
         if form == "once":
             self.send = site.once(lambda _: Reply(b"%d" % self._start(), 200), **options)
         else:
-            self.send = site.run(lambda _: self._start())
+            self.send = site.run(lambda _: self._start(), **options)
 
     def _start(self):
         self.starts += 1
@@ -113,6 +113,14 @@ def code_of(response):
 
 
 # --- Keys and callers
+
+
+def test_require_key_false_gives_each_request_without_a_key_its_own(site):
+    route = Counted(site, "run", require_key=False)
+    assert [route.send(key, json={}).json() for key in (None, None, "a", "a")] == [1, 2, 3, 3]
+    assert route.send(None, data={"note": "a form without the field"}).json() == 4
+    assert route.send("").status_code == 400
+    assert route.send(None, user=None).status_code == 401
 
 
 @both_forms

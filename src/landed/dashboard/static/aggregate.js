@@ -1,6 +1,6 @@
 // An aggregate's history. Its state and the fields of its events are payloads, which need a reason.
 
-import { announce, button, clock, h, isViewOnly, many, post } from "./parts.js";
+import { announce, button, h, isViewOnly, many, post } from "./parts.js";
 
 export function aggregateCard(history) {
   const { subject, version, events, state, problem } = history;
@@ -16,7 +16,7 @@ export function aggregateCard(history) {
       replacement.focus();
       announce(`The state and the fields of ${subject} are shown.`);
     }) : null,
-    version ? [h("h3", {}, "History"), table(events, isRevealed)] : null,
+    version ? [h("h3", {}, "History"), h("div", { class: "events", tabindex: 0, role: "group", "aria-label": "Events" }, table(events, isRevealed))] : null,
     hidden ? h("p", { class: "small soft" }, `And ${many(hidden, "earlier event")}. The command `, h("code", {}, "landed explain"), " shows all of them.") : null);
   return card;
 }
@@ -28,7 +28,7 @@ function table(events, isRevealed) {
     h("thead", {}, h("tr", {}, titles.map((title) => h("th", { scope: "col" }, title)))),
     h("tbody", {}, [...events].reverse().map((event) => h("tr", {},
       h("th", { scope: "row" }, event.version),
-      h("td", {}, clock(event.at)),
+      h("td", {}, h("time", { datetime: event.at }, new Date(event.at).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" }))),
       h("td", {}, event.name),
       h("td", {}, event.caller ?? h("span", { class: "soft" }, "none")),
       isRevealed ? h("td", {}, h("code", {}, event.payload)) : null))));
@@ -42,5 +42,5 @@ function revealForm(subject, onRevealed) {
     reason.focus();
     throw new Error(response.title);
   });
-  return h("form", { class: "prompt", submit: (event) => { event.preventDefault(); show.click(); } }, h("label", {}, "Reason for viewing them, for the audit log", reason), show);
+  return h("form", { class: "prompt", submit: (event) => { event.preventDefault(); show.click(); } }, h("label", {}, "Reason for viewing the state and fields, for the audit log", reason), show);
 }
