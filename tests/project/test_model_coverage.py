@@ -72,6 +72,7 @@ NOT_GENERATED = {
 COMMANDS_NOT_RUN = {
     "incidents": "It applies the dashboard's actions",
     "explain": "It only reads",
+    "aggregates": "It only reads",
     "retention": "It only reads",
     "alert-rules": "It uses no database",
     "version": "It uses no database",
