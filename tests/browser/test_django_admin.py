@@ -24,12 +24,25 @@ from django.contrib.staticfiles.handlers import StaticFilesHandler
 from django.core.management import call_command
 from django.core.servers.basehttp import run
 from django.core.wsgi import get_wsgi_application
+from landed import Key
+from landed.aggregates import Event, Store
 from shop.effects import expire, landed
 
 @landed.effect(key="{order}", on_unknown="incident")
 def remind(api, order: int):
     raise TimeoutError
 
+class Opened(Event, name="opened"):
+    owner: str
+
+def evolve(owner: str, event: Opened) -> str:
+    return event.owner
+
+def open_account(_owner: str) -> list[Opened]:
+    return [Opened("Eve")]
+
+store = Store(landed)
+accounts = store.aggregate("account", "", evolve)
 call_command("migrate", verbosity=0)
 User.objects.create_superuser("ann", password="secret")
 viewer = User.objects.create_user("vic", password="secret", is_staff=True)
@@ -37,6 +50,7 @@ viewer.user_permissions.add(Permission.objects.get(codename="view_incident"))
 expire.options(after=timedelta(days=1)).later(8)
 remind.later(7)
 call_command("landed", "worker", "--once", stdout=open("worker.log", "w"))
+store.execute_sync(accounts["42"], open_account, key=Key.shared("open"))
 site = StaticFilesHandler(get_wsgi_application())
 run("127.0.0.1", 0, site, threading=True, on_bind=lambda port: print(port, flush=True))
 """
@@ -98,3 +112,9 @@ def test_a_staff_user_can_resolve_an_incident_in_the_django_admin(
     frame.get_by_label("Reason for viewing").fill("ticket 7")
     frame.get_by_role("button", name="Show payload").click()  # a POST, with Django's CSRF token
     expect(frame.locator(".payload").first).to_contain_text("7")
+    frame.get_by_role("button", name="Close").click()
+    frame.get_by_role("searchbox").fill("account/42")
+    page.keyboard.press("Enter")
+    frame.get_by_label("Reason for viewing the state").fill("ticket 8")
+    frame.get_by_role("button", name="Show state and fields").click()
+    expect(frame.locator(".aggregate .payload")).to_have_text('"Eve"')

@@ -44,7 +44,7 @@ COMMANDS: Final = {
         "resume": ("pauses", "End a pause."),
         "explain": (
             "doctor",
-            "Show the timeline of an event, effect, job, request or aggregate.",
+            "Show the history of a task, event, request or aggregate.",
         ),
         "backfill": ("replay", "Import saved webhook deliveries from a file."),
         "replay": ("replay", "Pass retained events to their handlers again."),

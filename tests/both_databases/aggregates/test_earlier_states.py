@@ -8,8 +8,9 @@ import pytest
 
 from landed import ConfigurationError, Landed, Rejected
 from landed.aggregates import Store, Value
-from tests.both_databases.aggregates.shop import Card, Issued, back_up, issue, redeem
+from tests.both_databases.aggregates.shop import Card, Issued, issue, redeem
 from tests.both_databases.aggregates.test_commands import new_key, started
+from tests.support.logs_on_postgres import look_into
 
 
 class Trail(Value):
@@ -75,19 +76,25 @@ async def test_two_readers_that_load_each_version_in_turn_apply_each_event_once(
         assert trails.applied == 119 + 59
 
 
-async def test_a_replay_does_not_resume_from_a_state_that_a_restore_has_lost(tmp_path):
-    url, backup = f"sqlite:///{tmp_path}/log.sqlite", f"sqlite:///{tmp_path}/backup.sqlite"
-    async with started(url) as shop:
-        trails = Trails(shop.store)
-        await trails.append([1])
-        await shop.landed.close()
-        back_up(url, backup)
-        await trails.append([2, 2])
-        assert await trails.at(2) == step(1, 2)
-        await shop.landed.close()
-        back_up(backup, url)
-        await trails.append([3, 3])
-        assert await trails.at(2) == step(1, 3)
+async def test_a_replay_does_not_resume_from_a_state_that_a_restore_has_lost(
+    postgres_cluster, postgres_url
+):
+    async with started(postgres_url) as shop:
+        await Trails(shop.store).append([1])
+    with look_into(postgres_url) as connection:
+        name = connection.info.dbname
+    backup = postgres_cluster.create(name)
+    async with started(postgres_url) as shop:
+        survivor = Trails(shop.store)
+        await survivor.append([2, 2])
+        assert await survivor.at(2) == step(1, 2)
+        postgres_cluster.execute(f'DROP DATABASE "{name}" WITH (FORCE)')
+        postgres_cluster.execute(f'ALTER DATABASE "{backup}" RENAME TO "{name}"')
+        with look_into(postgres_url) as connection:
+            connection.execute("UPDATE landed.landed_log SET restore_epoch = restore_epoch + 1")
+        async with started(postgres_url) as other:
+            await Trails(other.store).append([3, 3])
+        assert await survivor.at(2) == step(1, 3)
 
 
 def create(card: Card | None, event: Issued) -> Card:

@@ -11,7 +11,7 @@ from uuid import UUID
 
 from landed._internal.event_lines import PROVOKED
 from landed.log.limits import Limits
-from landed.log.model import Delete, DeletePart, FeedRead, Trim, Write
+from landed.log.model import Delete, DeletePart, Trim, Write
 from landed.log.protocol.messages import Identify, Probe
 from landed.log.server.access import Access, hashed
 from landed.log.server.pipeline import EVENT_S, REQUEST_S
@@ -31,7 +31,7 @@ def access(folder: Path, **organisations: int) -> Access:
     path = folder / "callers.toml"
     path.write_text(
         "".join(
-            f"[{name}]\nkey = '{hashed(secret(name))}'\nclient_id = 'any'\n"
+            f"[{name}]\nkey = '{hashed(secret(name))}'\nclient_id = 'any'\nmay = 'delete'\n"
             + (f"organisation = '{UUID(int=number)}'\n" if number else "")
             for name, number in organisations.items()
         )
@@ -142,7 +142,7 @@ async def test_rejections_deletes_and_trims_are_logged_with_caller_and_target(tm
         await till.send(write(1), write(1), Trim(key(1), 2, CLIENT))
         await till.responses(3)
         await till.ask(Delete(CLIENT, (DeletePart(key(1), None, True, False),)))
-        await till.ask(FeedRead(0))
+        await till.ask(ListAggregates())
         reported = [
             (name, fields["who"]) for name, fields in scene.facts if name.startswith("audit.")
         ]
