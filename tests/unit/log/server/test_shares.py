@@ -12,7 +12,7 @@ from uuid import UUID
 from landed._internal.event_lines import PROVOKED
 from landed.log.limits import Limits
 from landed.log.model import Delete, DeletePart, Trim, Write
-from landed.log.protocol.messages import Identify, Probe
+from landed.log.protocol.messages import Identify, ListAggregates, Probe
 from landed.log.server.access import Access, hashed
 from landed.log.server.pipeline import EVENT_S, REQUEST_S
 from tests.unit.log.server.harness import Scene, running, until
