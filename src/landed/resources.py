@@ -13,7 +13,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import cached_property, partial
 from importlib.util import find_spec
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from uuid import UUID
 from weakref import WeakSet
 
 from sqlalchemy import Engine
@@ -44,6 +45,9 @@ from landed.worker.loops import Grace
 from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime, Secrets
 from landed.worker.tenants import Tenants
+
+if TYPE_CHECKING:
+    from landed.ops.aggregates import FindHistory, History
 
 T = TypeVar("T", bound=Effect[Any] | Job[Any])
 
@@ -124,6 +128,8 @@ class StoreHooks(NamedTuple):
     owner: object
     lifespan: Callable[[], AbstractAsyncContextManager[None]]
     """Entered around the application's own lifespan."""
+    check_host: Callable[[], Awaitable[None]]
+    """Called instead at the beginning of a nested lifespan."""
     close: Callable[[], Awaitable[None]]
     resolve_url: Callable[[], str]
     connect_parameters: Callable[[], Mapping[str, str]]
@@ -134,6 +140,9 @@ class StoreHooks(NamedTuple):
     """Whether the log's URL was given, and not derived from the application's database."""
     erase: Callable[..., int]
     """Previews or erases one aggregate, for ``landed erase --aggregate``."""
+    find_history: FindHistory
+    find_id: Callable[[str], UUID | None]
+    """Returns the id under which the audit log names an aggregate such as ``account/42``."""
 
 
 class Resources:
@@ -171,7 +180,6 @@ class Resources:
         self.grace_s: float | None = None
         """The option ``grace=`` of that worker."""
         self.is_running = False
-        self._loop: asyncio.AbstractEventLoop | None = None
         self._entering = threading.Lock()
         self._owner = owner
         if is_django_project():
@@ -207,6 +215,7 @@ class Resources:
         from landed.ops.releases import record_release, reject_unsafe_release
 
         self.keys.runtime = runtime = self._create_runtime()
+        runtime.find_history = self.find_history
         runtime.declarations.append(self._declare_settings)
         runtime.on_open.append(records.register_all)
         runtime.on_prepare.append(
@@ -268,6 +277,16 @@ class Resources:
     def has_work(self) -> bool:
         """Whether anything is registered that a worker runs. Idempotent routes need none."""
         return self.has_runtime and bool(self.runtime.declarations[1:] or self.runtime.followers)
+
+    def has_dashboard(self, *, has_auth: bool) -> bool:
+        """Return whether to serve ``/landed``. For aggregates alone, that needs a login and a database."""
+        return self.has_runtime or (has_auth and self.store is not None and self.has_database)
+
+    async def find_history(self, subject: str, /, *, has_payloads: bool) -> History | None:
+        """Return the history of an aggregate such as ``account/42``, if there is a store that has it."""
+        if self.store is None:
+            return None
+        return await self.store.find_history(subject, has_payloads=has_payloads)
 
     # --- Registration
 
@@ -364,13 +383,9 @@ class Resources:
         loop = asyncio.get_running_loop()
         with self._entering:
             was_running, self.is_running = self.is_running, True
-            self._loop = self._loop if was_running else loop
-        if was_running:  # an application may use both this and install()
-            if self.store is not None and self._loop not in (None, loop):
-                raise ConfigurationError(
-                    "The event log is already open in a lifespan on another event loop, whose end would "
-                    "close it. Enter the lifespan once per process. A view needs none for execute_sync."
-                )
+        if was_running:  # an application may use both this and install(), and a test two clients
+            if self.store is not None:
+                await self.store.check_host()
             yield
             return
         async with AsyncExitStack() as stack:
@@ -381,7 +396,7 @@ class Resources:
                 self.has_once or self.settings.caller is not None
             ):
                 await self.keys.check_tables()
-            if self.has_runtime and not self.runtime.is_in_harness:
+            if not (self.has_runtime and self.runtime.is_in_harness):  # a dashboard may create it
                 if engine := self.settings.worker_engine or engine_of(self.keys.sessions):
                     stack.enter_context(serving_on_running_loop(engine))
                 stack.push_async_callback(self._close_runtime)

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterable, Mapping
 from contextvars import Context
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Any, Final, Generic, Literal, NamedTuple, Self, TypeVar
+from types import NoneType
+from typing import Any, Final, Generic, Literal, NamedTuple, Optional, Self, TypeVar, overload
 from uuid import UUID, uuid5
 
 import msgspec
@@ -22,6 +23,7 @@ from landed.aggregates.values import (
     NAME,
     Event,
     compile_codec,
+    count_optional_upcasts,
     dump_value,
     list_fields,
     load_value,
@@ -34,6 +36,8 @@ S = TypeVar("S")
 E = TypeVar("E", bound=Event)
 K = TypeVar("K", bound=str)
 First = TypeVar("First")
+Present = TypeVar("Present")
+Events = TypeVar("Events")
 First_contra = TypeVar("First_contra", contravariant=True)
 States_co = TypeVar("States_co", covariant=True)
 Events_contra = TypeVar("Events_contra", contravariant=True)
@@ -101,6 +105,8 @@ class Envelope(msgspec.Struct, omit_defaults=True):
     tenant: str | None = None
     upcasts: int = 0
     """The number of upcasts that the event's class had when the event was written."""
+    optional_upcasts: int = 0
+    """How many of the last of them were declared with ``readable_by_older_code``."""
 
 
 decode_envelope: Final = msgspec.json.Decoder(Envelope).decode
@@ -131,6 +137,8 @@ class Aggregate(Generic[S, E]):
         if not (snapshot_version is None or type(snapshot_version) is int):
             raise ConfigurationError(f"snapshot_version must be an int, not {snapshot_version!r}.")
         state_hint, self._events = _inspect_evolve(name, evolve)
+        if initial is None and _takes_none(name, evolve):
+            state_hint = Optional[state_hint]  # noqa: UP045  # not every annotation supports `|`
         try:
             self._codec = compile_codec(state_hint)
             self._initial: S = self._codec.freeze(initial)
@@ -211,8 +219,11 @@ class Aggregate(Generic[S, E]):
         assert event.__landed_name__ is not None
         data = msgspec.Raw(msgspec.json.encode(dump_value(event)))
         upcasts = len(event.__landed_upcasts__)
+        optional = count_optional_upcasts(type(event)) if upcasts else 0
         return msgspec.json.encode(
-            Envelope(event.__landed_name__, id, data, caller, tenant, upcasts)
+            Envelope(
+                event.__landed_name__, id, data, caller, tenant, upcasts, optional_upcasts=optional
+            )
         )
 
     def _decode(self, stored: Envelope, version: int) -> E:
@@ -229,7 +240,7 @@ class Aggregate(Generic[S, E]):
                 version=version,
             )
         upcasts = kind.__landed_upcasts__
-        if not 0 <= stored.upcasts <= len(upcasts):
+        if stored.upcasts < 0 or stored.upcasts - stored.optional_upcasts > len(upcasts):
             raise UndecodableEventError(
                 f"{about} was written with {stored.upcasts} upcasts, but {kind.__name__} has "
                 f"{len(upcasts)}. Deploy the release that wrote it, and never remove an upcast.",
@@ -288,6 +299,16 @@ def _inspect_evolve(name: str, evolve: Callable[..., Any]) -> tuple[Any, dict[st
                 f"{kind.__landed_name__!r}. Give the one without stored events another name."
             )
     return state, events
+
+
+def _takes_none(name: str, evolve: Callable[..., Any]) -> bool:
+    """Return whether the annotation of the state that ``evolve`` receives allows ``None``."""
+    state, _event = signature_of(evolve).parameters.values()
+    try:
+        hint = resolve_annotation(evolve, state.annotation)
+    except NameError as error:
+        raise undefined_type(f"The types in {name}'s evolve describe its state", error) from None
+    return hint in (state.empty, Any) or NoneType in members_of(hint)
 
 
 def _suggest_upcast(kind: type[Event], data: object) -> str:
@@ -365,8 +386,17 @@ class Target(Generic[First_contra, States_co, Events_contra, Result_co]):
         self._choose = choose
         self._expected: Literal["existing", "new"] | int | None = None
 
-    def existing(self) -> Self:
-        """Require that each aggregate has events. Otherwise ``not_found`` (404) is raised."""
+    @overload
+    def existing(
+        self: Target[First, Mapping[K, S | None], Events, dict[K, Loaded[S | None]]],
+    ) -> Target[First, Mapping[K, S], Events, dict[K, Loaded[S]]]: ...
+    @overload
+    def existing(self) -> Self: ...
+    def existing(self) -> Any:
+        """Require that each aggregate has events. Otherwise ``not_found`` (404) is raised.
+
+        If the initial state is ``None``, the type of the state then excludes it.
+        """
         return self._expect("existing")
 
     def new(self) -> Self:
@@ -398,6 +428,17 @@ class Ref(Target[object, S, Iterable[E], Loaded[S]], Generic[S, E]):
     def id(self) -> str:
         """The aggregate's id."""
         return next(iter(self._ids.values()))
+
+    @overload
+    def existing(self: Ref[Present | None, E]) -> Ref[Present, E]: ...
+    @overload
+    def existing(self) -> Self: ...
+    def existing(self) -> Any:
+        """Require that the aggregate has events. Otherwise ``not_found`` (404) is raised.
+
+        If the initial state is ``None``, the type of the state then excludes it.
+        """
+        return self._expect("existing")
 
     def at(self, version: int | None) -> Self:
         """Refer to one version, or with ``None`` to any.

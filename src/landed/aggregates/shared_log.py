@@ -8,7 +8,6 @@ long as the application, so it can host the log instead and avoid the thread swi
 from __future__ import annotations
 
 import asyncio
-import logging
 import os
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
@@ -52,7 +51,7 @@ _NEEDS_OPERATOR: Final = (
     StorageInUseError,
     StorageRejectedError,
 )
-_LOG: Final = logging.getLogger("landed")
+_HOST_WAIT_S: Final = 5.0
 
 
 class SharedLog:
@@ -111,6 +110,24 @@ class SharedLog:
         finally:
             await self.close()
 
+    async def check_host(self) -> None:
+        """Raise ``ConfigurationError`` if the log is hosted on another event loop that does not run.
+
+        Each call of the store would wait for that loop forever.
+        """
+        host = self._loop
+        if not self._is_hosted or host is None or host is running_loop() or host.is_closed():
+            return
+        response: Future[None] = Future()
+        host.call_soon_threadsafe(response.set_result, None)
+        try:
+            await asyncio.to_thread(response.result, _HOST_WAIT_S)
+        except TimeoutError:
+            raise ConfigurationError(
+                "The event log runs on the event loop of an outer lifespan, which is blocked. In an "
+                "async test, use httpx.AsyncClient instead of TestClient."
+            ) from None
+
     async def run(self, work: Work[T], problem: type[Problem] | None = Problem) -> T:
         """Call the async function ``work`` with the ``Executor``, and return its result.
 
@@ -132,6 +149,10 @@ class SharedLog:
     async def read_info(self) -> LogInfo:
         """Return the log's identity and position. Unlike ``run``, this works within ``on_first_use``."""
         return await self._run(lambda executor: executor.log.info(), None)
+
+    async def inspect(self, work: Work[T]) -> T:
+        """Call ``work`` like ``run``, for an operator. It starts no handler's or projection's cursor."""
+        return await self._run(work, None)
 
     async def _run(self, work: Work[T], problem: type[Problem] | None) -> T:
         if blocking.is_blocking():
@@ -249,6 +270,4 @@ def _reporting_outages(problem: type[Problem] | None) -> Iterator[None]:
         is_transient = after_read(error) is StepResult.READ_FAILED
         if problem is None or not is_transient or isinstance(error, _NEEDS_OPERATOR):
             raise
-        # The response does not have the reason, which may also be a wrong address.
-        _LOG.warning("The event log cannot be opened: %s", error)
-        raise unavailable(str(error), problem) from error
+        raise unavailable(f"It cannot be opened: {error}", problem) from error

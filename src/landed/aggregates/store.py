@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import nullcontext
-from dataclasses import replace
 from datetime import timedelta
 from functools import cached_property, partial
 from typing import (
@@ -26,8 +25,9 @@ from landed._internal.errors import ConfigurationError, KeyProblem, Rejected
 from landed._internal.fingerprint import digest_parts
 from landed._internal.process import run_coroutine
 from landed.aggregates.commands import AnyTarget, Call, Executor, Group, erased, locate
-from landed.aggregates.events import AggregateEvent, read_events
+from landed.aggregates.events import HistoryEntry, read_events
 from landed.aggregates.handlers import AggregateHandlers
+from landed.aggregates.inspection import Inspector
 from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
 from landed.aggregates.projections import Projections, TableProjection
 from landed.aggregates.shared_log import SharedLog, Work
@@ -103,17 +103,35 @@ class Store:
             partial(Executor, names=self._names, aggregates=self._aggregates),
             auto_migrate=landed._resources.settings.auto_migrate,
         )
+        has_tenants = landed._resources.settings.tenants is not None
+        self._inspector = Inspector(
+            self._log, self._names, self._aggregates, has_tenants=has_tenants
+        )
         landed._resources.store = StoreHooks(
             self,
             lifespan=self._log.host_on_current_loop,
+            check_host=self._log.check_host,
             close=self._log.close,
             resolve_url=self._log.resolve_url,
             connect_parameters=self._log.connect_parameters,
             count_connections=self._log.count_connections,
             has_own_url=bool(log),
             erase=partial(_erase_by_name, self),
+            find_history=self._inspector.find_history,
+            find_id=self._inspector.find_id,
         )
 
+    @overload
+    def aggregate(
+        self,
+        name: str,
+        initial: None,
+        evolve: Callable[[S | None, E], S | None],
+        *,
+        snapshot_version: int | None = None,
+        shared: bool = False,
+    ) -> Aggregate[S | None, E]: ...
+    @overload
     def aggregate(
         self,
         name: str,
@@ -122,13 +140,22 @@ class Store:
         *,
         snapshot_version: int | None = None,
         shared: bool = False,
-    ) -> Aggregate[S, E]:
+    ) -> Aggregate[S, E]: ...
+    def aggregate(
+        self,
+        name: str,
+        initial: object,
+        evolve: Callable[[Any, E], Any],
+        *,
+        snapshot_version: int | None = None,
+        shared: bool = False,
+    ) -> Aggregate[Any, E]:
         """Define a kind of aggregate, such as ``store.aggregate("card", Card(), evolve)``.
 
         Args:
             name: 1 to 63 letters, digits, ``_`` and ``-``. Its events are stored under this name, so it
                 must not change.
-            initial: The state before the first event.
+            initial: The state before the first event. It may be ``None``, if ``evolve`` takes that.
             evolve: A pure function that takes a state and an event, and returns the next state. Its
                 annotations name the state's type and the union of all event classes. It must accept
                 every stored event, and never return ``None``.
@@ -321,20 +348,20 @@ class Store:
             )
         return lambda executor: executor.load(target, group)
 
-    async def history(self, ref: Ref[Any, E], /) -> list[AggregateEvent[E]]:
+    async def history(self, ref: Ref[Any, E], /) -> list[HistoryEntry[E]]:
         """Return an aggregate's events, oldest first, each with its version, time and caller.
 
         With ``cards[id].at(version)``, the list ends at that version. It raises like ``load``.
         """
         return await self._log.run(partial(self._read_history, ref, self._address(ref)))
 
-    def history_sync(self, ref: Ref[Any, E], /) -> list[AggregateEvent[E]]:
+    def history_sync(self, ref: Ref[Any, E], /) -> list[HistoryEntry[E]]:
         """Return an aggregate's events. This is the blocking form of ``history``."""
         return self._log.run_sync(partial(self._read_history, ref, self._address(ref)))
 
     async def _read_history(
         self, ref: Ref[Any, E], address: Address, executor: Executor
-    ) -> list[AggregateEvent[E]]:
+    ) -> list[HistoryEntry[E]]:
         key, aggregate = address.key, address.aggregate
         batches = await executor.read_history(key)
         if any(batch.events[0].type_major == ERASING for batch in batches):
@@ -350,7 +377,7 @@ class Store:
             del logged[version:]
         ref._check(len(logged))
         # The log also numbers the marks that stand for "no event" on a Celeriant server.
-        return [replace(one.decode(aggregate), version=at) for at, one in enumerate(logged, 1)]
+        return [one.as_history_entry(aggregate, at) for at, one in enumerate(logged, 1)]
 
     # --- Erasure
 
@@ -367,6 +394,7 @@ class Store:
 
         Raises:
             Problem: ``temporarily_unavailable`` (503). The aggregate may be closed, but is not deleted.
+            NotAllowedError: The key for the log server lacks ``--allow-delete``. Nothing was changed.
         """
         check_may_commit("erase an aggregate")
         address = self._address(ref)

@@ -157,6 +157,8 @@ class Runtime:
         """Checks that replace ``on_prepare`` for work that is enqueued during the startup. They only read."""
         self.around_hooks: list[AroundHook] = []
         self.followers: list[Follower] = []
+        self.find_history: Callable[..., Awaitable[Any]]
+        """Set by the application. Finds an aggregate, as ``FindHistory`` in ``ops/aggregates.py``."""
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
         """Set by tests that have no background worker. Runs the due work of the named queue."""
         self._borrowed: Database | None = None
