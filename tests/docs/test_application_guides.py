@@ -319,7 +319,7 @@ async def test_the_outbox_example_runs(shop):
             assert response.status_code == 200, response.text
         await running.settle()
         paid = {"client_reference_id": "7"}
-        await deliver(page["app"], page["stripe"], "checkout.session.completed", paid)
+        await deliver(shop.landed, "stripe", "checkout.session.completed", paid)
         await running.settle()
         assert [tuple(one) for one in running.published(page["stock"])] == [
             ("order.placed", {"order": 7, "sku": "tea"}, "tea"),

@@ -18,6 +18,7 @@ import sqlite3
 import threading
 from collections.abc import Callable, Coroutine, Hashable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import wait as wait_for_futures
 from contextlib import closing, contextmanager, suppress
 from functools import cache, partial
 from types import SimpleNamespace
@@ -86,6 +87,8 @@ _THREADS_MAX: Final = 64
 """More than an allowance has connections, so that calls wait for the allowance, which has a timeout."""
 _LOOP_CHECK_S: Final = 0.25
 """How often a waiting thread checks that the event loop still exists."""
+_BLOCKED_LOOP_S: Final = 1.0
+"""How long a thread waits for the server's event loop to start its work, before it uses Landed's own."""
 _LOOP_THREAD: Final = "landed database loop"
 _CLOSE_S: Final = 1.0
 _STARTING: Final = threading.RLock()
@@ -557,6 +560,10 @@ class _LoopEngine(Engine):
             loop = _APPLICATION_LOOPS.get(self.source)
         else:
             loop = None if is_worker else _REQUEST_LOOPS.get(self.source)
+            if (
+                not is_blocking and loop is not running_loop()
+            ):  # it may be waiting for the caller's loop
+                return self
         if loop is None or not loop.is_running():
             return self
         if is_blocking and loop is running_loop():
@@ -650,8 +657,13 @@ def run_sync(engine: Engine, function: Callable[[Engine], R], *, is_worker: bool
     notice_fork()
     if not isinstance(engine, _LoopEngine):
         return function(engine)
-    engine = engine.choose(is_blocking=True, is_worker=is_worker)
-    return engine.wait_for(engine.submit(function))
+    chosen = engine.choose(is_blocking=True, is_worker=is_worker)
+    future = chosen.submit(function)
+    if chosen is not engine and not engine.needs_twin:
+        wait_for_futures([future], _BLOCKED_LOOP_S)
+        if future.cancel():  # the server's loop is blocked, perhaps until this call returns
+            chosen, future = engine, engine.submit(function)
+    return chosen.wait_for(future)
 
 
 async def run_async(

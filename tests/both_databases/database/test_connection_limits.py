@@ -121,6 +121,8 @@ class Shop:
         def charge(api, n: int):
             return api.post("/")
 
+        self.charge = charge
+
         @app.post("/once/{n}")
         @landed.once
         def once(n: int) -> int:
@@ -289,6 +291,15 @@ def test_a_response_is_stored_when_the_server_has_room_again(plan, driver):
     with shop.client:
         assert shop.send("once", 7).json() == 7
         assert shop.send("once", 7).headers["idempotent-replayed"] == "true"
+
+
+async def test_code_that_blocks_the_event_loop_of_the_lifespan_can_still_use_landed(plan):
+    shop = Shop(plan.engine("asyncpg"))
+    async with shop.landed.lifespan():
+        with shop.client, ThreadPoolExecutor(1) as threads:
+            assert shop.send("once", 1).status_code == 200
+            assert shop.charge.get_sync(1) is None
+            assert threads.submit(shop.charge.get_sync, 1).result(60) is None
 
 
 # --- A pool that the application supplies
