@@ -380,7 +380,6 @@ class Resources:
             from landed.frameworks.fastapi.routes import check_app
 
             check_app(app)
-        loop = asyncio.get_running_loop()
         with self._entering:
             was_running, self.is_running = self.is_running, True
         if was_running:  # an application may use both this and install(), and a test two clients

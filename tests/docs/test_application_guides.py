@@ -312,7 +312,7 @@ async def test_the_outbox_example_runs(shop):
     page = Page("docs/guides/outbox.md", **shop.names, app=FastAPI())
     install(shop.landed, page["app"])
     await page.run("async def place")
-    await page.run("async def announce", stripe=shop.landed.webhooks(Stripe("whsec_test")))
+    await page.run("async def announce", stripe=shop.landed.webhooks(Stripe("whsec_" + 32 * "t")))
     async with shop.harness() as running:
         for _ in range(2):
             response = await post(page["app"], "/orders", json={"id": 7, "sku": "tea"})

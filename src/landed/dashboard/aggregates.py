@@ -39,7 +39,7 @@ async def reveal(runtime: Runtime, body: Json, *, actor: str) -> tuple[int, Json
     if not history.events:
         return 409, {"title": history.problem}
     action = Action(action_id=uuid4(), actor=actor, reason=reason)
-    await runtime.database.transact(lambda db: record_reveal(db, action, history))
+    await runtime.background_database.transact(lambda db: record_reveal(db, action, history))
     return 200, _format(history)
 
 
