@@ -18,7 +18,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-slow test-deployment test-ordinary test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench clean pins
+.PHONY: help setup demo test test-slow test-deployment test-ordinary test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
@@ -69,6 +69,13 @@ test-deployment: setup ## A deploy, a failover and a restore under load; needs p
 
 test-ordinary: setup ## Deploys, outages and bad releases with default settings; needs postgresql and prometheus; options: ARGS=--help
 	$(BIN)/python -m tests.ordinary $(ARGS)
+
+$(VENV)/.hosts: $(VENV)/.ready
+	$(INSTALL) --group hosting
+	@touch $@
+
+test-hosting: $(VENV)/.hosts ## Each framework on real servers, drivers and poolers; needs postgresql and pgbouncer; options: ARGS=--help
+	$(BIN)/python -m tests.hosting $(ARGS)
 
 test-brokers: setup ## The inbox and the outbox on Kafka, RabbitMQ and NATS; installs the first two
 	$(BIN)/python -m tests.support.brokers

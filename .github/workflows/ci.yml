@@ -26,7 +26,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, docs, test-slow, test-dist, test-versions, test-brokers]
+        target: [test, docs, test-slow, test-hosting, test-dist, test-versions, test-brokers]
     steps:
       - uses: actions/checkout@v5
         with:

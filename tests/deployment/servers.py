@@ -176,10 +176,14 @@ class Postgres:
 class Pgbouncer:
     """A pooler in transaction mode, which admits only the application's role."""
 
-    def __init__(self, machine: Machine, server: Postgres) -> None:
+    def __init__(
+        self, machine: Machine, server: Postgres, pool_size: int = SERVER_CONNECTIONS
+    ) -> None:
         with socket.create_server(("127.0.0.1", 0)) as probe:
             self.port = probe.getsockname()[1]
         self.url = f"postgresql+psycopg://app@127.0.0.1:{self.port}/shop"
+        self.console_url = f"postgresql://app@127.0.0.1:{self.port}/pgbouncer"
+        self._pool_size = pool_size
         self._settings = machine.folder / "pgbouncer.ini"
         (machine.folder / "users").write_text('"app" ""\n')
         self._write(server)
@@ -195,6 +199,6 @@ class Pgbouncer:
             f"[databases]\nshop = host={server.machine.folder} port={server.port}\n"
             f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {self.port}\nunix_socket_dir =\n"
             "auth_type = trust\nauth_file = users\nlog_connections = 0\nlog_disconnections = 0\n"
-            f"pool_mode = transaction\ndefault_pool_size = {SERVER_CONNECTIONS}\n"
-            "max_client_conn = 200\nserver_login_retry = 1\n"
+            f"pool_mode = transaction\ndefault_pool_size = {self._pool_size}\n"
+            "max_client_conn = 200\nserver_login_retry = 1\nstats_users = app\n"
         )

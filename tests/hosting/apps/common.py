@@ -1,0 +1,43 @@
+"""What the three shops share: their settings, and the rules of a gift card.
+
+Every shop adds a row to its table ``marks`` for each thing that happens, and has the same routes.
+"""
+
+import os
+
+from landed import Api
+from landed.aggregates import Event, Value
+from landed.providers import GitHub
+
+DATABASE_URL = os.environ["SHOP_DATABASE_URL"]
+LOG_URL = os.environ.get("SHOP_LOG_URL")
+HAS_CARDS = "SHOP_HAS_CARDS" in os.environ
+HAS_WORKER = "SHOP_HAS_WORKER" in os.environ
+IS_BEHIND_POOLER = "SHOP_IS_BEHIND_POOLER" in os.environ
+ENQUEUES_AT_STARTUP = "SHOP_ENQUEUES_AT_STARTUP" in os.environ
+STARTUP_NUMBER = 0
+WAIT_S = 10
+
+BANK = Api("bank", os.environ["SHOP_BANK_URL"])
+GITHUB = GitHub(secret=os.environ["SHOP_WEBHOOK_SECRET"])
+
+
+class Card(Value):
+    cents: int = 0
+
+
+class Added(Event, name="added"):
+    cents: int
+
+
+def evolve(card: Card, event: Added) -> Card:
+    return Card(card.cents + event.cents)
+
+
+def add(card: Card, cents: int) -> list[Added]:
+    return [Added(cents)]
+
+
+def choose_card(number: int) -> str:
+    """Return one of a few ids, so that the commands of different processes conflict."""
+    return f"card-{number % 3}"

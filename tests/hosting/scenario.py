@@ -1,0 +1,131 @@
+"""What happens in a row: a cold start under a burst, a quiet period, recycling under load, and a stop."""
+
+from __future__ import annotations
+
+import tempfile
+import threading
+import time
+from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from tests.deployment.servers import Machine
+from tests.hosting import oracle
+from tests.hosting.deployment import ROOT, Deployment, is_alive
+from tests.hosting.rows import Row
+from tests.hosting.traffic import PATIENCE_S, Traffic
+from tests.support.postgres import in_memory
+
+LOGS = ROOT / "build/hosting"
+BURST_ROUNDS = 12
+IDLE_S = 20
+SAMPLE_S = 0.05
+
+
+@dataclass
+class Report:
+    """One line of the table."""
+
+    row: Row
+    requests: int = 0
+    dropped: int = 0
+    """Connections that were closed without a response."""
+    peak: Counter[str] = field(default_factory=Counter)
+    idle: Counter[str] | None = None
+    stop_s: float | None = None
+    failures: list[str] = field(default_factory=list)
+
+
+def run_row(row: Row, *, only_count: bool) -> Report:
+    """Run the scenario. With ``only_count``, end it once the idle connections are counted."""
+    report = Report(row)
+    with ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="host-", dir=in_memory()))
+        machine = Machine(Path(folder), stack)
+        log = LOGS / f"{row.name.replace(' ', '-')}.log"
+        stack.callback(lambda: log.write_text(machine.logs()))
+        deployment = Deployment(machine, row)
+        traffic = Traffic(deployment)
+        try:
+            start_under_burst(deployment, traffic, report)
+            if deployment.postgres:
+                report.idle = count_idle_connections(deployment)
+            if not only_count:
+                recycle_under_load(deployment, traffic)
+                wait_for_background_work(deployment, traffic)
+                report.failures += [f"incident: {text}" for text in traffic.list_incidents()]
+                names = [name for name in ("web", "worker") if name in deployment.processes]
+                report.stop_s = max(deployment.stop(name) for name in names)
+        except AssertionError as error:
+            report.failures.append(str(error))
+        report.requests = len(traffic.exchanges)
+        report.dropped = sum(exchange.status is None for exchange in traffic.exchanges)
+        report.failures += oracle.check_responses(traffic.exchanges)
+        report.failures += oracle.check_consequences(deployment, traffic.exchanges)
+        report.failures += oracle.check_logs(deployment)
+        report.failures += oracle.check_journal_mode(deployment)
+    return report
+
+
+def start_under_burst(deployment: Deployment, traffic: Traffic, report: Report) -> None:
+    with record_peak(deployment, report.peak):
+        deployment.start()
+        traffic.send_first_requests()
+        traffic.send_burst(BURST_ROUNDS)
+        wait_for_background_work(deployment, traffic)
+
+
+def recycle_under_load(deployment: Deployment, traffic: Traffic) -> None:
+    traffic.send_burst(2)  # reopens the connections that were closed as idle
+    traffic.is_recycling = True
+    deadline = time.monotonic() + PATIENCE_S
+    with ThreadPoolExecutor(1) as background:
+        sent_before = len(traffic.exchanges)
+        burst = background.submit(traffic.send_burst, 3)
+        while len(traffic.exchanges) == sent_before and not burst.done():
+            threading.Event().wait(0.005)
+        old = deployment.recycle()
+        burst.result()
+    while any(map(is_alive, old)):
+        assert time.monotonic() < deadline, f"A recycled process still ran after {PATIENCE_S} s."
+        traffic.send_burst(1)
+    traffic.is_recycling = False
+    traffic.send_burst(3)
+
+
+def wait_for_background_work(deployment: Deployment, traffic: Traffic) -> None:
+    deadline = time.monotonic() + PATIENCE_S
+    while oracle.list_missing(deployment, traffic.exchanges):
+        deployment.check_running()
+        assert time.monotonic() < deadline, f"Work was still missing after {PATIENCE_S} s."
+        threading.Event().wait(0.25)
+
+
+@contextmanager
+def record_peak(deployment: Deployment, peak: Counter[str]) -> Iterator[None]:
+    finished = threading.Event()
+
+    def sample() -> None:
+        while not finished.wait(SAMPLE_S):
+            for name, connections in deployment.count_connections().items():
+                peak[name] = max(peak[name], connections)
+
+    with ThreadPoolExecutor(1) as background:
+        sampling = background.submit(sample)
+        try:
+            yield
+        finally:
+            finished.set()
+        sampling.result()
+
+
+def count_idle_connections(deployment: Deployment) -> Counter[str]:
+    """Return the most connections that are open during one second, after a time without requests."""
+    idle = Counter()
+    threading.Event().wait(IDLE_S)
+    with record_peak(deployment, idle):
+        threading.Event().wait(1)
+    return idle

@@ -1,0 +1,115 @@
+"""Clients that send every operation twice at once, retry as the guides say, and record all responses."""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import json
+import threading
+import time
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from itertools import count
+
+import httpx
+
+from tests.hosting.deployment import WEBHOOK_SECRET, Deployment
+
+CLIENTS = 12
+PATIENCE_S = 60
+RETRY_S = 0.1
+IN_PROGRESS = (202, 409)
+"""A payment that is still running, and a duplicate of a request that is."""
+
+
+@dataclass(frozen=True)
+class Exchange:
+    """One request that a server may have received."""
+
+    route: str
+    number: int
+    status: int | None
+    """``None`` if the connection was closed without a response."""
+    body: str
+    is_during_recycling: bool
+
+    @property
+    def is_acknowledged(self) -> bool:
+        return self.status == 200
+
+
+class Traffic:
+    def __init__(self, deployment: Deployment) -> None:
+        self.exchanges: list[Exchange] = []
+        self.is_recycling = False
+        self._deployment = deployment
+        self._numbers = count(1)
+        self._routes = ["run", "once", "webhook", "pay"] + ["card"] * deployment.row.has_aggregates
+        is_django = deployment.row.framework == "django"
+        self._dashboard = "/admin/landed/incident/0" if is_django else "/landed"
+        limits = httpx.Limits(max_keepalive_connections=0)  # so that every process gets requests
+        transport = httpx.HTTPTransport(uds=str(deployment.socket), limits=limits, verify=False)
+        client = httpx.Client(transport=transport, base_url="http://shop", timeout=PATIENCE_S)
+        self._http = deployment.machine.stack.enter_context(client)
+
+    def send_first_requests(self) -> None:
+        """Send a ``run`` request from every client as soon as the server listens."""
+        self._send_all(("run", next(self._numbers)) for _ in range(CLIENTS))
+
+    def send_burst(self, rounds: int) -> None:
+        operations = []
+        for _ in range(rounds):
+            number = next(self._numbers)
+            for route in self._routes:
+                operations += [(route, number), (route, number), ("plain", next(self._numbers))]
+            operations.append(("dashboard", number))
+        self._send_all(operations)
+
+    def list_incidents(self) -> list[str]:
+        response = self._http.get(f"{self._dashboard}/api/incidents").raise_for_status()
+        return [incident["summary"] for incident in response.json()["incidents"]]
+
+    def _send_all(self, operations: Iterable[tuple[str, int]]) -> None:
+        with ThreadPoolExecutor(CLIENTS) as clients:
+            # An exception cancels the operations that have not started.
+            list(clients.map(lambda operation: self._send_until_answered(*operation), operations))
+
+    def _send_until_answered(self, route: str, number: int) -> None:
+        deadline = time.monotonic() + PATIENCE_S
+        while not self._send(route, number):
+            self._deployment.check_running()
+            assert time.monotonic() < deadline, f"{route} had no result after {PATIENCE_S} s."
+            threading.Event().wait(RETRY_S)
+
+    def _send(self, route: str, number: int) -> bool:
+        """Send one request, and return whether its client is finished."""
+        try:
+            response = self._http.send(self._build_request(route, number))
+        except httpx.ConnectError:
+            return False  # the server does not listen yet, so nothing was sent
+        except httpx.TimeoutException:
+            raise AssertionError(f"{route} had no response after {PATIENCE_S} s.") from None
+        except httpx.TransportError as error:
+            self.exchanges.append(Exchange(route, number, None, repr(error), self.is_recycling))
+            return route == "plain"  # it has no key, so a retry could repeat it
+        status = response.status_code
+        self.exchanges.append(Exchange(route, number, status, response.text, self.is_recycling))
+        return status not in IN_PROGRESS
+
+    def _build_request(self, route: str, number: int) -> httpx.Request:
+        if route == "dashboard":
+            page = "activity" if number % 3 else "incidents"
+            return self._http.build_request("GET", f"{self._dashboard}/api/{page}")
+        if route == "webhook":
+            body = json.dumps({"number": number}).encode()
+            signature = hmac.new(WEBHOOK_SECRET.encode(), body, hashlib.sha256).hexdigest()
+            headers = {
+                "content-type": "application/json",
+                "x-github-delivery": f"delivery-{number}",
+                "x-github-event": "push",
+                "x-hub-signature-256": f"sha256={signature}",
+            }
+            return self._http.build_request("POST", "/landed/github", content=body, headers=headers)
+        headers = {"idempotency-key": f"{route}-{number:016}"}
+        return self._http.build_request("POST", f"/{route}/{number}", headers=headers)
