@@ -103,8 +103,7 @@ def _from_asyncpg(arguments: Mapping[str, Any]) -> dict[str, Any]:
             verified = {"sslmode": "verify-full", "sslrootcert": "system"}
             translated |= verified if value else {"sslmode": "disable"}
         elif name == "server_settings":
-            settings = (f"{setting}={text}" for setting, text in value.items())
-            translated["options"] = " ".join("-c " + _SPECIAL.sub(r"\\\g<0>", s) for s in settings)
+            translated |= _from_server_settings(value)
         elif name == "timeout":
             translated["connect_timeout"] = math.ceil(float(value))
         elif name in ("host", "port") and isinstance(value, list | tuple):
@@ -113,6 +112,20 @@ def _from_asyncpg(arguments: Mapping[str, Any]) -> dict[str, Any]:
             translated[_LIBPQ_NAMES[name]] = value
         else:
             raise _not_transferable(f"{name}={type(value).__name__}(...)")
+    return translated
+
+
+def _from_server_settings(server_settings: Mapping[str, str]) -> dict[str, str]:
+    """Translate asyncpg's ``server_settings`` to libpq's arguments."""
+    translated = {}
+    options = []
+    for name, value in server_settings.items():
+        if name == "application_name":  # PgBouncer accepts this, but rejects `options` before 1.20
+            translated[name] = value
+        else:
+            options.append("-c " + _SPECIAL.sub(r"\\\g<0>", f"{name}={value}"))
+    if options:
+        translated["options"] = " ".join(options)
     return translated
 
 

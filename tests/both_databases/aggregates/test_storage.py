@@ -40,6 +40,13 @@ def test_asyncpg_connect_args_are_translated_to_libpq_for_the_log():
     assert (found["sslmode"], found["options"]) == ("verify-full", r"-c role=the\ shop")
 
 
+def test_asyncpgs_application_name_needs_no_options_which_pgbouncer_rejects():
+    arguments = {"server_settings": {"application_name": "the shop"}}
+    engine = create_async_engine("postgresql+asyncpg://me@db/x", connect_args=arguments)
+    found = conninfo_to_dict(parse_dsn(default_log_url(engine)).conninfo)
+    assert (found["application_name"], found.get("options")) == ("the shop", None)
+
+
 async def test_a_store_works_before_during_and_after_the_lifespan(tmp_path):
     others = set(threading.enumerate())
     async with started(f"sqlite:///{tmp_path}/log.sqlite") as shop:
