@@ -80,6 +80,34 @@ def test_under_gevent_requests_that_wait_disturb_no_other_request(postgres_place
         web.stop()
 
 
+_COMMAND_UNDER_GEVENT = """
+from gevent import monkey
+
+monkey.patch_all()
+import time
+from landed import Key
+from tests.integration.hosted_shop import add, cards, store
+
+assert store.execute_sync(cards["a"], add, 5, key=Key.shared("1")).state.cents == 5
+assert store.load_sync(cards["a"]).version == 1
+time.sleep(1)  # until all of the log's threads are idle, which is when they missed the exit
+"""
+
+
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+def test_under_gevent_a_process_that_has_used_the_log_exits(request, tmp_path, database):
+    pytest.importorskip("gevent")
+    url = f"sqlite:///{tmp_path}/shop.sqlite"
+    if database == "postgres":
+        url = request.getfixturevalue("postgres_url").replace("postgresql:", "postgresql+psycopg:")
+    command = [sys.executable, "-c", _COMMAND_UNDER_GEVENT]
+    options = {"cwd": ROOT, "env": {**os.environ, "DATABASE_URL": url}}
+    ended = subprocess.run(
+        command, capture_output=True, text=True, timeout=60, check=False, **options
+    )
+    assert ended.returncode == 0, ended.stderr
+
+
 _FORK_LIKE_UWSGI = """
 import os, sys
 from sqlalchemy import NullPool, create_engine, event

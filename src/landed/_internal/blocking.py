@@ -18,7 +18,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, Final, TypeVar
 
 from landed._internal.errors import ConfigurationError
-from landed._internal.process import running_loop
+from landed._internal.process import running_loop, wait_for_result
 
 R = TypeVar("R")
 
@@ -68,7 +68,7 @@ async def sleep(seconds: float) -> None:
 
 async def result_of(future: Future[R]) -> R:
     """Wait for the result of work on another thread."""
-    return future.result() if is_blocking() else await asyncio.wrap_future(future)
+    return wait_for_result(future) if is_blocking() else await asyncio.wrap_future(future)
 
 
 async def to_thread(function: Callable[[], R]) -> R:

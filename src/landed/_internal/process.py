@@ -116,6 +116,8 @@ if sys.platform != "win32":
 # --- Running blocking code on daemon threads.
 
 R = TypeVar("R")
+_GEVENT_WAKE_UP_S: Final = 0.5
+_YEAR_S: Final = 365 * 86_400
 
 
 async def on_thread(
@@ -171,11 +173,30 @@ def start_loop(
 
     if _is_patched_by_gevent():
         # A `Thread` would be a greenlet, and its loop would seem to run in all of the server's requests.
-        create = asyncio.SelectorEventLoop  # uvloop would block this thread's own greenlets
+        create = _create_gevent_loop
+        import_module("gevent").get_hub()  # two threads that import gevent's loop at once deadlock
         import_module("gevent.monkey").get_original("_thread", "start_new_thread")(run, ())
     else:
         threading.Thread(target=run, name=name, daemon=True).start()
-    return started.result()
+    return wait_for_result(started)
+
+
+def wait_for_result(future: Future[R]) -> R:
+    """Block until work on another thread has ended, and return its result."""
+    # Without a timer, gevent takes a thread that only waits for another one to be deadlocked.
+    return future.result(timeout=_YEAR_S)
+
+
+def _create_gevent_loop() -> asyncio.AbstractEventLoop:
+    loop = asyncio.SelectorEventLoop()  # uvloop would block this thread's own greenlets
+
+    # At exit, Python tells every thread pool to stop, and waits for it. This loop's pools are greenlets,
+    # and gevent's queues do not wake them from another thread. They notice once this thread wakes up.
+    def wake_up() -> None:
+        loop.call_later(_GEVENT_WAKE_UP_S, wake_up)
+
+    wake_up()
+    return loop
 
 
 def _is_patched_by_gevent() -> bool:

@@ -129,7 +129,7 @@ class SharedLog:
 
     async def _run(self, work: Work[T], problem: type[Problem] | None) -> T:
         if blocking.is_blocking():
-            return self._submit(work, problem).result()
+            return await blocking.result_of(self._submit(work, problem))
         running: asyncio.Future[T]
         if self._is_hosted and asyncio.get_running_loop() is self._loop:
             running = asyncio.ensure_future(self._with_executor(work, problem))
