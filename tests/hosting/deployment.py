@@ -8,7 +8,7 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 
 import psutil
@@ -127,7 +127,7 @@ class Deployment:
         if row.framework == "django":
             module += f".{server.interface}"
         fields = {"app": f"{APPS}.{module}:app", "socket": self.socket, "processes": row.processes}
-        variables = {"SHOP_ENQUEUES_AT_STARTUP": "1"} if server.loads_before_fork else {}
+        variables = {"SHOP_ENQUEUES_AT_STARTUP": "1"} if server.enqueues_at_startup else {}
         self._start("web", [word.format(**fields) for word in server.command.split()], **variables)
         if not row.is_worker_embedded:
             options = ["--concurrency", str(row.concurrency)] if row.concurrency else []
@@ -137,23 +137,12 @@ class Deployment:
         for name, process in self.processes.items():
             assert process.popen.poll() is None, f"The {name} process has exited."
 
-    def list_web_processes(self) -> list[psutil.Process]:
-        """List the processes that serve requests, without the helper of ``multiprocessing``."""
-        found = []
-        for child in self.processes["web"].children():
-            with suppress(psutil.NoSuchProcess):
-                if "resource_tracker" not in " ".join(child.cmdline()):
-                    found.append(child)
-        return found
-
-    def recycle(self) -> list[psutil.Process]:
-        """Tell the server to replace its processes, and return those that it has now."""
-        old = self.list_web_processes()
-        assert len(old) == self.row.processes, f"The server has {len(old)} processes."
-        is_by_master = self.row.server.is_recycled_by_master
-        for process in [self.processes["web"].popen] if is_by_master else old:
-            process.send_signal(self.row.server.recycle_signal)
-        return old
+    def recycle(self, web_processes: list[psutil.Process]) -> None:
+        """Tell the server to replace its processes."""
+        server = self.row.server
+        master = self.processes["web"].popen
+        for process in [master] if server.is_recycled_by_master else web_processes:
+            process.send_signal(server.recycle_signal)
 
     def stop(self, name: str) -> float:
         """Send SIGTERM, require a prompt and clean exit, and return the seconds that it took."""

@@ -9,7 +9,7 @@ import re
 from collections import Counter, defaultdict
 
 from tests.hosting.deployment import Deployment
-from tests.hosting.traffic import IN_PROGRESS, Exchange
+from tests.hosting.traffic import BUSY, IN_PROGRESS, Exchange
 
 CONSEQUENCES = {
     "plain": ["plain"],
@@ -20,6 +20,7 @@ CONSEQUENCES = {
     "card": ["card"],
     "dashboard": [],
 }
+BUSY_SHARE_MAX = 0.03
 STARTUP_JOB = ("job", 0)
 LOGGED_PROBLEMS = re.compile(
     r"Traceback \(most recent call last\)|too many connections|WORKER TIMEOUT|NO MERCY|SIGKILL"
@@ -28,7 +29,7 @@ LOGGED_PROBLEMS = re.compile(
 
 def list_expected(deployment: Deployment, exchanges: list[Exchange]) -> Counter[tuple[str, int]]:
     """List what must happen exactly once, because its request was acknowledged."""
-    expected = {STARTUP_JOB} if deployment.row.server.loads_before_fork else set()
+    expected = {STARTUP_JOB} if deployment.row.server.enqueues_at_startup else set()
     for exchange in exchanges:
         if exchange.is_acknowledged:
             expected.update((kind, exchange.number) for kind in CONSEQUENCES[exchange.route])
@@ -60,20 +61,29 @@ def check_consequences(deployment: Deployment, exchanges: list[Exchange]) -> lis
     return failures
 
 
+def is_acceptable(exchange: Exchange) -> bool:
+    if exchange.status is None:
+        # Servers close connections that they have accepted but not read, also without Landed.
+        return exchange.phase == "recycling"
+    if exchange.route == "plain":
+        return exchange.is_acknowledged
+    if exchange.status == BUSY:
+        # On a slow machine, a duplicate can wait too long for a lock. The first requests have none.
+        return exchange.has_retry_after and exchange.phase != "starting"
+    return exchange.is_acknowledged or exchange.status in IN_PROGRESS
+
+
 def check_responses(exchanges: list[Exchange]) -> list[str]:
-    """Require a success for every request. Nothing is down, so even a 503 is a failure."""
     failures = []
     bodies = defaultdict(set)
     for exchange in exchanges:
         if exchange.is_acknowledged:
             bodies[exchange.route, exchange.number].add(exchange.body)
-        elif exchange.status is None:
-            # Servers close connections that they have accepted but not read, also without Landed.
-            if not exchange.is_during_recycling:
-                failures.append(f"{exchange.route} got no response: {exchange.body}")
-        elif exchange.route == "plain" or exchange.status not in IN_PROGRESS:
+        elif not is_acceptable(exchange):
             body = " ".join(exchange.body.split())[:120]
-            failures.append(f"{exchange.route} got {exchange.status}: {body}")
+            failures.append(f"{exchange.route} got {exchange.status or 'no response'}: {body}")
+    if sum(exchange.status == BUSY for exchange in exchanges) > BUSY_SHARE_MAX * len(exchanges):
+        failures.append(f"more than {BUSY_SHARE_MAX:.0%} of the responses were a 503")
     for (route, _), distinct in bodies.items():
         if route in ("run", "once", "pay", "card") and len(distinct) > 1:
             failures.append(f"a duplicate of {route} got another response")

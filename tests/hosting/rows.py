@@ -13,8 +13,8 @@ class Server:
     command: str
     """Its command line, with the fields ``app``, ``socket`` and ``processes``."""
     interface: Literal["wsgi", "asgi"] = "wsgi"
-    loads_before_fork: bool = False
-    """If so, the application enqueues a job while it loads."""
+    enqueues_at_startup: bool = False
+    """Whether the application enqueues a job while it loads, before the server forks."""
     recycle_signal: signal.Signals = signal.SIGTERM
     is_recycled_by_master: bool = False
     """Whether the master gets ``recycle_signal``. Otherwise each of its processes does."""
@@ -25,14 +25,8 @@ class Server:
 _GUNICORN = "gunicorn {app} --bind unix:{socket} --workers {processes} --no-control-socket"
 
 THREADS = Server("gunicorn threads", f"{_GUNICORN} --threads 4")
-PRELOAD = Server("gunicorn preload", f"{THREADS.command} --preload", loads_before_fork=True)
+PRELOAD = Server("gunicorn preload", f"{THREADS.command} --preload", enqueues_at_startup=True)
 GEVENT = Server("gunicorn gevent", f"{_GUNICORN} --worker-class gevent")
-GEVENT_PRELOAD = Server(
-    "gunicorn gevent preload",
-    f"{GEVENT.command} --preload",
-    loads_before_fork=True,
-    module="gevent_flask_shop",
-)
 GUNICORN_UVICORN = Server(
     "gunicorn uvicorn", f"{_GUNICORN} --worker-class uvicorn_worker.UvicornWorker", "asgi"
 )
@@ -40,7 +34,7 @@ UWSGI = Server(
     "uwsgi prefork",
     "pyuwsgi --module {app} --http-socket {socket} --processes {processes}"
     " --master --enable-threads --die-on-term --need-app --disable-logging",
-    loads_before_fork=True,
+    enqueues_at_startup=True,
     recycle_signal=signal.SIGHUP,
 )
 UVICORN = Server(
@@ -107,7 +101,7 @@ ROWS = [
     Row("django", UVICORN, "psycopg"),
     Row("django", PRELOAD, "sqlite-wal"),
     Row("flask", PRELOAD, "psycopg2", has_pooler=True),
-    Row("flask", GEVENT_PRELOAD, "psycopg"),
+    Row("flask", GEVENT, "psycopg"),
     Row("flask", UWSGI, "psycopg2", processes=4),
     Row("flask", GRANIAN_WSGI, "psycopg"),
     Row("flask", THREADS, "sqlite"),

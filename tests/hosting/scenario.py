@@ -6,17 +6,19 @@ import tempfile
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import psutil
+
 from tests.deployment.servers import Machine
 from tests.hosting import oracle
 from tests.hosting.deployment import ROOT, Deployment, is_alive
 from tests.hosting.rows import Row
-from tests.hosting.traffic import PATIENCE_S, Traffic
+from tests.hosting.traffic import BUSY, CLIENTS, PATIENCE_S, Traffic
 from tests.support.postgres import in_memory
 
 LOGS = ROOT / "build/hosting"
@@ -31,6 +33,8 @@ class Report:
 
     row: Row
     requests: int = 0
+    busy: int = 0
+    """Responses with the status 503."""
     dropped: int = 0
     """Connections that were closed without a response."""
     peak: Counter[str] = field(default_factory=Counter)
@@ -62,6 +66,7 @@ def run_row(row: Row, *, only_count: bool) -> Report:
         except AssertionError as error:
             report.failures.append(str(error))
         report.requests = len(traffic.exchanges)
+        report.busy = sum(exchange.status == BUSY for exchange in traffic.exchanges)
         report.dropped = sum(exchange.status is None for exchange in traffic.exchanges)
         report.failures += oracle.check_responses(traffic.exchanges)
         report.failures += oracle.check_consequences(deployment, traffic.exchanges)
@@ -75,25 +80,40 @@ def start_under_burst(deployment: Deployment, traffic: Traffic, report: Report) 
         deployment.start()
         traffic.send_first_requests()
         traffic.send_burst(BURST_ROUNDS)
+        reach_processes(traffic, deployment.row.processes)
         wait_for_background_work(deployment, traffic)
 
 
 def recycle_under_load(deployment: Deployment, traffic: Traffic) -> None:
+    old = [psutil.Process(pid) for pid in traffic.list_responding_processes()]
     traffic.send_burst(2)  # reopens the connections that were closed as idle
-    traffic.is_recycling = True
-    deadline = time.monotonic() + PATIENCE_S
+    traffic.phase = "recycling"
     with ThreadPoolExecutor(1) as background:
         sent_before = len(traffic.exchanges)
         burst = background.submit(traffic.send_burst, 3)
-        while len(traffic.exchanges) == sent_before and not burst.done():
+        while len(traffic.exchanges) < sent_before + CLIENTS and not burst.done():
             threading.Event().wait(0.005)
-        old = deployment.recycle()
+        deployment.recycle(old)
         burst.result()
-    while any(map(is_alive, old)):
-        assert time.monotonic() < deadline, f"A recycled process still ran after {PATIENCE_S} s."
+    keep_sending(traffic, "The old processes did not exit", lambda: not any(map(is_alive, old)))
+    traffic.phase = "running"
+    reach_processes(traffic, 2 * len(old))
+    traffic.send_burst(2)
+
+
+def reach_processes(traffic: Traffic, count: int) -> None:
+    """Send requests until ``count`` processes have responded since the start, and require no others."""
+    list_processes = traffic.list_responding_processes
+    keep_sending(traffic, "A process did not respond", lambda: len(list_processes()) >= count)
+    assert len(list_processes()) == count, "The server replaced a process without being told to."
+
+
+def keep_sending(traffic: Traffic, failure: str, is_finished: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + PATIENCE_S
+    while not is_finished():
+        assert time.monotonic() < deadline, f"{failure} within {PATIENCE_S} s."
+        threading.Event().wait(0.5)  # leaves the processor to the processes that are starting
         traffic.send_burst(1)
-    traffic.is_recycling = False
-    traffic.send_burst(3)
 
 
 def wait_for_background_work(deployment: Deployment, traffic: Traffic) -> None:

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from itertools import count
+from typing import Literal
 
 import httpx
 
@@ -19,8 +20,11 @@ from tests.hosting.deployment import WEBHOOK_SECRET, Deployment
 CLIENTS = 12
 PATIENCE_S = 60
 RETRY_S = 0.1
+BUSY = 503
 IN_PROGRESS = (202, 409)
 """A payment that is still running, and a duplicate of a request that is."""
+
+Phase = Literal["starting", "running", "recycling"]
 
 
 @dataclass(frozen=True)
@@ -32,7 +36,8 @@ class Exchange:
     status: int | None
     """``None`` if the connection was closed without a response."""
     body: str
-    is_during_recycling: bool
+    has_retry_after: bool
+    phase: Phase
 
     @property
     def is_acknowledged(self) -> bool:
@@ -42,7 +47,7 @@ class Exchange:
 class Traffic:
     def __init__(self, deployment: Deployment) -> None:
         self.exchanges: list[Exchange] = []
-        self.is_recycling = False
+        self.phase: Phase = "starting"
         self._deployment = deployment
         self._numbers = count(1)
         self._routes = ["run", "once", "webhook", "pay"] + ["card"] * deployment.row.has_aggregates
@@ -56,6 +61,7 @@ class Traffic:
     def send_first_requests(self) -> None:
         """Send a ``run`` request from every client as soon as the server listens."""
         self._send_all(("run", next(self._numbers)) for _ in range(CLIENTS))
+        self.phase = "running"
 
     def send_burst(self, rounds: int) -> None:
         operations = []
@@ -65,6 +71,11 @@ class Traffic:
                 operations += [(route, number), (route, number), ("plain", next(self._numbers))]
             operations.append(("dashboard", number))
         self._send_all(operations)
+
+    def list_responding_processes(self) -> set[int]:
+        """Return the ids of all processes that have responded to a plain request."""
+        plain = [e for e in self.exchanges if e.route == "plain" and e.is_acknowledged]
+        return {json.loads(exchange.body)["process"] for exchange in plain}
 
     def list_incidents(self) -> list[str]:
         response = self._http.get(f"{self._dashboard}/api/incidents").raise_for_status()
@@ -91,11 +102,13 @@ class Traffic:
         except httpx.TimeoutException:
             raise AssertionError(f"{route} had no response after {PATIENCE_S} s.") from None
         except httpx.TransportError as error:
-            self.exchanges.append(Exchange(route, number, None, repr(error), self.is_recycling))
+            self.exchanges.append(Exchange(route, number, None, repr(error), False, self.phase))
             return route == "plain"  # it has no key, so a retry could repeat it
         status = response.status_code
-        self.exchanges.append(Exchange(route, number, status, response.text, self.is_recycling))
-        return status not in IN_PROGRESS
+        has_retry_after = "retry-after" in response.headers
+        exchange = Exchange(route, number, status, response.text, has_retry_after, self.phase)
+        self.exchanges.append(exchange)
+        return route == "plain" or status not in (*IN_PROGRESS, BUSY)
 
     def _build_request(self, route: str, number: int) -> httpx.Request:
         if route == "dashboard":

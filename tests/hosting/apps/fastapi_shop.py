@@ -96,9 +96,9 @@ async def place_order(db: AsyncSession, number: int) -> dict:
 
 @app.post("/plain/{number}")
 async def plain(number: int, db: Db):
-    response = await mark(db, "plain", number)
+    await mark(db, "plain", number)
     await db.commit()
-    return response
+    return {"process": os.getpid()}
 
 
 @app.post("/once/{number}")

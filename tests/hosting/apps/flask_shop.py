@@ -1,5 +1,7 @@
 """The shop in Flask, with Flask-SQLAlchemy."""
 
+import os
+
 from flask import Flask
 from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import text
@@ -64,9 +66,9 @@ def place_order(number: int) -> dict:
 
 @app.post("/plain/<int:number>")
 def plain(number):
-    response = mark("plain", number)
+    mark("plain", number)
     db.session.commit()
-    return response
+    return {"process": os.getpid()}
 
 
 @app.post("/once/<int:number>")

@@ -1,3 +1,5 @@
+import os
+
 from django.contrib import admin
 from django.http import JsonResponse
 from django.urls import include, path
@@ -14,7 +16,8 @@ def place_order(number: int) -> dict:
 
 
 def plain(request, number):
-    return JsonResponse(mark("plain", number))
+    mark("plain", number)
+    return JsonResponse({"process": os.getpid()})
 
 
 @landed.once
