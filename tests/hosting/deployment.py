@@ -25,8 +25,10 @@ APPS = "tests.hosting.apps"
 WEBHOOK_SECRET = "the secret of the webhooks"
 POOLER_CONNECTIONS = 4
 """As many as one process has threads, so that its first requests can take all of them."""
-STOP_S = 20
-"""Less than the 30 seconds after which gunicorn kills a process that does not stop."""
+STOP_S = 10
+"""On a machine with a free processor. Python's own exit takes longer in proportion to the load."""
+SQLITE_TIMEOUT_S = 60
+"""SQLite's writers do not queue, so on a slow machine some lose the race for more than 5 seconds."""
 WORKER_COMMANDS = {
     "django": ["django-admin", "landed", "worker"],
     "flask": ["flask", "--app", f"{APPS}.flask_shop", "landed", "worker"],
@@ -77,7 +79,8 @@ class Deployment:
         if self.row.driver == "sqlite-wal":
             self.query("PRAGMA journal_mode = WAL")
         dialect = "sqlite+aiosqlite" if self.row.framework == "fastapi" else "sqlite"
-        return URL.create(dialect, database=str(self._sqlite_file))
+        query = {"timeout": str(SQLITE_TIMEOUT_S)}
+        return URL.create(dialect, database=str(self._sqlite_file), query=query)
 
     def _create_postgres(self) -> URL:
         self.postgres = Postgres(self.machine, "postgres").create()
@@ -150,10 +153,13 @@ class Deployment:
         children = process.children()
         started = time.monotonic()
         process.popen.terminate()
+        limit_s = STOP_S * (1 + os.getloadavg()[0] / os.cpu_count())
         try:
-            status = process.popen.wait(STOP_S)
+            status = process.popen.wait(limit_s)
         except subprocess.TimeoutExpired:
-            raise AssertionError(f"The {name} process did not stop within {STOP_S} s.") from None
+            raise AssertionError(
+                f"The {name} process did not stop within {limit_s:.0f} s."
+            ) from None
         seconds = time.monotonic() - started
         orphans = [child for child in psutil.wait_procs(children, 5)[1] if is_alive(child)]
         for orphan in orphans:

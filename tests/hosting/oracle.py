@@ -19,6 +19,7 @@ CONSEQUENCES = {
     "pay": ["charge", "paid"],
     "card": ["card"],
     "dashboard": [],
+    "process": [],
 }
 BUSY_SHARE_MAX = 0.03
 STARTUP_JOB = ("job", 0)

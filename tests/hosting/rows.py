@@ -22,7 +22,10 @@ class Server:
     """A module in ``apps`` that wraps the framework's application."""
 
 
-_GUNICORN = "gunicorn {app} --bind unix:{socket} --workers {processes} --no-control-socket"
+_GUNICORN = (
+    "gunicorn {app} --bind unix:{socket} --workers {processes} --no-control-socket"
+    " --timeout 600 --graceful-timeout 600"  # so that it kills no process that hangs, or is only slow
+)
 
 THREADS = Server("gunicorn threads", f"{_GUNICORN} --threads 4")
 PRELOAD = Server("gunicorn preload", f"{THREADS.command} --preload", enqueues_at_startup=True)

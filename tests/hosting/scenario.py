@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 import psutil
@@ -95,7 +96,8 @@ def recycle_under_load(deployment: Deployment, traffic: Traffic) -> None:
             threading.Event().wait(0.005)
         deployment.recycle(old)
         burst.result()
-    keep_sending(traffic, "The old processes did not exit", lambda: not any(map(is_alive, old)))
+    for _ in repeat_while(lambda: any(map(is_alive, old)), "A recycled process still ran"):
+        traffic.send_burst(1)
     traffic.phase = "running"
     reach_processes(traffic, 2 * len(old))
     traffic.send_burst(2)
@@ -104,24 +106,23 @@ def recycle_under_load(deployment: Deployment, traffic: Traffic) -> None:
 def reach_processes(traffic: Traffic, count: int) -> None:
     """Send requests until ``count`` processes have responded since the start, and require no others."""
     list_processes = traffic.list_responding_processes
-    keep_sending(traffic, "A process did not respond", lambda: len(list_processes()) >= count)
+    for _ in repeat_while(lambda: len(list_processes()) < count, "A process had not responded"):
+        traffic.ask_for_process_ids()
     assert len(list_processes()) == count, "The server replaced a process without being told to."
 
 
-def keep_sending(traffic: Traffic, failure: str, is_finished: Callable[[], bool]) -> None:
+def repeat_while(condition: Callable[[], object], failure: str) -> Iterator[None]:
     deadline = time.monotonic() + PATIENCE_S
-    while not is_finished():
-        assert time.monotonic() < deadline, f"{failure} within {PATIENCE_S} s."
-        threading.Event().wait(0.5)  # leaves the processor to the processes that are starting
-        traffic.send_burst(1)
+    while condition():
+        assert time.monotonic() < deadline, f"{failure} after {PATIENCE_S} s."
+        threading.Event().wait(0.5)  # leaves the processor to the processes that are awaited
+        yield
 
 
 def wait_for_background_work(deployment: Deployment, traffic: Traffic) -> None:
-    deadline = time.monotonic() + PATIENCE_S
-    while oracle.list_missing(deployment, traffic.exchanges):
+    list_missing = partial(oracle.list_missing, deployment, traffic.exchanges)
+    for _ in repeat_while(list_missing, "Work was still missing"):
         deployment.check_running()
-        assert time.monotonic() < deadline, f"Work was still missing after {PATIENCE_S} s."
-        threading.Event().wait(0.25)
 
 
 @contextmanager

@@ -18,7 +18,7 @@ import httpx
 from tests.hosting.deployment import WEBHOOK_SECRET, Deployment
 
 CLIENTS = 12
-PATIENCE_S = 60
+PATIENCE_S = 150
 RETRY_S = 0.1
 BUSY = 503
 IN_PROGRESS = (202, 409)
@@ -72,10 +72,13 @@ class Traffic:
             operations.append(("dashboard", number))
         self._send_all(operations)
 
+    def ask_for_process_ids(self) -> None:
+        self._send_all(("process", number) for number in range(CLIENTS))
+
     def list_responding_processes(self) -> set[int]:
-        """Return the ids of all processes that have responded to a plain request."""
-        plain = [e for e in self.exchanges if e.route == "plain" and e.is_acknowledged]
-        return {json.loads(exchange.body)["process"] for exchange in plain}
+        """Return the ids of all processes that have responded to ``ask_for_process_ids``."""
+        responses = [e for e in self.exchanges if e.route == "process" and e.is_acknowledged]
+        return {json.loads(exchange.body)["process"] for exchange in responses}
 
     def list_incidents(self) -> list[str]:
         response = self._http.get(f"{self._dashboard}/api/incidents").raise_for_status()

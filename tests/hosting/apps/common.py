@@ -4,6 +4,7 @@ Every shop adds a row to its table ``marks`` for each thing that happens, and ha
 """
 
 import os
+import time
 
 from landed import Api
 from landed.aggregates import Event, Value
@@ -41,3 +42,9 @@ def add(card: Card, cents: int) -> list[Added]:
 def choose_card(number: int) -> str:
     """Return one of a few ids, so that the commands of different processes conflict."""
     return f"card-{number % 3}"
+
+
+def identify_process() -> dict:
+    """Return the process's id, slowly enough that concurrent requests go to the other processes."""
+    time.sleep(0.1)
+    return {"process": os.getpid()}

@@ -96,9 +96,14 @@ async def place_order(db: AsyncSession, number: int) -> dict:
 
 @app.post("/plain/{number}")
 async def plain(number: int, db: Db):
-    await mark(db, "plain", number)
+    response = await mark(db, "plain", number)
     await db.commit()
-    return {"process": os.getpid()}
+    return response
+
+
+@app.post("/process/{number}")
+async def process(number: int):
+    return common.identify_process()
 
 
 @app.post("/once/{number}")

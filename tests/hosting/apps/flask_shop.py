@@ -1,7 +1,5 @@
 """The shop in Flask, with Flask-SQLAlchemy."""
 
-import os
-
 from flask import Flask
 from flask_sqlalchemy import SQLAlchemy
 from sqlalchemy import text
@@ -66,9 +64,14 @@ def place_order(number: int) -> dict:
 
 @app.post("/plain/<int:number>")
 def plain(number):
-    mark("plain", number)
+    response = mark("plain", number)
     db.session.commit()
-    return {"process": os.getpid()}
+    return response
+
+
+@app.post("/process/<int:number>")
+def process(number):
+    return common.identify_process()
 
 
 @app.post("/once/<int:number>")

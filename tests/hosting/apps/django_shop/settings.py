@@ -11,7 +11,7 @@ if _url.get_backend_name() == "sqlite":
     _database = {
         "ENGINE": "django.db.backends.sqlite3",
         "NAME": _url.database,
-        "OPTIONS": {"transaction_mode": "IMMEDIATE"},
+        "OPTIONS": {"transaction_mode": "IMMEDIATE", "timeout": int(_url.query["timeout"])},
     }
 else:
     _database = {

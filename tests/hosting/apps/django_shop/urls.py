@@ -1,5 +1,3 @@
-import os
-
 from django.contrib import admin
 from django.http import JsonResponse
 from django.urls import include, path
@@ -16,8 +14,11 @@ def place_order(number: int) -> dict:
 
 
 def plain(request, number):
-    mark("plain", number)
-    return JsonResponse({"process": os.getpid()})
+    return JsonResponse(mark("plain", number))
+
+
+def process(request, number):
+    return JsonResponse(common.identify_process())
 
 
 @landed.once
@@ -44,6 +45,7 @@ def top_up(request, number):
 
 urlpatterns = [
     path("plain/<int:number>", plain),
+    path("process/<int:number>", process),
     path("once/<int:number>", once),
     path("run/<int:number>", run),
     path("pay/<int:number>", pay),
