@@ -11,13 +11,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
+import flask
 import httpx
 import psycopg
 import pytest
-from sqlalchemy import NullPool, create_engine
+from flask_sqlalchemy import SQLAlchemy
+from sqlalchemy import NullPool, create_engine, event
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.flask import init_app
 from tests.deployment.servers import Machine, wait_for
 
 ROOT = Path(__file__).parents[2]
@@ -170,3 +173,17 @@ def test_blocking_calls_leave_the_handler_of_sigint_alone(tmp_path, monkeypatch)
     landed.close_sync()
     monkeypatch.undo()
     assert replaced == []
+
+
+def test_the_first_use_in_flask_does_not_disturb_a_request_that_is_connecting(postgres_url):
+    app = flask.Flask("shop")
+    app.config["SQLALCHEMY_DATABASE_URI"] = postgres_url.replace(":", "+psycopg:", 1)
+    app.config["SQLALCHEMY_ENGINE_OPTIONS"] = {"poolclass": NullPool}
+    db = SQLAlchemy(app)
+    landed = Landed("shop", db)
+    init_app(landed, app)
+    with app.app_context():
+        # SQLAlchemy raises if a listener is added while it calls the others.
+        event.listen(db.engine, "connect", lambda *_: landed.runtime.engine)
+        db.engine.connect().close()
+    landed.close_sync()

@@ -21,6 +21,7 @@ from sqlalchemy.schema import DropTable
 
 from landed._internal.errors import ConfigurationError, LandedError
 from landed.db import migrations
+from landed.db.engines import watch_engine
 from landed.frameworks.flask.contexts import find_shared, sharing
 from landed.idempotency.tables import TABLES, forget_tables
 from landed.worker.runtime import Runtime
@@ -92,6 +93,7 @@ class FlaskDatabase:
             )
         if engine.dialect.name == "sqlite" and engine.url.database in (None, "", ":memory:"):
             _move_to_file(engine)
+        watch_engine(engine)  # later, adding listeners would break a request that is connecting
         app.extensions[_ENGINE] = engine
         self._apps.add(app)
         self._app = app
