@@ -295,7 +295,8 @@ class Dashboard:
             return JSONResponse({"title": str(e)}, 400)
         except StorageError as e:  # the page repeats an action with the same key
             _LOG.warning("The dashboard cannot use the database: %s", e)
-            return JSONResponse({"title": "The database failed or is locked. Try again."}, 503)
+            problem = {"title": "The database failed or is locked. Try again."}
+            return JSONResponse(problem, 503, headers={"Retry-After": "1"})
 
     async def _get(self, path: str, query: Mapping[str, str], actor: str) -> Response:
         """Handle a GET request for a page or the dashboard's API."""
