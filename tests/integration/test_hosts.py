@@ -11,13 +11,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
+import flask
 import httpx
 import psycopg
 import pytest
-from sqlalchemy import NullPool, create_engine
+from flask_sqlalchemy import SQLAlchemy
+from sqlalchemy import NullPool, create_engine, event
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
+from landed.flask import init_app
 from tests.deployment.servers import Machine, wait_for
 
 ROOT = Path(__file__).parents[2]
@@ -78,6 +81,34 @@ def test_under_gevent_requests_that_wait_disturb_no_other_request(postgres_place
         assert [payment.result().json()["value"] for payment in payments] == [0, 1, 2, 3]
         http.close()
         web.stop()
+
+
+_COMMAND_UNDER_GEVENT = """
+from gevent import monkey
+
+monkey.patch_all()
+import time
+from landed import Key
+from tests.integration.hosted_shop import add, cards, store
+
+assert store.execute_sync(cards["a"], add, 5, key=Key.shared("1")).state.cents == 5
+assert store.load_sync(cards["a"]).version == 1
+time.sleep(1)  # until all of the log's threads are idle, which is when they missed the exit
+"""
+
+
+@pytest.mark.parametrize("database", ["sqlite", "postgres"])
+def test_under_gevent_a_process_that_has_used_the_log_exits(request, tmp_path, database):
+    pytest.importorskip("gevent")
+    url = f"sqlite:///{tmp_path}/shop.sqlite"
+    if database == "postgres":
+        url = request.getfixturevalue("postgres_url").replace("postgresql:", "postgresql+psycopg:")
+    command = [sys.executable, "-c", _COMMAND_UNDER_GEVENT]
+    options = {"cwd": ROOT, "env": {**os.environ, "DATABASE_URL": url}}
+    ended = subprocess.run(
+        command, capture_output=True, text=True, timeout=60, check=False, **options
+    )
+    assert ended.returncode == 0, ended.stderr
 
 
 _FORK_LIKE_UWSGI = """
@@ -142,3 +173,17 @@ def test_blocking_calls_leave_the_handler_of_sigint_alone(tmp_path, monkeypatch)
     landed.close_sync()
     monkeypatch.undo()
     assert replaced == []
+
+
+def test_the_first_use_in_flask_does_not_disturb_a_request_that_is_connecting(postgres_url):
+    app = flask.Flask("shop")
+    app.config["SQLALCHEMY_DATABASE_URI"] = postgres_url.replace(":", "+psycopg:", 1)
+    app.config["SQLALCHEMY_ENGINE_OPTIONS"] = {"poolclass": NullPool}
+    db = SQLAlchemy(app)
+    landed = Landed("shop", db)
+    init_app(landed, app)
+    with app.app_context():
+        # SQLAlchemy raises if a listener is added while it calls the others.
+        event.listen(db.engine, "connect", lambda *_: landed.runtime.engine)
+        db.engine.connect().close()
+    landed.close_sync()
