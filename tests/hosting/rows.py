@@ -36,14 +36,9 @@ GUNICORN_UVICORN = Server(
 UWSGI = Server(
     "uwsgi prefork",
     "pyuwsgi --module {app} --http-socket {socket} --processes {processes}"
-    " --master --enable-threads --die-on-term --need-app --disable-logging",
+    " --master --enable-threads --die-on-term --need-app --disable-logging"
+    " --socket-timeout 60",  # after the default of 4 s, it drops a client on a busy machine
     recycle_signal=signal.SIGHUP,
-)
-# Without the option, a child that is forked while one of Landed's threads holds the GIL never starts.
-UWSGI_WITH_HOOKS = replace(
-    UWSGI,
-    name="uwsgi fork-hooks",
-    command=f"{UWSGI.command} --py-call-uwsgi-fork-hooks",
     enqueues_at_startup=True,
 )
 UVICORN = Server(
@@ -106,7 +101,7 @@ ROWS = [
     Row("django", THREADS, "psycopg2", connection_limit=20, **_SMALL_PLAN),
     Row("django", THREADS, "psycopg", has_pooler=True),
     Row("django", GEVENT, "psycopg"),
-    Row("django", UWSGI_WITH_HOOKS, "psycopg", processes=4),
+    Row("django", UWSGI, "psycopg", processes=4),
     Row("django", UVICORN, "psycopg"),
     Row("django", PRELOAD, "sqlite-wal"),
     Row("flask", PRELOAD, "psycopg2", has_pooler=True),

@@ -109,6 +109,18 @@ def notice_fork() -> None:
             _FORKS.pid = pid
 
 
+def is_loading_in_uwsgi() -> bool:
+    """Return whether uWSGI is loading the application, and will then fork this process.
+
+    It forks without taking the GIL. If a thread is running then, the child hangs, so start none.
+    """
+    server = sys.modules.get("uwsgi")  # uWSGI provides it before any of the application's code runs
+    if server is None or not hasattr(server, "worker_id"):
+        return False
+    is_spooler = hasattr(server, "i_am_the_spooler") and server.i_am_the_spooler()
+    return bool(server.worker_id() == 0 and server.mule_id() == 0 and not is_spooler)
+
+
 if sys.platform != "win32":
     os.register_at_fork(after_in_child=notice_fork)
 

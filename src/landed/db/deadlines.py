@@ -28,7 +28,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal.config import read_setting
 from landed._internal.errors import ConfigurationError
-from landed._internal.process import OwnedByProcess, notice_fork, on_fork
+from landed._internal.process import OwnedByProcess, is_loading_in_uwsgi, notice_fork, on_fork
 
 SETTING: Final = "LANDED_DATABASE_TIMEOUT"
 TIMEOUT_S: Final = 20.0
@@ -69,6 +69,8 @@ class Server:
 
     def __init__(self) -> None:
         self.engines: WeakSet[Engine] = WeakSet()
+        self.watched: WeakSet[Engine] = WeakSet()
+        """The engines whose pools have its listeners."""
         self._entries: WeakKeyDictionary[ConnectionPoolEntry, object] = WeakKeyDictionary()
         """The entries of their pools. From a checkin to the next checkout, each has a unique token."""
         self.failed_at_s = -math.inf
@@ -158,7 +160,10 @@ def server_of(engine: Engine) -> Server:
         server = _SERVERS[engine.dialect] = Server()
     if engine not in server.engines:
         server.engines.add(engine)
-        if engine.dialect.name == "postgresql":
+        # The engines that `execution_options` creates, perhaps one for each request, share a pool.
+        is_watched = any(other.pool is engine.pool for other in server.watched)
+        if engine.dialect.name == "postgresql" and not is_watched:
+            server.watched.add(engine)
             server.watch(engine)
     return server
 
@@ -341,7 +346,7 @@ class _Watchdog:
     def add(self, deadline: Deadline) -> None:
         notice_fork()
         self.deadlines.add(deadline)
-        if not self._has_deadlines.is_set():
+        if not self._has_deadlines.is_set() and not is_loading_in_uwsgi():
             self._has_deadlines.set()
             if self._started.acquire(blocking=False):
                 with suppress(RuntimeError):  # the interpreter is shutting down

@@ -26,6 +26,7 @@ from sqlalchemy.util import await_only
 
 from landed._internal.config import IDLE_CONNECTION_S, read_setting
 from landed._internal.errors import ConfigurationError
+from landed._internal.process import is_loading_in_uwsgi
 
 SETTING: Final = "LANDED_POOL_SIZE"
 POOL_SIZE: Final = 2
@@ -244,7 +245,7 @@ class ClosingPool(QueuePool):
             return
         with self._idle_lock:
             self._entries.add(entry)
-            if self._has_thread:
+            if self._has_thread or is_loading_in_uwsgi():
                 return
             self._has_thread = True
             self._disposed.clear()

@@ -17,7 +17,7 @@ from weakref import WeakSet
 from sqlalchemy import Connection, delete, func, select
 
 from landed._internal.errors import StorageError
-from landed._internal.process import notice_fork, on_fork
+from landed._internal.process import is_loading_in_uwsgi, notice_fork, on_fork
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import Database
 from landed.db.tables import stats
@@ -120,7 +120,7 @@ class Counters:
         self._add(key, round((seconds or 0) * _US))
 
     def _add(self, key: Key, duration_us: int) -> None:
-        if not self.is_enabled():
+        if not self.is_enabled() or is_loading_in_uwsgi():
             return
         notice_fork()
         with self._lock:

@@ -24,7 +24,7 @@ from landed._internal.config import environment_flag
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.instrumentation import EventCallback
 from landed._internal.keys import load_digest_key
-from landed._internal.process import run_coroutine
+from landed._internal.process import is_loading_in_uwsgi, run_coroutine
 from landed._internal.task_errors import InvalidOptionError
 from landed.db import migrations
 from landed.db.connection import AppConnection, AppContext, is_postgres
@@ -370,7 +370,7 @@ class Runtime:
             self.open(auto_migrate=self.auto_migrate)
             with self._closing_on_error():
                 run_at_startup(self.engine, partial(self._run_callbacks, self.on_prepare))
-            if not is_postgres(self.engine.dialect):
+            if not is_postgres(self.engine.dialect) or is_loading_in_uwsgi():
                 close_engine(self.engine)  # the server may fork next. See `forbid_use_after_fork`
             self._is_prepared = True
 
@@ -383,6 +383,9 @@ class Runtime:
         then done in the caller's transaction, which ``connect`` returns. That is not the first choice,
         because a new contract stays locked until that transaction ends.
         """
+        if is_loading_in_uwsgi():
+            self._prepare_on_own_connection()
+            return
         self.registry.freeze()
         self.use_running_loop()
         attempt = self._startup.run_in_background(self._prepare_on_own_connection)
@@ -597,6 +600,8 @@ class Runtime:
         return Notifier(Database(self.engine))
 
     def _notify_remote(self) -> None:
+        if is_loading_in_uwsgi():  # workers also poll
+            return
         if self._is_open and not self.is_in_harness and is_postgres(self.engine.dialect):
             self.notifier.notify()
 
