@@ -102,6 +102,8 @@ def _reject_inherited_file() -> Any:
 
 BUSY_TIMEOUT_MS: Final = 5_000
 """How long a SQLite writer waits for the lock. Landed's own transactions are much shorter."""
+_BLOCKED_COMMIT_MS: Final = 1_000
+_HAS_WAL: Final = "landed_has_wal"
 _MICROS: Final = 1_000
 DATABASE_CLOCK: Final[ColumnElement[int]] = literal_column(
     "(extract(epoch from pg_catalog.clock_timestamp()) * 1000000)::bigint", BigInteger
@@ -351,8 +353,10 @@ def configure_sqlite(engine: Engine) -> None:
     first write, without waiting, if another transaction had committed in between.
     """
 
+    server = server_of(engine)
+
     @event.listens_for(engine, "connect")
-    def _prepare(connection: object, _entry: ConnectionPoolEntry) -> None:
+    def _prepare(connection: object, entry: ConnectionPoolEntry) -> None:
         if sys.version_info >= (3, 12) and isinstance(connection, CancellableConnection):
             # The application's listener may have set autocommit. BEGIN would then fail, or commit()
             # do nothing.
@@ -360,7 +364,9 @@ def configure_sqlite(engine: Engine) -> None:
             connection.autocommit = sqlite3.LEGACY_TRANSACTION_CONTROL
         connection.isolation_level = None  # type: ignore[attr-defined]  # no implicit BEGIN
         try:
+            server.busy_timeout_s = _read_pragma(connection, "busy_timeout") / 1000
             _set_pragmas(connection)
+            entry.info[_HAS_WAL] = _read_pragma(connection, "journal_mode") == "wal"
         except sqlite3.Error:  # not a database, for example; SQLAlchemy would leave it open
             connection.close()  # type: ignore[attr-defined]
             raise
@@ -374,6 +380,30 @@ def configure_sqlite(engine: Engine) -> None:
         )
 
 
+@contextmanager
+def sparing_readers(conn: Connection) -> Iterator[None]:
+    """Make a commit on SQLite without WAL give up soon if a long read blocks it.
+
+    While a commit waits, SQLite admits no new reader, so the application's own reads would fail.
+    """
+    if conn.info.get(_HAS_WAL, True):
+        yield
+        return
+    connection = conn.connection.dbapi_connection
+    _read_pragma(connection, f"busy_timeout = {_BLOCKED_COMMIT_MS}")
+    try:
+        yield
+    finally:
+        if not conn.invalidated:
+            _read_pragma(connection, f"busy_timeout = {BUSY_TIMEOUT_MS}")
+
+
+def _read_pragma(connection: Any, pragma: str) -> Any:
+    with closing(connection.cursor()) as cursor:
+        cursor.execute(f"PRAGMA {pragma}")
+        return cursor.fetchone()[0]
+
+
 def _set_pragmas(connection: Any) -> None:
     with closing(connection.cursor()) as cursor:
         cursor.execute(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
@@ -381,8 +411,7 @@ def _set_pragmas(connection: Any) -> None:
         # In WAL mode, EXTRA is the same as FULL.
         cursor.execute("PRAGMA synchronous = EXTRA")
         cursor.execute("PRAGMA secure_delete = ON")  # or erased data stays in the file
-        cursor.execute("PRAGMA journal_mode")
-        if cursor.fetchone()[0] == "persist":  # or it stays in the journal
+        if _read_pragma(connection, "journal_mode") == "persist":  # or it stays in the journal
             cursor.execute("PRAGMA journal_size_limit = 0")
     if isinstance(connection, CancellableConnection):
         connection.watch_files()

@@ -40,6 +40,7 @@ from landed.db.connection import (
     is_postgres,
     is_retryable,
     is_server_full,
+    sparing_readers,
 )
 from landed.db.deadlines import Deadline, server_of
 from landed.db.engines import NEEDS_TRANSACTION, allowance_of, run_async, run_sync
@@ -55,6 +56,8 @@ POLLING_CONNECTIONS: Final = 2
 TASK_CONNECTIONS_MAX: Final = 4
 """A worker's connections for storing the start and the end of tasks. Most of that is done in groups."""
 _FULL_SERVER_PAUSE_S: Final = 0.2
+_READERS_TURN_S: Final = 0.25
+"""A reader that SQLite has turned away tries again every 0.1 s."""
 _UNKNOWN_APPLICATION: Final = AppContext("", b"")
 _WAITS_ONCE: Final = ContextVar("landed_waits_once", default=False)
 _LOG: Final = logging.getLogger("landed")
@@ -62,7 +65,7 @@ _LOG: Final = logging.getLogger("landed")
 
 @contextmanager
 def waiting_once() -> Iterator[None]:
-    """Make the block's transactions fail after one busy timeout of SQLite, instead of being retried.
+    """Make the block's transactions wait for SQLite's lock only as long as the application's do.
 
     Use it where the caller itself may hold the lock. It also applies to a startup within the block.
     """
@@ -313,6 +316,8 @@ class Database:
         server = self.server
         is_calm = time.monotonic() - max(server.failed_at_s, server.blocked_at_s) > server.idle_s
         is_autocommit = (is_reading or not is_atomic) and is_calm
+        spares_readers = self._is_worker and not self.is_postgres and not is_configured
+        started_s = time.monotonic()
         for attempt in range(1, TRIES_MAX + 1):
             is_committing = False
             deadline = Deadline(engine, self._statement_s)
@@ -336,16 +341,19 @@ class Database:
                         is_committing = not is_reading
                         deadline.restart()
                         if transaction.is_active:  # a handler's session has committed it
-                            transaction.commit()
+                            with sparing_readers(conn) if spares_readers else nullcontext():
+                                transaction.commit()
                         return result
             except RetryTransactionError:
                 if attempt == TRIES_MAX:
                     raise
             except (DBAPIError, ConnectionError) as e:  # asyncpg does not wrap a socket's errors
                 failure = failure_of(e, is_committing=is_committing, deadline=deadline)
-                may_retry = attempt < TRIES_MAX and (self.is_postgres or not _WAITS_ONCE.get())
-                if is_retryable(e) and failure.is_outcome_known and may_retry:
-                    continue
+                if is_retryable(e) and failure.is_outcome_known:
+                    if spares_readers and is_committing:
+                        _sleep(_READERS_TURN_S)
+                    if attempt < TRIES_MAX and self._may_wait_longer(started_s):
+                        continue
                 failure.__cause__ = e
                 if is_lock_timeout(failure) and lock_wait_s is None and not is_configured:
                     server.blocked_at_s = time.monotonic()
@@ -355,6 +363,11 @@ class Database:
                     server.record_failure()
                 raise failure from e
         raise AssertionError("The retry loop ended without returning or raising.")
+
+    def _may_wait_longer(self, started_s: float) -> bool:
+        if self.is_postgres or not _WAITS_ONCE.get():
+            return True
+        return time.monotonic() - started_s < self.server.busy_timeout_s - 1
 
     def _connect(self, engine: Engine, deadline: Deadline) -> Connection:
         """Take a connection from the pool. Urgent work also outlasts a server that has none to spare."""
@@ -367,7 +380,7 @@ class Database:
             except DBAPIError as e:
                 if not is_server_full(e) or time.monotonic() >= until_s:
                     raise
-            create_waiter(Future())(_FULL_SERVER_PAUSE_S)
+            _sleep(_FULL_SERVER_PAUSE_S)
             deadline.restart()
 
     def _build_settings(self, lock_wait_s: float | None, *, by_key: bool) -> str:
@@ -386,6 +399,11 @@ class Database:
             f", pg_catalog.set_config('{name}', '{value}', true)"
             for name, value in {**settings, **dict.fromkeys(disabled, "off")}.items()
         )
+
+
+def _sleep(seconds: float) -> None:
+    """Wait, without blocking the event loop of an async driver."""
+    create_waiter(Future())(seconds)
 
 
 def _check_out(engine: Engine) -> Connection:

@@ -77,6 +77,8 @@ class Server:
         """The monotonic time of the last outage."""
         self.blocked_at_s = -math.inf
         """The monotonic time of the last lock timeout."""
+        self.busy_timeout_s = 0.0
+        """On SQLite, how long the application's own connections wait for a lock."""
         self.stuck_at_s = -math.inf
         """The monotonic time at which ``end_stuck_sessions`` last ended a session."""
 

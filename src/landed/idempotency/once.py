@@ -162,6 +162,11 @@ class Attempt:
         assert self._claimed is not None
         claim = self._claimed[1]
         pause_s = claim.take(conn, (State.RESPONSE,))
+        with self._lock:
+            has_ended = self._stage is _Stage.FINISHED
+        if has_ended and claim.is_owned:  # the request was cancelled while this waited for a connection
+            claim.discard(conn)
+            return 0
         # ASGI sends an error response before it is stored, so a prompt retry may arrive in between.
         if claim.is_repeatable and pause_s < _SHORT_PAUSE_S:
             return pause_s
