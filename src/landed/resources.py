@@ -25,7 +25,7 @@ from landed._internal.annotations import is_instance_of
 from landed._internal.config import ENVIRON, is_django_project
 from landed._internal.errors import ConfigurationError
 from landed.alembic import install_without_plugins
-from landed.db.engines import check_worker_engine, serving_on_running_loop, watch_engine
+from landed.db.engines import check_worker_engine, watch_engine
 from landed.db.journal import warn_about_journal
 from landed.db.pools import ASYNC_POOL_SIZE, POOL_SIZE, read_pool_size
 from landed.effects import records
@@ -396,8 +396,6 @@ class Resources:
             ):
                 await self.keys.check_tables()
             if not (self.has_runtime and self.runtime.is_in_harness):  # a dashboard may create it
-                if engine := self.settings.worker_engine or engine_of(self.keys.sessions):
-                    stack.enter_context(serving_on_running_loop(engine))
                 stack.push_async_callback(self._close_runtime)
             if self.has_work and not self.runtime.is_in_harness:
                 await self.start()

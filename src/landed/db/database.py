@@ -272,20 +272,16 @@ class Database:
                 raise ConfigurationError(INVALID_URL) from None
             raise unreachable(e.__cause__ if isinstance(e.__cause__, DBAPIError) else e) from e
 
-    def call_with_engine(self, function: Callable[[Engine], T]) -> T:
-        """Call a function where it can use the engine that it gets, and block until it has returned."""
-        return run_sync(self.engine, function, is_worker=self._is_worker)
-
     def _run_sync(self, work: Work[T], **options: Any) -> T:
         # The allowance may be held by work that needs the event loop which this call blocks.
         blocks_loop = self.engine.dialect.is_async and running_loop() is not None
         database = self.for_functions() if blocks_loop else self
-        return self.call_with_engine(partial(database._run, work, **options))
+        return run_sync(self.engine, partial(database._run, work, **options))
 
     async def _run_async(self, run: Callable[..., T]) -> T:
         group = self._allowance and (self._allowance.name, self._priority)
         function = partial(run, since_s=time.monotonic())
-        return await run_async(self.engine, function, group, is_worker=self._is_worker)
+        return await run_async(self.engine, function, group)
 
     def _run(
         self, work: Work[T], engine: Engine, *, since_s: float | None = None, **options: Any

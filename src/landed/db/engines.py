@@ -16,10 +16,9 @@ import inspect
 import os
 import sqlite3
 import threading
-from collections.abc import Callable, Coroutine, Hashable, Iterator
+from collections.abc import Callable, Coroutine, Hashable
 from concurrent.futures import Future, ThreadPoolExecutor
-from concurrent.futures import wait as wait_for_futures
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any, Final, NamedTuple, TypeVar
@@ -45,7 +44,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal import blocking
 from landed._internal.config import INVALID_URL, redacted
-from landed._internal.errors import ConfigurationError, StorageError, install_hint
+from landed._internal.errors import ConfigurationError, StorageError, import_optional, install_hint
 from landed._internal.process import notice_fork, running_loop
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.connection import (
@@ -87,13 +86,10 @@ _THREADS_MAX: Final = 64
 """More than an allowance has connections, so that calls wait for the allowance, which has a timeout."""
 _LOOP_CHECK_S: Final = 0.25
 """How often a waiting thread checks that the event loop still exists."""
-_BLOCKED_LOOP_S: Final = 1.0
-"""How long a thread waits for the server's event loop to start its work, before it uses Landed's own."""
 _LOOP_THREAD: Final = "landed database loop"
 _CLOSE_S: Final = 1.0
 _STARTING: Final = threading.RLock()
 _APPLICATION_LOOPS: Final[WeakKeyDictionary[Engine, Loop]] = WeakKeyDictionary()
-_REQUEST_LOOPS: Final[WeakKeyDictionary[Engine, Loop]] = WeakKeyDictionary()
 _TASKS: Final[set[asyncio.Task[Any]]] = set()
 """An event loop holds only weak references to its tasks."""
 _ALLOWANCES: Final[WeakKeyDictionary[Engine, Allowance]] = WeakKeyDictionary()
@@ -151,21 +147,6 @@ def use_running_loop(engine: Engine | AsyncEngine) -> None:
         return
     if loop is not None and (recorded is None or not recorded.is_running()):
         _APPLICATION_LOOPS[source] = loop
-
-
-@contextmanager
-def serving_on_running_loop(engine: Engine | AsyncEngine) -> Iterator[None]:
-    """Within the block, run all of Landed's work for requests on this event loop, if the driver is async.
-
-    That saves two thread switches for each transaction. It applies to all such work, because a second loop
-    would need connections of its own. Close Landed's engine before the block ends.
-    """
-    source = sync_engine_of(engine)
-    _REQUEST_LOOPS[source] = asyncio.get_running_loop()
-    try:
-        yield
-    finally:
-        _REQUEST_LOOPS.pop(source, None)
 
 
 def watch_engine(engine: Engine | AsyncEngine) -> None:
@@ -543,9 +524,9 @@ def _replace_if_of_another_thread(connection: Any, *_: object) -> None:
 class _LoopEngine(Engine):
     """An engine whose connections belong to one event loop.
 
-    For a worker, that is a private loop, so that a busy application cannot delay its leases. Requests use a
-    twin of the engine on the server's loop. Custom connect code, such as a cloud connector, may depend on
-    the application's loop. The twin then serves all work while that loop runs.
+    That is normally a private loop, so that a busy application cannot delay a transaction, which holds
+    locks and one of few connections. Custom connect code, such as a cloud connector, may depend on the
+    application's loop. A twin of the engine then serves while that loop runs.
     """
 
     source: Engine
@@ -554,17 +535,10 @@ class _LoopEngine(Engine):
     create_twin: Callable[[], _LoopEngine]
     needs_twin = False
 
-    def choose(self, *, is_blocking: bool, is_worker: bool) -> _LoopEngine:
+    def choose(self, *, is_blocking: bool) -> _LoopEngine:
         """Return this engine or its twin."""
-        if self.needs_twin:
-            loop = _APPLICATION_LOOPS.get(self.source)
-        else:
-            loop = None if is_worker else _REQUEST_LOOPS.get(self.source)
-            if (
-                not is_blocking and loop is not running_loop()
-            ):  # it may be waiting for the caller's loop
-                return self
-        if loop is None or not loop.is_running():
+        loop = _APPLICATION_LOOPS.get(self.source)
+        if not self.needs_twin or loop is None or not loop.is_running():
             return self
         if is_blocking and loop is running_loop():
             return self
@@ -593,7 +567,12 @@ class _LoopEngine(Engine):
                 except BaseException as e:  # noqa: BLE001  # raised in the caller
                     future.set_exception(e)
 
-        asyncio.run_coroutine_threadsafe(run(), self.loop or _private_loop())
+        def start() -> None:
+            task = asyncio.create_task(run())
+            _TASKS.add(task)
+            task.add_done_callback(_TASKS.discard)
+
+        (self.loop or _private_loop()).call_soon_threadsafe(start)
         return future
 
     def wait_for(self, future: Future[R]) -> R:
@@ -641,7 +620,9 @@ def _private_loop() -> Loop:
 
 @cache
 def _start_loop(_pid: int) -> Loop:
-    loop = asyncio.SelectorEventLoop()
+    # Each transaction wakes this loop from another thread, which costs uvloop much less.
+    uvloop = import_optional("uvloop")
+    loop: Loop = asyncio.SelectorEventLoop() if uvloop is None else uvloop.new_event_loop()
     threading.Thread(target=loop.run_forever, name=_LOOP_THREAD, daemon=True).start()
     return loop
 
@@ -652,27 +633,16 @@ def _start_threads(_pid: int, _group: Hashable) -> ThreadPoolExecutor:
     return ThreadPoolExecutor(_THREADS_MAX, thread_name_prefix="landed database")
 
 
-def run_sync(engine: Engine, function: Callable[[Engine], R], *, is_worker: bool = False) -> R:
+def run_sync(engine: Engine, function: Callable[[Engine], R]) -> R:
     """Call ``function`` with an engine that it can use, and block until it has returned."""
     notice_fork()
     if not isinstance(engine, _LoopEngine):
         return function(engine)
-    chosen = engine.choose(is_blocking=True, is_worker=is_worker)
-    future = chosen.submit(function)
-    if chosen is not engine and not engine.needs_twin:
-        wait_for_futures([future], _BLOCKED_LOOP_S)
-        if future.cancel():  # the server's loop is blocked, perhaps until this call returns
-            chosen, future = engine, engine.submit(function)
-    return chosen.wait_for(future)
+    engine = engine.choose(is_blocking=True)
+    return engine.wait_for(engine.submit(function))
 
 
-async def run_async(
-    engine: Engine,
-    function: Callable[[Engine], R],
-    group: Hashable = None,
-    *,
-    is_worker: bool = False,
-) -> R:
+async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hashable = None) -> R:
     """Call ``function`` like ``run_sync``, without blocking the caller's event loop.
 
     Each ``group`` has its own threads, so that calls that wait for a connection delay no other group.
@@ -685,22 +655,10 @@ async def run_async(
         loop = asyncio.get_running_loop()
         return await loop.run_in_executor(threads, context.run, function, engine)
     if blocking.is_blocking():
-        return run_sync(engine, function, is_worker=is_worker)
+        return run_sync(engine, function)
     if engine.needs_twin:
         use_running_loop(engine.source)
-    engine = engine.choose(is_blocking=False, is_worker=is_worker)
-    if engine.loop is not asyncio.get_running_loop():
-        return await asyncio.wrap_future(engine.submit(function))
-    task = asyncio.create_task(greenlet_spawn(function, engine))
-    _TASKS.add(task)
-    task.add_done_callback(_forget_task)
-    return await asyncio.shield(task)  # as on another loop, the caller cannot cancel it
-
-
-def _forget_task(task: asyncio.Task[Any]) -> None:
-    _TASKS.discard(task)
-    if not task.cancelled():
-        task.exception()  # its caller may have left
+    return await asyncio.wrap_future(engine.choose(is_blocking=False).submit(function))
 
 
 def call_blocking(function: Callable[[], R]) -> R:

@@ -19,6 +19,7 @@ from sqlalchemy.util import await_only
 
 from landed.db.database import Database
 from landed.db.deadlines import Deadline, server_of
+from landed.db.engines import run_sync
 
 CHANNEL: Final = "landed"
 DEBOUNCE_S: Final = 0.01
@@ -87,7 +88,7 @@ class Notifier:
     def _run(self) -> None:
         while self._take_request():
             with suppress(Exception):
-                self._database.call_with_engine(self._send)
+                run_sync(self._database.engine, self._send)
             with self._changed:
                 self._changed.wait_for(lambda: self._is_closing, DEBOUNCE_S)
 
@@ -176,7 +177,7 @@ class _Listener:
         through a pooler such as PgBouncer, where ``LISTEN`` cannot work.
         """
         server, started_s = server_of(self._engine), time.monotonic()
-        if (subscribed := self._database.call_with_engine(self._subscribe)) is None:
+        if (subscribed := run_sync(self._engine, self._subscribe)) is None:
             return False
         (driver, close), is_asyncpg = subscribed, self._engine.dialect.driver == "asyncpg"
         try:
@@ -193,7 +194,7 @@ class _Listener:
                     for payload in () if is_asyncpg else _read_notifications(driver):
                         self._on_notification(payload)
         finally:
-            self._database.call_with_engine(lambda _: close())
+            run_sync(self._engine, lambda _: close())
         return True
 
     def _subscribe(self, engine: Engine) -> tuple[Any, Callable[[], None]] | None:

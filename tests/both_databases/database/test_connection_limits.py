@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import sys
@@ -15,9 +16,10 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import httpx
 import psycopg
 import pytest
-from fastapi import FastAPI
+from fastapi import FastAPI, Request
 from fastapi.testclient import TestClient
 from sqlalchemy import URL, NullPool, StaticPool, create_engine, event, make_url, text
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
@@ -276,6 +278,39 @@ def test_a_full_pool_rejects_a_new_request_and_outlasts_one_that_has_run(plan, d
 
 
 @sync_and_async
+async def test_a_request_that_is_cancelled_while_it_waits_for_a_connection_uses_no_key(
+    plan, driver
+):
+    shop = Shop(plan.engine(driver), pool_size=1)
+    client = httpx.AsyncClient(transport=httpx.ASGITransport(shop.app), base_url="http://shop")
+    waiting = asyncio.Event()
+
+    def find_caller(request: Request) -> str:
+        if request.path_params["n"] == "2":
+            loop.call_soon_threadsafe(loop.call_later, 0.05, waiting.set)
+        return "ann"
+
+    @shop.app.post("/pay/{n}")
+    @shop.landed.once(caller=find_caller)
+    async def pay(n: int) -> None: ...
+
+    def send(n: int) -> asyncio.Task[httpx.Response]:
+        return asyncio.create_task(client.post(f"/pay/{n}", headers={"idempotency-key": str(n)}))
+
+    loop = asyncio.get_running_loop()
+    async with shop.landed.lifespan(), client:
+        assert (await send(0)).status_code == 200
+        with plan.holding("LOCK landed.landed_idempotency_keys"):
+            first = send(1)
+            await asyncio.to_thread(until, lambda: plan.count("wait_event_type = 'Lock'"))
+            cancelled = send(2)
+            await waiting.wait()
+            cancelled.cancel()
+            await asyncio.wait([cancelled])
+        assert [(await one).status_code for one in (first, send(2))] == [200, 200]
+
+
+@sync_and_async
 def test_a_response_is_stored_when_the_server_has_room_again(plan, driver):
     engine, logins = plan.engine(driver), []
     shop = Shop(engine)
@@ -314,6 +349,14 @@ def test_a_worker_engine_with_a_null_pool_keeps_no_connection(plan, driver):
         started_s = time.monotonic()
         until(lambda: plan.count() == 0)
     assert time.monotonic() - started_s < 8, "they were only closed for being idle"
+
+
+def test_an_async_worker_engine_bounds_requests_and_the_embedded_worker_together(plan):
+    plan.limit_to(3 + 1)  # with LISTEN
+    own = create_async_engine(plan.url("asyncpg"), pool_size=3, max_overflow=0)
+    shop = Shop(plan.engine("asyncpg"), worker=True, worker_engine=own)
+    with shop.client:
+        assert shop.burst("once", "dashboard") == set()
 
 
 def test_a_worker_engine_with_one_shared_connection_is_rejected():
