@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-MODULE = Path(__file__).parents[2] / "src/landed/aggregates/browser/static/queue.js"
+MODULE = Path(__file__).parents[2] / "src/landed/aggregates/gateway/static/queue.js"
 STRICT = {"checkJs": True, "strict": True, "lib": ["dom", "dom.iterable", "esnext"]}
 
 

@@ -477,7 +477,7 @@ class Store:
         Raises:
             ConfigurationError: The application has no ``caller``.
         """
-        from landed.aggregates.browser import Gateway  # noqa: PLC0415  # needs FastAPI
+        from landed.aggregates.gateway import Gateway  # noqa: PLC0415  # needs FastAPI
 
         if (caller := self._landed._resources.settings.caller) is None:
             raise ConfigurationError(

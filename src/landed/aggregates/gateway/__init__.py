@@ -5,6 +5,6 @@ Experimental: this may change in any release.
 The JavaScript client is in the ``static`` directory. Its entry point is queue.js.
 """
 
-from landed.aggregates.browser.gateway import Gateway
+from landed.aggregates.gateway.gateway import Gateway
 
 __all__ = ["Gateway"]
