@@ -250,7 +250,8 @@ def evolve(state: ShoppingList, event: Added | Bought) -> ShoppingList:
 
 store = Store(Landed("demo phones", caller=phone), f"{DATABASE}-lists")
 lists = store.aggregate("list", ShoppingList(), evolve)
-app.mount("/lists/offline", store.browser_sync(key=lambda _user, name: lists[name]))
+gateway = store.offline_gateway(events=[Added, Bought], key=lambda _user, name: lists[name])
+app.include_router(gateway.fastapi_router(), prefix="/lists/offline")
 
 
 @app.get("/list")

@@ -33,8 +33,10 @@ def evolve(state: ShoppingList, event: Added | Bought) -> ShoppingList:
 store = Store(Landed("groceries", caller="anonymous"), "sqlite:///groceries.sqlite")
 lists = store.aggregate("list", ShoppingList(), evolve)
 
+gateway = store.offline_gateway(events=[Added, Bought], key=lambda user, name: lists[name])
+
 app = FastAPI()
-app.mount("/offline", store.browser_sync(key=lambda user, name: lists[name]))  # open to all users
+app.include_router(gateway.fastapi_router(), prefix="/offline")  # open to all users
 app.add_api_route("/", lambda: FileResponse(Path(__file__).with_suffix(".html")))
 
 

@@ -20,7 +20,7 @@ async function connect(user) {
   let isOnline = true;
   const send = (url, init = {}) =>
     isOnline ? fetch(url, { ...init, headers: { ...init.headers, "X-Phone": user } }) : Promise.reject(new TypeError("offline"));
-  const queue = await openQueue({ user, fetch: send });
+  const queue = await openQueue({ user, versions: { added: 0, bought: 0 }, fetch: send });
   const setNetwork = (isOn) => {
     isOnline = isOn;
     if (isOn) queue.retry();

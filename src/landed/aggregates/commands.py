@@ -53,6 +53,7 @@ from landed.log.commands.loop import SafeLoop
 from landed.log.commands.transitions import StepResult, after_read
 from landed.log.errors import AggregateClosedError, AggregateMissingError, UndecodableEventError
 from landed.log.ids import AggregateKey
+from landed.log.projections.base import Advance
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -410,6 +411,15 @@ class Executor:
             return found
 
         return dict(zip(keys, await _map_concurrently(read, keys), strict=True))
+
+    async def append(self, write: model.Write, state: Folded) -> None:
+        """Commit a write that no command has decided, and cache ``state`` for its first aggregate."""
+        part, epoch = write.parts[0], self._cache.epoch
+        (view,) = await self._cache.load((part.key,), None, self.folder)
+        await self.log.write(write, timeout_s=TIMEOUT_S)
+        if view.version == part.expected_version and self._cache.epoch == epoch:
+            step = Advance(part.key, view.version, state, view.version + 1, view.client_seq, 0, ())
+            await self._cache.record([step])
 
     # --- Reads
 

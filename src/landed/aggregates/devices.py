@@ -70,7 +70,7 @@ def _entry(path: Path, one: BlockedEvent) -> DerivedIncident:
         "device",
         f"{path.stem}/{one.event.client_seq}",
         {
-            "detail": f"The log rejected the event. {waiting} on the device",
+            "detail": f"The server rejected the event. {waiting} on the device",
             "options": f"--queue {path}",
         },
         {"text": one.reason, "where": None},

@@ -23,6 +23,8 @@ from landed.worker.registry import ReceivedEvent, T
 
 SOURCE: Final = "aggregates"
 """The name of the handlers' source, of its cursor and of its worker queue."""
+SAVED_MS_MAX: Final = 253_370_764_800_000
+"""The beginning of the year 9999. A later time cannot be converted to every time zone."""
 _EPOCH: Final = datetime.fromtimestamp(0, UTC)
 
 
@@ -38,7 +40,9 @@ class AggregateEvent(ReceivedEvent[T]):
         type: The stored names of the aggregate and the event, such as ``card.redeemed``.
         object: The event's fields as a dict of JSON values.
         tenant: The aggregate's tenant, as which a handler runs. None for a shared aggregate.
-        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or a device.
+        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or direct sync.
+        saved_at: The time at which a device or a page queued the event, in UTC. It comes from that client's
+            clock, so it may be wrong. None for an event of a command.
     """
 
     is_unique_occurrence: ClassVar[bool] = True
@@ -46,6 +50,7 @@ class AggregateEvent(ReceivedEvent[T]):
     aggregate_id: str
     version: int
     caller: str | None
+    saved_at: datetime | None = None
 
     @property
     def at(self) -> datetime:
@@ -53,11 +58,19 @@ class AggregateEvent(ReceivedEvent[T]):
         return _EPOCH + timedelta(microseconds=self.occurred_us or 0)
 
 
-class StoredEvent(msgspec.Struct):
+class StoredEvent(msgspec.Struct, omit_defaults=True):
     """An event with its fields still encoded. The inbox stores this as JSON for the handlers."""
 
     event: Envelope
     version: int
+    saved_ms: int = 0
+    """The Unix time at which a client queued it, or 0 if a command has written it."""
+
+    @property
+    def saved_at(self) -> datetime | None:
+        """The time at which a client queued the event, if it has stated a possible one."""
+        is_stated = 0 < self.saved_ms <= SAVED_MS_MAX
+        return _EPOCH + timedelta(milliseconds=self.saved_ms) if is_stated else None
 
     def convert(self, aggregate: Aggregate[Any, Any]) -> dict[str, Any]:
         """Return the fields that an ``AggregateEvent`` takes from this event.
@@ -71,6 +84,7 @@ class StoredEvent(msgspec.Struct):
             "aggregate_id": self.event.id,
             "version": self.version,
             "caller": self.event.caller,
+            "saved_at": self.saved_at,
             "object": document,
             "body": document,
             "data": data,
@@ -136,7 +150,7 @@ def read_events(names: Names, name: str, key: AggregateKey, batch: Batch) -> Ite
                 f"{name}.{stored.name}",
                 f"{name}/{stored.id}",
                 batch.server_ms * 1000,
-                StoredEvent(stored, event.event_seq),
+                StoredEvent(stored, event.event_seq, event.event_ms),
             )
 
 

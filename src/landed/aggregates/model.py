@@ -50,9 +50,11 @@ ERASING: Final = 4
 """Closes an aggregate, so that its last events can reach their handlers before they are deleted."""
 UNCHANGED: Final = 5
 """Stands for "no event" on a server that cannot check a version without an append."""
+UPLOAD: Final = 6
+"""An entry of the gateway's journal, with the ids of the events that one request has committed."""
 
 INTERNAL: Final = UUID("6c616e64-6564-4000-8000-00000000006b")
-"""The aggregate type of receipts and snapshots in the log."""
+"""The aggregate type of receipts, snapshots and journals in the log."""
 
 
 def create_context(*, is_replaying: bool) -> Context:
@@ -243,7 +245,7 @@ class Aggregate(Generic[S, E]):
                 data = msgspec.json.decode(msgspec.json.encode(converted))
             event: E = load_value(kind, data)
         except Exception as error:  # an upcast may raise anything
-            reason = str(error) if type(error) is TypeError else f"{error!r}."
+            reason = str(error) if isinstance(error, TypeError) else f"{error!r}."
             raise UndecodableEventError(
                 f"{about} does not fit its class. {reason} If a newer release wrote it, deploy that "
                 f"release. Otherwise append an upcast to {kind.__name__}: "

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from datetime import timedelta
 from functools import cached_property, partial
 from typing import (
-    TYPE_CHECKING,
     Any,
     Final,
     NamedTuple,
@@ -27,6 +26,7 @@ from landed._internal.fingerprint import digest_parts
 from landed._internal.process import run_coroutine
 from landed.aggregates.commands import AnyTarget, Call, Executor, Group, erased, locate
 from landed.aggregates.events import AggregateEvent, read_events
+from landed.aggregates.gateway.gateway import Gateway
 from landed.aggregates.handlers import AggregateHandlers
 from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
 from landed.aggregates.projections import Projections, TableProjection
@@ -35,13 +35,11 @@ from landed.aggregates.urls import NO_LOG, default_django_log_url, default_log_u
 from landed.aggregates.values import Event
 from landed.app import Landed
 from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
+from landed.idempotency.once import Caller
 from landed.log.ids import AggregateKey
 from landed.resources import StoreHooks, engine_of
 from landed.worker.functions import TaskOptions
 from landed.worker.transactions import check_may_commit
-
-if TYPE_CHECKING:
-    from starlette.types import ASGIApp
 
 F = TypeVar("F", bound=Callable[..., Any])
 Args = TypeVarTuple("Args")
@@ -441,7 +439,7 @@ class Store:
     # --- Offline writers
 
     def encode(self, ref: Ref[Any, E], event: E, /) -> EncodedEvent:
-        """Encode an event for a device queue: ``queue.enqueue(*store.encode(meters[id], Used(3)))``.
+        """Encode an event for direct sync: ``queue.enqueue(*store.encode(meters[id], Used(3)))``.
 
         This does no I/O. The event is appended without a command or a version check, so ``evolve`` must
         accept it in every state.
@@ -452,39 +450,42 @@ class Store:
         key, aggregate, id, tenant = self._address(ref)
         return EncodedEvent(key, EVENT, aggregate._encode(event, id, tenant, None))
 
-    def browser_sync(
+    def offline_gateway(
         self,
         *,
-        key: Callable[[Any, str], Ref[Any, Any] | AggregateKey | None],
-        check: Callable[[Any, str, str, Any], Any] | None = None,
-    ) -> ASGIApp:
-        """Create the ASGI application through which web pages send the events that they queued offline.
+        events: Iterable[type[Event]],
+        key: Callable[[Any, str], Ref[Any, Any] | Awaitable[Ref[Any, Any] | None] | None],
+        check: Callable[[Any, str, Any], Awaitable[None] | None] | None = None,
+        caller: Caller | None = None,
+    ) -> Gateway:
+        """Create the HTTP routes through which devices and web pages send the events that they queued.
 
         Experimental: this may change in any release.
 
-        Mount it in FastAPI, as in ``app.mount("/offline", store.browser_sync(...))``. It serves its script
-        at ``/offline/queue.js``. Pages read through your own routes. See docs/log/offline.md.
+        No command runs for these events. Clients read through your own routes. See docs/log/offline.md.
 
         Args:
-            key: Maps ``(user, name)``, where the page chooses ``name``, to the aggregate that stores the
-                events. With a reference such as ``lists[name]``, the page can append any of its events
-                that ``evolve`` accepts, and no command runs. Return an ``AggregateKey`` to accept any
-                JSON, or ``None`` to deny access.
-            check: Validates ``(user, name, event, data)``. It returns ``None`` to accept the event, and
-                raises ``Rejected`` to reject it. Any other result is an error, and the event stays
-                queued. It runs again when a page resends an event, so it must have no side effects.
+            events: The event classes that a client may send. Any other event is rejected.
+            key: Maps ``(user, name)``, where the client chooses ``name``, to the aggregate that stores
+                the events, such as ``cards[name].existing()``. It returns ``None`` to deny access.
+            check: Validates ``(user, name, event)``, after any upcasts. It returns ``None`` to accept the
+                event, and raises ``Rejected`` to reject it. Any other result is an error, and the event
+                stays queued. It may run several times for an event, so it must have no side effects.
+            caller: Overrides the application's ``caller``, for example to accept a device's token.
 
         Raises:
-            ConfigurationError: The application has no ``caller``.
+            ConfigurationError: ``events`` lists no event classes, or there is no ``caller``.
         """
-        from landed.aggregates.gateway import Gateway  # noqa: PLC0415  # needs FastAPI
-
-        if (caller := self._landed._resources.settings.caller) is None:
-            raise ConfigurationError(
-                "browser_sync must know the caller, so that one user's events are never saved as "
-                'another\'s. Write Landed(..., caller=current_user), or caller="anonymous".'
-            )
-        return Gateway(self._names, self._log, self._address, caller=caller, key=key, check=check)
+        return Gateway(
+            self._names,
+            self._log,
+            self._address,
+            self._find_tenant,
+            caller=self._landed._resources.choose_caller(caller),
+            events=events,
+            key=key,
+            check=check,
+        )
 
     # --- Addresses
 

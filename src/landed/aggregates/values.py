@@ -41,6 +41,10 @@ _EMPTY_FACTORIES: Final = (dict, list, set, tuple, frozenset)
 _RESERVED: Final = ("__init__", "__new__", "__post_init__", "__eq__", "__slots__")
 
 
+class UnknownMemberError(TypeError):
+    """JSON data has a field, an enum's value or a union's class that a later release may define."""
+
+
 class FrozenMap(dict[Any, Any]):
     """The value of a ``Mapping`` field. It is a ``dict``, so that every JSON encoder accepts it."""
 
@@ -159,6 +163,12 @@ class Event(Value):
 
     __slots__ = ()
 
+    def __landed_queued__(self) -> tuple[str, int, dict[str, Any]]:
+        """Return the name, the version and the JSON data that a device's queue stores."""
+        if self.__landed_name__ is None:
+            raise TypeError(f"{type(self).__name__} needs a name to be queued under.")
+        return self.__landed_name__, len(self.__landed_upcasts__), dump_value(self)
+
 
 class _Constant(NamedTuple):
     """The factory of a default that was written as a list, a set or a dict."""
@@ -255,9 +265,11 @@ def load_value(kind: type[Value], data: Any) -> Any:
         if member is None:
             continue
         if name not in fields:
-            raise TypeError(f"{kind.__name__} has no field {name!r}.")
+            raise UnknownMemberError(f"{kind.__name__} has no field {name!r}.")
         try:
             members[name] = fields[name].load(member)
+        except UnknownMemberError as error:
+            raise UnknownMemberError(f"{kind.__name__}.{name}: {error}") from None
         except (TypeError, ValueError, AttributeError) as error:
             raise TypeError(f"{kind.__name__}.{name}: {error}") from None
     if len(members) < len(fields):
@@ -303,7 +315,7 @@ def compile_codec(annotation: Any) -> Codec:
         if not all(type(member.value) is str for member in hint):
             # A new member changes the numbers of auto(), and with them the meaning of stored events.
             raise TypeError(f"The values of {hint.__name__} must be strings. Use a StrEnum.")
-        return _of_types([hint], lambda member: member.value, hint)
+        return _of_types([hint], lambda member: member.value, partial(_load_enum, hint))
     if isinstance(hint, type) and hint in _SCALARS:
         return _SCALARS[hint]
     name = hint.__name__ if isinstance(hint, type) else hint
@@ -348,7 +360,8 @@ def _union(kinds: Sequence[Any]) -> Codec:
     def load(data: dict[str, Any]) -> Any:
         fields = {**data}
         if (kind := by_tag.get(fields.pop(_TAG, None))) is None:
-            raise TypeError(f"Its {_TAG!r} is {data.get(_TAG)!r}, and not one of {list(by_tag)}.")
+            error = UnknownMemberError if type(data.get(_TAG)) is str else TypeError
+            raise error(f"Its {_TAG!r} is {data.get(_TAG)!r}, and not one of {list(by_tag)}.")
         return load_value(kind, fields)
 
     return _of_types(kinds, lambda one: {_TAG: tags[type(one)], **dump_value(one)}, load)
@@ -359,9 +372,23 @@ def _literal(options: Sequence[Any]) -> Codec:
         raise TypeError("A Literal can contain only strings, integers, booleans and None.")
     allowed = [(type(one), one) for one in options]
     expected = f"one of {list(options)}"
-    return Codec(
-        lambda value: value if (type(value), value) in allowed else _wrong(expected, value)
-    )
+
+    def freeze(value: Any) -> Any:
+        return value if (type(value), value) in allowed else _wrong(expected, value)
+
+    def load(value: Any) -> Any:
+        if value not in options and type(value) in map(type, options):
+            raise UnknownMemberError(f"Expected {expected}, but got another value.")
+        return value
+
+    return Codec(freeze, load=load)
+
+
+def _load_enum(kind: type[Enum], value: Any) -> Enum:
+    try:
+        return kind(value)
+    except ValueError as error:
+        raise (UnknownMemberError if type(value) is str else TypeError)(str(error)) from None
 
 
 def _freeze_all(item: Codec, values: Iterable[Any]) -> Iterable[Any]:

@@ -47,7 +47,8 @@ def monitor(request: HttpRequest, path: str) -> HttpResponse:
     return HttpResponse(reply.body, status=reply.status.value, headers=reply.headers)
 
 
-def _public(view: Callable[..., Any]) -> Any:
+def exempt_view(view: Callable[..., Any]) -> Any:
+    """Exempt a view that authenticates its requests itself from CSRF tokens, logins and transactions."""
     exempt = csrf_exempt(without_atomic_requests(view))
     # This is what login_not_required sets, without importing django.contrib.auth.
     exempt.login_required = False
@@ -56,6 +57,6 @@ def _public(view: Callable[..., Any]) -> Any:
 
 app_name = "landed"
 urlpatterns = [
-    re_path(rf"^(?P<path>{'|'.join(endpoints.PATHS)})/?$", _public(monitor), name="monitor"),
-    re_path(r"^(?P<source>[^/]+)/?$", _public(webhook), name="webhook"),
+    re_path(rf"^(?P<path>{'|'.join(endpoints.PATHS)})/?$", exempt_view(monitor), name="monitor"),
+    re_path(r"^(?P<source>[^/]+)/?$", exempt_view(webhook), name="webhook"),
 ]

@@ -1,10 +1,7 @@
-"""Browser sync: HTTP routes that accept events saved offline.
+"""The HTTP gateway through which devices and web pages send the events that they saved offline.
 
 Experimental: this may change in any release.
 
-The JavaScript client is in the ``static`` directory. Its entry point is queue.js.
+``gateway.py`` handles a request for every framework. The JavaScript client is in ``static``, and its entry
+point is queue.js.
 """
-
-from landed.aggregates.gateway.gateway import Gateway
-
-__all__ = ["Gateway"]

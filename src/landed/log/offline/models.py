@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Final, NamedTuple
+from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar
 
 from landed._internal.errors import ConfigurationError, LandedError, Outcome
 from landed.log.ids import AggregateKey, ClientId, EventId
@@ -99,6 +99,11 @@ class QueueLimits:
     """Maximum payload bytes per request. A larger event is sent alone."""
     synced_events_max: int = 1_000
     """Number of synced events to retain. When it is exceeded, all synced events are deleted."""
+    remembered_ids_max: int = 10_000
+    """Number of deleted events whose ids are retained, so that saving one again has no effect.
+
+    At most one id is retained for each 512 bytes of ``disk_bytes_max``.
+    """
     attempt_timeout_s: float = 30.0
     """Timeout of each request to the log."""
     backoff_first_s: float = 0.5
@@ -122,13 +127,37 @@ class QueueLimits:
                 f"backoff_first_s={self.backoff_first_s} and backoff_max_s={self.backoff_max_s}."
             )
 
+    def backoff_s(self, failures: int, jitter: float) -> float:
+        """Return the delay after a number of consecutive failures. ``jitter`` is between 0 and 1."""
+        bound_s = min(self.backoff_max_s, self.backoff_first_s * 2.0 ** min(failures - 1, 30))
+        return bound_s * (0.5 + 0.5 * jitter)
+
+
+QueueKey = AggregateKey | str
+"""An aggregate's key in the log for direct sync, or its name for the gateway."""
+K = TypeVar("K", AggregateKey, str)
+
+
+class Owner(NamedTuple):
+    """The user and the tenant whose events a queue sends to the gateway. For direct sync, both are None."""
+
+    user: str | None = None
+    tenant: str | None = None
+
+
+class TypedEvent(Protocol):
+    """An instance of a ``landed.aggregates.Event`` class."""
+
+    def __landed_queued__(self) -> tuple[str, int, dict[str, Any]]:
+        """Return its name, its version and its JSON data."""
+
 
 class Saved(NamedTuple):
     """The identifiers of an event that was saved in a device's local queue."""
 
     client_seq: int
     event_id: EventId
-    key: AggregateKey
+    key: QueueKey
 
 
 class QueuedEvent(NamedTuple):
@@ -140,6 +169,7 @@ class QueuedEvent(NamedTuple):
     type_major: int
     type_minor: int
     value: bytes
+    """The payload. For the gateway, it is a JSON object with ``type``, ``version`` and ``data``."""
     iv: bytes | None
     is_attempted: bool
     """Whether the event may have been sent, and may therefore be in the log."""
@@ -157,12 +187,12 @@ class QueuedEvent(NamedTuple):
         )
 
 
-class Run(NamedTuple):
+class Run(NamedTuple, Generic[K]):
     """Consecutive events of one aggregate in an offline queue, sent to the log in one request."""
 
     aggregate: int
     """The aggregate's row id in the queue file."""
-    key: AggregateKey
+    key: K
     entries: tuple[QueuedEvent, ...]
     attempted_seq: int
     """The highest sequence sent for this aggregate before this request, or 0."""
@@ -184,21 +214,23 @@ class ConfirmedRun(NamedTuple):
     ``run`` holds the events that were sent. Those with a sequence number up to ``upto`` are stored.
     """
 
-    run: Run
+    run: Run[Any]
     upto: int
 
 
 class Blocked(NamedTuple):
-    """An aggregate whose queued events cannot be sent, because the log rejected the oldest one."""
+    """An aggregate whose queued events cannot be sent, because the server did not accept the oldest one."""
 
-    key: AggregateKey
+    key: QueueKey
     client_seq: int
     """The sequence of the rejected event."""
-    code: int
-    """The protocol error code, or 0 if there is none."""
+    code: int | str
+    """The gateway's code, such as ``not_allowed``. For direct sync, the protocol's code, or else 0."""
     reason: str
     queued: int
     """The number of queued events, including the rejected one."""
+    is_outcome_unknown: bool = False
+    """Whether an earlier attempt may have committed the event. This happens only with direct sync."""
 
 
 class Status(NamedTuple):
@@ -217,6 +249,8 @@ class Status(NamedTuple):
     blocked: tuple[Blocked, ...]
     used_bytes: int
     limit_bytes: int
+    deferred: tuple[Blocked, ...] = ()
+    """The aggregates whose oldest event is newer than the server. Each sync tries them again."""
 
 
 # --- Planning the repair of a queue that was restored from a backup or copied.
@@ -262,6 +296,7 @@ def plan_repair(
     *,
     owners: Mapping[int, EventId | None],
     reported: int,
+    is_whole: bool,
 ) -> AggregateRepair:
     """Plan how to fix an aggregate's queued events after the queue file was copied or restored.
 
@@ -269,10 +304,10 @@ def plan_repair(
     returned plan:
 
     - An event whose id is already in the log is marked as synced.
-    - An event gets a new number if another event has its number, or if it was never sent and the
-      log has reached its number. Later events are renumbered too, to keep their order.
-    - An event needs manual review if it was sent and is not in the log, but the log has reached its
-      number. It may have been stored and later removed as old history.
+    - An event gets a new number if the log has reached its number, and would show it if it had been
+      committed. Later events are renumbered too, to keep their order.
+    - Any other event whose number the log has reached needs manual review. It may have been stored
+      and later removed as old history, even if the restored file does not know that it was sent.
 
     See rule Q18 in docs/development/rules.
 
@@ -283,11 +318,15 @@ def plan_repair(
         owners: A mapping of sequence number to event id, for this device's events in the log.
         reported: The highest used sequence number that the log reported when it rejected a write
             as a duplicate, or 0 if it reported none.
+        is_whole: Whether ``owners`` comes from a history that was never trimmed.
     """
     highest_seq = max(reported, *owners) if owners else reported
     there = {
         id.bytes for id in owners.values() if id
     }  # a sender can choose UUIDs with equal hashes
+    # Sequences increase along a history, so everything after a visible event is visible too. If even
+    # the highest one is missing, the aggregate was deleted.
+    visible_from = 0 if is_whole and highest_seq in owners else min(owners, default=highest_seq + 1)
     synced: list[int] = []
     renumber: list[int] = []
     stuck_at: int | None = None
@@ -296,7 +335,7 @@ def plan_repair(
         seq = entry.client_seq
         if entry.event_id.bytes in there:
             synced.append(seq)
-        elif is_moving or seq in owners or (seq <= highest_seq and not entry.is_attempted):
+        elif is_moving or visible_from <= seq <= highest_seq:
             is_moving = True
             renumber.append(seq)
         elif seq > highest_seq:

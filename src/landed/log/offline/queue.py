@@ -6,24 +6,42 @@ import asyncio
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from random import Random
-from typing import Any, Self, TypeVar
+from typing import Any, Final, Self, TypeVar
+from uuid import UUID
 
+import httpx
+
+from landed._internal import blocking
 from landed._internal.clock import Clock, SystemClock
+from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.process import run_coroutine
 from landed.log.client.base import Log, for_decisions
 from landed.log.ids import AggregateKey, ClientId
-from landed.log.offline.models import QueuedEvent, QueueLimits, Saved, Status
+from landed.log.offline.models import (
+    Owner,
+    QueuedEvent,
+    QueueKey,
+    QueueLimits,
+    Recovered,
+    Saved,
+    Status,
+    TypedEvent,
+)
 from landed.log.offline.sender import Sender, Synced
 from landed.log.offline.store import QueueStore, QueueTransaction
+from landed.log.offline.uploader import Uploader
 
 T = TypeVar("T")
 
+_JSON: Final = {"Content-Type": "application/json"}
+
 
 class AsyncQueue:
-    """A durable local queue that holds events until they can be sent to the log, for asyncio.
+    """A durable local queue that holds events until they can be sent, for asyncio.
 
     Experimental: this may change in any release.
 
@@ -56,6 +74,8 @@ class AsyncQueue:
         cls,
         path: str | Path,
         *,
+        user: str | int | UUID | None = None,
+        tenant: str | int | UUID | None = None,
         clock: Clock | None = None,
         rng: Random | None = None,
         on_event: EventCallback = ignore_event,
@@ -63,16 +83,24 @@ class AsyncQueue:
     ) -> AsyncQueue:
         """Open or create a queue file, and lock it until ``close``.
 
-        ``limits`` are the fields of :class:`QueueLimits`, such as ``disk_bytes_max``.
+        Args:
+            path: The queue's SQLite file.
+            user: For the gateway, the name of the server's ``caller``, such as ``7``, ``"User:7"`` or
+                ``"anonymous"``. Omit it for direct sync. It is fixed when the file is created.
+            tenant: For the gateway, the tenant of all events, if the application has tenants. It is
+                fixed too.
+            clock: The source of the events' times.
+            rng: The source of the backoff's jitter.
+            on_event: Receives log events.
+            limits: The fields of :class:`QueueLimits`, such as ``disk_bytes_max``.
 
         Raises:
             StorageInUseError: Another process has the queue open.
             IncompatibleStorageError: The file is not a queue.
-            ConfigurationError: The file cannot be created.
+            ConfigurationError: The file cannot be created, or belongs to another user or tenant.
         """
-        clock = clock or SystemClock()
         store = await asyncio.get_running_loop().run_in_executor(
-            None, lambda: QueueStore.open(path, clock=clock, limits=QueueLimits(**limits))
+            None, lambda: _open_store(path, user, tenant, clock, limits)
         )
         return cls(store, rng=rng, on_event=on_event)
 
@@ -80,14 +108,18 @@ class AsyncQueue:
     def client_id(self) -> ClientId:
         """The id under which this device writes to the log.
 
-        The queue gets a new id if it detects that its file was copied or restored from a backup.
+        With direct sync, the queue gets a new id if it detects that its file was copied or restored from a backup.
         """
         return self._store.client_id
+
+    async def add(self, name: str, event: TypedEvent, **options: Any) -> Saved:
+        """Durably add one event for the gateway, to be sent later. See ``DeviceQueue.add``."""
+        return await self.save(lambda tx: tx.add(name, event, **options))
 
     async def enqueue(
         self, key: AggregateKey, type_major: int, value: bytes, **options: Any
     ) -> Saved:
-        """Durably add one event to the queue, to be sent later. See ``DeviceQueue.enqueue``."""
+        """Durably add one event for direct sync, to be sent later. See ``DeviceQueue.enqueue``."""
         return await self.save(lambda tx: tx.enqueue(key, type_major, value, **options))
 
     async def save(self, work: Callable[[QueueTransaction], T]) -> T:
@@ -99,47 +131,49 @@ class AsyncQueue:
         self._has_work.set()
         return result
 
-    async def sync(self, log: Log, *, timeout_s: float | None = None) -> Synced:
-        """Send the queued events to the log, and return how many were sent and how many remain.
+    async def sync(
+        self, to: httpx.AsyncClient | Log, /, *, timeout_s: float | None = None
+    ) -> Synced:
+        """Send the queued events, and return how many were sent and how many remain.
 
-        If the log permanently rejects an event, that event and the later events of its aggregate
-        stay in the queue. This call is safe to cancel. Without ``timeout_s``, network failures are
-        retried indefinitely.
+        If an event is rejected, it and the later events of its aggregate stay in the queue. A queue file
+        that was copied or restored from a backup recovers by itself. This call is safe to cancel.
 
-        If the queue file was copied or restored from a backup, it is repaired automatically. The
-        result's ``recovered`` attribute describes the repairs.
+        Args:
+            to: A client with your authentication, whose ``base_url`` is the gateway's prefix. For direct
+                sync, an open log.
+            timeout_s: The time limit in seconds. Without one, network failures are retried indefinitely.
+                A failed login ends the sync at once.
 
         Raises:
+            ConfigurationError: The queue was created for the other way of syncing.
             SendingFaultError: The log's response violates the protocol.
-            PoolClosedError: ``log`` was closed.
+            PoolClosedError: The log was closed.
         """
+        self._store.check_route(is_gateway=isinstance(to, httpx.AsyncClient))
+        sender = self._uploader(to) if isinstance(to, httpx.AsyncClient) else self._sender(to)
         timeout = asyncio.timeout(timeout_s)
-        drain = self._sender(log)
         try:
             async with timeout, self._one_sender:
-                await drain.run()
+                await sender.run()
         except TimeoutError:
             if not timeout.expired():
                 raise
-        status = await self.status()
-        return Synced(
-            landed=drain.landed,
-            left=status.queued,
-            blocked=status.blocked,
-            is_in_time=not timeout.expired(),
-            last_error=drain.last_error,
-            recovered=drain.recovered,
-        )
+        return _summarize(sender, await self.status(), is_in_time=not timeout.expired())
 
-    async def sync_forever(self, log: Log) -> None:
-        """Send the queued events to the log now, and again whenever new ones are queued.
+    async def sync_forever(self, to: httpx.AsyncClient | Log, /) -> None:
+        """Send the queued events now, and again whenever new ones are queued.
 
-        This runs until it is cancelled, or until ``sync`` raises an error.
+        After a failed login or a deferred event, it tries again every ``backoff_max_s``. This runs until
+        it is cancelled, or until ``sync`` raises an error.
         """
         while True:
             self._has_work.clear()
-            await self.sync(log)
-            await self._has_work.wait()
+            synced = await self.sync(to)
+            is_held = synced.needs_login or synced.deferred
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._store.limits.backoff_max_s if is_held else None):
+                    await self._has_work.wait()
 
     def connected(self) -> None:
         """Tell the offline queue that the network is back, so that it retries sending at once."""
@@ -147,11 +181,11 @@ class AsyncQueue:
         self._has_work.set()
 
     async def pending(
-        self, key: AggregateKey | None = None
-    ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
+        self, key: QueueKey | None = None
+    ) -> tuple[tuple[QueueKey, QueuedEvent], ...]:
         """Return the events that are waiting to be synced, oldest first, with their aggregate keys.
 
-        Pass ``key`` to get only the events of one aggregate.
+        Pass an aggregate's name or key to get only its events.
         """
         return await self._in_thread(lambda: self._store.pending(key))
 
@@ -167,7 +201,7 @@ class AsyncQueue:
         await self._in_thread(lambda: self._store.abandon(client_seq, reason))
         self._has_work.set()
 
-    async def unblock(self, key: AggregateKey) -> bool:
+    async def unblock(self, key: QueueKey) -> bool:
         """Resume sending an aggregate's events after the log rejected one of them.
 
         The rejected event is sent again. Return False if the aggregate was not blocked.
@@ -212,9 +246,32 @@ class AsyncQueue:
             connected=self._connected,
         )
 
+    def _uploader(self, http: httpx.AsyncClient) -> Uploader:
+        async def post(body: bytes, timeout_s: float) -> httpx.Response:
+            return await http.post(
+                "events", content=body, headers=_JSON, timeout=timeout_s, follow_redirects=False
+            )
+
+        async def sleep(seconds: float) -> None:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(seconds):
+                    await self._connected.wait()
+                self._connected.clear()
+
+        _check_base_url(http)
+        return Uploader(
+            self._store,
+            post,
+            in_thread=self._in_thread,
+            sleep=sleep,
+            timeout_s=None,
+            rng=self._rng,
+            on_event=self._on_event,
+        )
+
 
 class DeviceQueue:
-    """A durable local queue that holds events until they can be sent to the log.
+    """A durable local queue that holds events until they can be sent.
 
     Experimental: this may change in any release.
 
@@ -240,24 +297,44 @@ class DeviceQueue:
         cls,
         path: str | Path,
         *,
+        user: str | int | UUID | None = None,
+        tenant: str | int | UUID | None = None,
         clock: Clock | None = None,
         on_event: EventCallback = ignore_event,
         **limits: Any,
     ) -> DeviceQueue:
         """Open or create a queue file, and lock it until ``close``. See ``AsyncQueue.open``."""
-        store = QueueStore.open(path, clock=clock or SystemClock(), limits=QueueLimits(**limits))
-        return cls(store, on_event=on_event)
+        return cls(_open_store(path, user, tenant, clock, limits), on_event=on_event)
 
     @property
     def client_id(self) -> ClientId:
         """The id under which this device writes to the log.
 
-        The queue gets a new id if it detects that its file was copied or restored from a backup.
+        With direct sync, the queue gets a new id if it detects that its file was copied or restored from a backup.
         """
         return self._store.client_id
 
+    def add(self, name: str, event: TypedEvent, **options: Any) -> Saved:
+        """Durably add one event for the gateway, and return its sequence number and event id.
+
+        Args:
+            name: 1 to 255 characters, which the gateway's ``key`` function maps to an aggregate.
+            event: An instance of an ``Event`` class. It is stored with that class's version.
+            **options: ``event_id`` is a UUID, and defaults to a random one. Saving an id again has no
+                effect while it is queued or among the last 10,000 synced ids. ``event_ms`` is the Unix
+                time in milliseconds that becomes ``saved_at``, and defaults to now.
+
+        Raises:
+            QueueFullError: The queue is at its size limit, or the disk is full. Nothing was saved.
+            EventIdReusedError: The event id is already queued with different content.
+            RequestTooLargeError: The event's JSON exceeds 512 KiB. Nothing was saved.
+            ConfigurationError: The name is invalid, or the queue was created without ``user``.
+            StorageError: The queue file could not be written.
+        """
+        return self.save(lambda tx: tx.add(name, event, **options))
+
     def enqueue(self, key: AggregateKey, type_major: int, value: bytes, **options: Any) -> Saved:
-        """Durably add one event to the queue, and return its sequence number and event id.
+        """Durably add one event for direct sync, and return its sequence number and event id.
 
         Args:
             key: The aggregate that the event belongs to.
@@ -287,17 +364,47 @@ class DeviceQueue:
         return self._store.save(work)
 
     def sync(
-        self, open_log: Callable[[], Awaitable[Log]], *, timeout_s: float | None = None
+        self, to: httpx.Client | Callable[[], Awaitable[Log]], /, *, timeout_s: float | None = None
     ) -> Synced:
-        """Open a log, send the queued events, and close the log. See ``AsyncQueue.sync``.
+        """Send the queued events, and return how many were sent and remain. See ``AsyncQueue.sync``.
 
-        Example: ``queue.sync(lambda: landed.log.connect("landed://log.example:10000"), timeout_s=60)``
+        Args:
+            to: A client with your authentication, whose ``base_url`` is the gateway's prefix. For direct
+                sync, a function that opens the log, such as ``lambda: connect("landed://host:10000")``.
+            timeout_s: The time limit in seconds.
         """
+        self._store.check_route(is_gateway=isinstance(to, httpx.Client))
+        if isinstance(to, httpx.Client):
+            self._store.raise_if_inherited("this queue")
+            with self._one_sender:
+                return blocking.run_blocking(self._upload(to, timeout_s))
 
         async def run(queue: AsyncQueue, log: Log) -> Synced:
             return await queue.sync(log, timeout_s=timeout_s)
 
-        return self._with_log(open_log, run)
+        return self._with_log(to, run)
+
+    async def _upload(self, http: httpx.Client, timeout_s: float | None) -> Synced:
+        async def post(body: bytes, timeout_s: float) -> httpx.Response:
+            return http.post(  # noqa: ASYNC212  # there is no event loop
+                "events", content=body, headers=_JSON, timeout=timeout_s, follow_redirects=False
+            )
+
+        async def call(work: Callable[[], T]) -> T:
+            return work()
+
+        _check_base_url(http)
+        uploader = Uploader(
+            self._store,
+            post,
+            in_thread=call,
+            sleep=blocking.sleep,
+            timeout_s=timeout_s,
+            rng=Random(),  # noqa: S311  # jitter is not security-sensitive
+            on_event=self._on_event,
+        )
+        await uploader.run()
+        return _summarize(uploader, self.status(), is_in_time=uploader.is_in_time)
 
     def _with_log(
         self,
@@ -316,12 +423,10 @@ class DeviceQueue:
         with self._one_sender:
             return run_coroutine(opened())
 
-    def pending(
-        self, key: AggregateKey | None = None
-    ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
+    def pending(self, key: QueueKey | None = None) -> tuple[tuple[QueueKey, QueuedEvent], ...]:
         """Return the events that are waiting to be synced, oldest first, with their aggregate keys.
 
-        Pass ``key`` to get only the events of one aggregate.
+        Pass an aggregate's name or key to get only its events.
         """
         return self._store.pending(key)
 
@@ -339,7 +444,7 @@ class DeviceQueue:
         """
         self._store.abandon(client_seq, reason)
 
-    def unblock(self, key: AggregateKey) -> bool:
+    def unblock(self, key: QueueKey) -> bool:
         """Resume sending an aggregate's events after the log rejected one of them.
 
         The rejected event is sent again. Return False if the aggregate was not blocked.
@@ -359,3 +464,34 @@ class DeviceQueue:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+def _open_store(
+    path: str | Path, user: object, tenant: object, clock: Clock | None, limits: dict[str, Any]
+) -> QueueStore:
+    if user is None and tenant is not None:
+        raise ConfigurationError("tenant= is for the gateway, which also needs user=.")
+    owner = Owner(*(None if one is None else str(one) for one in (user, tenant)))
+    return QueueStore.open(
+        path, clock=clock or SystemClock(), limits=QueueLimits(**limits), owner=owner
+    )
+
+
+def _check_base_url(http: httpx.Client | httpx.AsyncClient) -> None:
+    if not http.base_url.is_absolute_url:
+        raise ConfigurationError(
+            'The client needs the gateway\'s URL, as in base_url="https://shop.example/offline".'
+        )
+
+
+def _summarize(sender: Sender | Uploader, status: Status, *, is_in_time: bool) -> Synced:
+    return Synced(
+        landed=sender.landed,
+        left=status.queued,
+        blocked=status.blocked,
+        is_in_time=is_in_time,
+        last_error=sender.last_error,
+        recovered=sender.recovered if isinstance(sender, Sender) else Recovered((), (), ()),
+        deferred=status.deferred,
+        needs_login=isinstance(sender, Uploader) and sender.needs_login,
+    )

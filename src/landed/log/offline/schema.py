@@ -22,18 +22,21 @@ from landed._internal.sqlite_files import OpenFiles, create_private
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.offline.models import (
     Blocked,
+    Owner,
     QueuedEvent,
     QueueError,
     QueueFullError,
+    QueueKey,
     QueueLimits,
     Status,
 )
+from landed.log.offline.protocol import NEWER
 from landed.log.storage.sqlite.file import FileLock
 
 # --- The schema of a queue file, and functions that open and validate it.
 
 APPLICATION_ID: Final = 0x4C51_5545  # "LQUE"
-FORMAT: Final = 1
+FORMAT: Final = 2
 QUEUED: Final = 0
 SYNCED: Final = 1
 ABANDONED: Final = 2
@@ -45,6 +48,8 @@ _TABLES: Final = (
     """CREATE TABLE device (
         only_row INTEGER PRIMARY KEY CHECK (only_row = 1),
         client_id BLOB NOT NULL,
+        user TEXT,
+        tenant TEXT,
         pruned_seq INTEGER NOT NULL DEFAULT 0,
         synced INTEGER NOT NULL DEFAULT 0,
         copy_detected INTEGER NOT NULL DEFAULT 0
@@ -59,14 +64,18 @@ _TABLES: Final = (
         BEGIN SELECT RAISE(ABORT, 'the counter must not decrease'); END""",
     """CREATE TRIGGER counter_stays BEFORE DELETE ON counter
         BEGIN SELECT RAISE(ABORT, 'the counter must not be deleted'); END""",
+    # The key is a packed AggregateKey for direct sync, and a name for the gateway.
     """CREATE TABLE aggregates (
         id INTEGER PRIMARY KEY,
         key BLOB NOT NULL UNIQUE,
         queued INTEGER NOT NULL DEFAULT 0,
         attempted_seq INTEGER NOT NULL DEFAULT 0,
         blocked_seq INTEGER,
-        blocked_code INTEGER,
-        blocked_reason TEXT
+        blocked_code BLOB,
+        blocked_reason TEXT,
+        cursor TEXT NOT NULL DEFAULT '',
+        deferred_seq INTEGER,
+        deferred_reason TEXT
     )""",
     """CREATE INDEX sendable ON aggregates (id) WHERE queued > 0 AND blocked_seq IS NULL""",
     """CREATE TABLE events (
@@ -83,6 +92,12 @@ _TABLES: Final = (
         value BLOB NOT NULL
     )""",
     """CREATE INDEX waiting ON events (aggregate, client_seq) WHERE state = 0""",
+    # The ids of committed events that are no longer in the file, oldest first.
+    """CREATE TABLE committed_ids (
+        id INTEGER PRIMARY KEY,
+        event_id BLOB NOT NULL UNIQUE,
+        client_seq INTEGER NOT NULL
+    )""",
 )
 
 
@@ -141,7 +156,9 @@ def open_to_read(path: Path) -> sqlite3.Connection:
     return connection
 
 
-def prepare(connection: sqlite3.Connection, name: str, client_id: UUID | None) -> None:
+def prepare(
+    connection: sqlite3.Connection, name: str, client_id: UUID | None, owner: Owner
+) -> None:
     """Initialize an empty queue file, or check that an existing one is valid.
 
     Raises:
@@ -155,7 +172,8 @@ def prepare(connection: sqlite3.Connection, name: str, client_id: UUID | None) -
                 connection.execute(statement)
             own = client_id or uuid4()
             connection.execute(
-                "INSERT INTO device (only_row, client_id) VALUES (1, ?)", (own.bytes,)
+                "INSERT INTO device (only_row, client_id, user, tenant) VALUES (1, ?, ?, ?)",
+                (own.bytes, *owner),
             )
             connection.execute("INSERT INTO counter VALUES (1, 1)")
             connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
@@ -207,6 +225,16 @@ COLUMNS: Final = "client_seq, event_id, event_ms, type_major, type_minor, value,
 """The columns that ``entry_of`` expects."""
 
 
+def pack_key(key: QueueKey) -> bytes | str:
+    """Return the stored form of an aggregate's key or name."""
+    return key if isinstance(key, str) else key.packed
+
+
+def unpack_key(stored: bytes | str) -> QueueKey:
+    """Return an aggregate's key or name from its stored form."""
+    return stored if isinstance(stored, str) else AggregateKey.from_packed(stored)
+
+
 def entry_of(row: tuple[Any, ...]) -> QueuedEvent:
     """Convert a row of the events table to a queued event."""
     seq, event_id, event_ms, major, minor, value, iv, attempted = row
@@ -226,8 +254,13 @@ def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int) -> Status:
         "SELECT count(*) FROM events WHERE state = 0 AND attempted = 1"
     ).fetchone()
     blocked = sql.execute(
-        "SELECT key, blocked_seq, blocked_code, blocked_reason, queued FROM aggregates "
-        "WHERE blocked_seq IS NOT NULL ORDER BY id"
+        "SELECT key, blocked_seq, blocked_code, blocked_reason, queued, attempted FROM aggregates "
+        "JOIN events ON client_seq = blocked_seq ORDER BY id"
+    ).fetchall()
+    deferred = sql.execute(
+        "SELECT key, deferred_seq, ?, deferred_reason, queued FROM aggregates "
+        "JOIN events ON client_seq = deferred_seq WHERE state = 0 ORDER BY id",
+        (NEWER,),
     ).fetchall()
     (pages,) = sql.execute("PRAGMA page_count").fetchone()
     (free,) = sql.execute("PRAGMA freelist_count").fetchone()
@@ -239,9 +272,13 @@ def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int) -> Status:
         synced=counts.get(SYNCED, 0),
         abandoned=counts.get(ABANDONED, 0),
         pruned_seq=pruned,
-        blocked=tuple([Blocked(AggregateKey.from_packed(row[0]), *row[1:]) for row in blocked]),
+        blocked=tuple(
+            Blocked(unpack_key(key), seq, code, reason, queued, bool(attempted))
+            for key, seq, code, reason, queued, attempted in blocked
+        ),
         used_bytes=(pages - free) * page_bytes,
         limit_bytes=limit,
+        deferred=tuple(Blocked(unpack_key(row[0]), *row[1:]) for row in deferred),
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from enum import StrEnum
+from functools import partial
 from random import Random
 from typing import Final, NamedTuple, Protocol, TypeVar
 
@@ -31,7 +32,7 @@ from landed.log.errors import (
     TrimmedError,
     VersionConflictError,
 )
-from landed.log.ids import AggregateKey, ClientId, EventId, UserId
+from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.model import ANY, Read, ReadFilters, Write
 from landed.log.offline.models import (
     UNKNOWN_OUTCOME_REASON,
@@ -121,7 +122,7 @@ class Contradiction(NamedTuple):
 
 
 def classify_taken(
-    run: Run, highest_seq: int, owners: Mapping[int, EventId | None]
+    run: Run[AggregateKey], highest_seq: int, owners: Mapping[int, EventId | None]
 ) -> ConfirmedRun | Regressed | NotVisible | Contradiction:
     """Determine which events the log has stored, after it rejected a request as a duplicate.
 
@@ -195,7 +196,7 @@ async def _owners(log: Log, read: Read) -> dict[int, EventId | None]:
     return owners
 
 
-# --- Appending a run of events and determining its outcome, for both SQLite and browser queues.
+# --- Appending a run of events and determining its outcome.
 
 
 class Committed(NamedTuple):
@@ -216,12 +217,10 @@ class RunRejected(NamedTuple):
 
 async def append_run(
     log: Log,
-    run: Run,
+    run: Run[AggregateKey],
     *,
     client_id: ClientId,
-    user_id: UserId | None = None,
     timeout_s: float,
-    expected_version: int | None = ANY,
 ) -> Committed | RunRejected | Regressed | NotVisible:
     """Append consecutive queued events to the log, without duplicating any that it already has.
 
@@ -230,15 +229,13 @@ async def append_run(
 
     Raises:
         SendingFaultError: The log's response violates the protocol.
-        VersionConflictError: The aggregate is not at ``expected_version``.
         LandedError: The write failed temporarily, or may have been stored. Resend the same events.
     """
     write = Write.to(
         run.key,
         [entry.event() for entry in run.entries],
         client_id=client_id,
-        expected_version=expected_version,
-        user_id=user_id,
+        expected_version=ANY,
     )
     fewer = run.entries[: len(run.entries) // 2]
     try:
@@ -249,8 +246,6 @@ async def append_run(
         # the server omitted the highest sequence, so check one event at a time
         fewer = run.entries[:1]
     except LandedError as error:
-        if isinstance(error, VersionConflictError) and expected_version is not ANY:
-            raise
         following = choose_action(error)
         if following is SendAction.FAULT:
             raise SendingFaultError(
@@ -260,24 +255,30 @@ async def append_run(
         if following is not SendAction.BLOCK:
             raise
         if not fewer:
+            if run.entries[0].is_attempted and await _is_visible(log, run, client_id):
+                return Committed(run.first, None)
             code = error.code if isinstance(error, LogRejectedError) else 0
             is_large = isinstance(error, RequestTooLargeError)
             return RunRejected(code, "too large" if is_large else str(error))
     else:
         return Committed(run.last, appended.versions[0])
     rest = run._replace(entries=fewer)
-    return await append_run(
-        log,
-        rest,
-        client_id=client_id,
-        user_id=user_id,
-        timeout_s=timeout_s,
-        expected_version=expected_version,
-    )
+    return await append_run(log, rest, client_id=client_id, timeout_s=timeout_s)
+
+
+async def _is_visible(log: Log, run: Run[AggregateKey], client_id: ClientId) -> bool:
+    """Return whether an earlier attempt has committed a run's first event, as far as the log shows it."""
+    try:
+        owners = await owners_of(log, run.key, client_id=client_id, first=run.first)
+    except LandedError as error:
+        if choose_action(error) is SendAction.BLOCK:  # the device may not read the aggregate either
+            return False
+        raise
+    return run.entries[0].event_id in owners.values()
 
 
 async def _resolve_taken(
-    log: Log, run: Run, client_id: ClientId, error: SequenceTakenError
+    log: Log, run: Run[AggregateKey], client_id: ClientId, error: SequenceTakenError
 ) -> Committed | Regressed | NotVisible:
     highest = error.highest_seq or run.first
     owners = await owners_of(log, run.key, client_id=client_id, first=run.first, last=run.last)
@@ -319,9 +320,13 @@ class Synced(NamedTuple):
     is_in_time: bool
     """False if the sync timed out before all unblocked events were sent."""
     last_error: str | None
-    """The error that caused the last backoff, or None."""
+    """The reason for the last failed request, or None."""
     recovered: Recovered
-    """The repairs made because the queue was restored from a backup or copied."""
+    """The repairs made because the queue was restored from a backup or copied. The gateway needs none."""
+    deferred: tuple[Blocked, ...] = ()
+    """The aggregates whose oldest event is newer than the server. The next sync tries them again."""
+    needs_login: bool = False
+    """Whether the sync has stopped because the client is not signed in as the queue's user and tenant."""
 
 
 class Sender:
@@ -381,7 +386,7 @@ class Sender:
             after = run.aggregate
             confirmed = await self._send(run)
 
-    async def _take(self, confirmed: ConfirmedRun | None, after: int) -> Run | None:
+    async def _take(self, confirmed: ConfirmedRun | None, after: int) -> Run[AggregateKey] | None:
         store, most = self._store, self._store.limits.run_events_max
         # If one aggregate is sent event by event, all are. This is rare and brief.
         events_max = 1 if self._singly else most
@@ -389,7 +394,7 @@ class Sender:
             lambda: store.take(confirmed, after=after, events_max=events_max)
         )
 
-    async def _send(self, run: Run) -> ConfirmedRun | None:
+    async def _send(self, run: Run[AggregateKey]) -> ConfirmedRun | None:
         timeout_s = self._limits.attempt_timeout_s
         try:
             found = await append_run(
@@ -411,7 +416,7 @@ class Sender:
                 await self._recover(run, found)
         return None
 
-    def _confirm(self, run: Run, upto: int, how: str) -> ConfirmedRun:
+    def _confirm(self, run: Run[AggregateKey], upto: int, how: str) -> ConfirmedRun:
         count = sum(entry.client_seq <= upto for entry in run.entries)
         self._failures = 0
         self.landed += count
@@ -421,7 +426,7 @@ class Sender:
         self._on_event("offline.landed", {**fields, "how": how})
         return ConfirmedRun(run, upto)
 
-    def _isolate_failing_event(self, run: Run, error: LandedError) -> str:
+    def _isolate_failing_event(self, run: Run[AggregateKey], error: LandedError) -> str:
         """Track repeated disconnects to find an event that causes them, such as an oversized one.
 
         If the same write causes two disconnects in a row, its events are then sent one at a time.
@@ -438,7 +443,7 @@ class Sender:
         size = len(run.entries[0].value)
         return f" (repeatedly for event {run.first} of {run.key}, sent alone with {size} bytes)"
 
-    async def _block(self, run: Run, *, code: int, reason: str) -> None:
+    async def _block(self, run: Run[AggregateKey], *, code: int, reason: str) -> None:
         await self._in_thread(lambda: self._store.block(run, code=code, reason=reason))
         self._singly.pop(run.aggregate, None)
         fields = {"key": str(run.key), "client_seq": run.first, "code": code, "reason": reason}
@@ -453,9 +458,8 @@ class Sender:
         """
         self._failures += 1
         self.last_error = f"{error}{about}"
-        first_s, max_s = self._limits.backoff_first_s, self._limits.backoff_max_s
-        bound_s = min(max_s, first_s * 2.0 ** min(self._failures - 1, 30))
-        pause_s = bound_s * (0.5 + 0.5 * self._rng.random())
+        max_s = self._limits.backoff_max_s
+        pause_s = self._limits.backoff_s(self._failures, self._rng.random())
         if isinstance(error, BusyError):
             pause_s = max(pause_s, min(error.retry_after_s or 0.0, max_s))
         self._on_event("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
@@ -467,7 +471,7 @@ class Sender:
         self._connected.clear()
         self._failures = 0
 
-    async def _recover(self, run: Run, found: Regressed) -> None:
+    async def _recover(self, run: Run[AggregateKey], found: Regressed) -> None:
         """Repair one aggregate's queued events after the queue file was copied or restored.
 
         Events that the log already has are marked as sent. Events whose sequence numbers were
@@ -479,13 +483,25 @@ class Sender:
         await self._in_thread(lambda: store.record_rejection(run))
         pending = await self._in_thread(lambda: store.pending(key))
         entries = tuple([entry for _, entry in pending])
-        first = entries[0].client_seq
+        read = partial(
+            owners_of, self._log, key, client_id=store.client_id, first=entries[0].client_seq
+        )
         try:
-            owners = await owners_of(self._log, key, client_id=store.client_id, first=first)
+            try:
+                owners, is_whole = await read(is_all_needed=True), True
+            except TrimmedError:
+                owners, is_whole = await read(), False
         except LandedError as failed:
             await self._pause(failed)
             return
-        repair = plan_repair(run.aggregate, key, entries, owners=owners, reported=found.highest_seq)
+        repair = plan_repair(
+            run.aggregate,
+            key,
+            entries,
+            owners=owners,
+            reported=found.highest_seq,
+            is_whole=is_whole,
+        )
         recovered = await self._in_thread(lambda: store.repair(repair))
         before = self.recovered
         self.recovered = Recovered(

@@ -10,6 +10,8 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID, uuid4
 
+import msgspec
+
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.sqlite_files import OpenFiles
@@ -20,15 +22,19 @@ from landed.log.offline.models import (
     AggregateRepair,
     ConfirmedRun,
     EventIdReusedError,
+    Owner,
     QueuedEvent,
     QueueError,
     QueueFullError,
+    QueueKey,
     QueueLimits,
     Recovered,
     Run,
     Saved,
     Status,
+    TypedEvent,
 )
+from landed.log.offline.protocol import DATA_BYTES_MAX, NAME_CHARS_MAX, UploadResult
 from landed.log.offline.schema import (
     ABANDONED,
     COLUMNS,
@@ -39,14 +45,16 @@ from landed.log.offline.schema import (
     connect_file,
     entry_of,
     open_to_read,
+    pack_key,
     prepare,
     status_in,
+    unpack_key,
 )
 from landed.log.storage.sqlite.file import FileLock, resolve
 
 # --- The transaction object that ``DeviceQueue.save`` passes to your function.
 
-Put = Callable[[sqlite3.Connection, AggregateKey, QueuedEvent, bool], Saved]
+Put = Callable[[sqlite3.Connection, QueueKey, QueuedEvent, bool], Saved]
 """Assigns a sequence to an event and stores it.
 
 The flag is true if its id may already be queued.
@@ -61,6 +69,31 @@ class QueueTransaction:
         self._clock = clock
         self._put = put
 
+    def add(
+        self,
+        name: str,
+        event: TypedEvent,
+        *,
+        event_id: UUID | None = None,
+        event_ms: int | None = None,
+    ) -> Saved:
+        """Add an event for the gateway in this transaction. See ``DeviceQueue.add``."""
+        if not (issubclass(type(name), str) and 0 < len(name) <= NAME_CHARS_MAX):
+            raise ConfigurationError(
+                f"A name must be a string of 1 to {NAME_CHARS_MAX} characters, not {name!r}."
+            )
+        if not hasattr(event, "__landed_queued__"):
+            raise TypeError(f"add() takes an Event, not {type(event).__name__}.")
+        kind, version, data = event.__landed_queued__()
+        value = msgspec.json.encode({"type": kind, "version": version, "data": data})
+        if len(value) > DATA_BYTES_MAX:
+            raise RequestTooLargeError(
+                f"The event has {len(value)} bytes, but the gateway accepts {DATA_BYTES_MAX}."
+            )
+        saved_ms = self._clock.wall_ms() if event_ms is None else int(event_ms)
+        entry = QueuedEvent(0, EventId(event_id or uuid4()), saved_ms, 1, 0, value, None, False)
+        return self._put(self._open(), "".join(name), entry, event_id is not None)
+
     def enqueue(
         self,
         key: AggregateKey,
@@ -72,7 +105,7 @@ class QueueTransaction:
         event_ms: int | None = None,
         iv: bytes | None = None,
     ) -> Saved:
-        """Add an event to the queue in this transaction, and return its sequence number and id.
+        """Add an event for direct sync in this transaction, and return its sequence number and id.
 
         See ``DeviceQueue.enqueue`` for the arguments.
         """
@@ -91,7 +124,7 @@ class QueueTransaction:
     def execute(self, statement: str, parameters: Iterable[Any] = ()) -> sqlite3.Cursor:
         """Execute a statement on your own tables in the queue's file.
 
-        The table names device, counter, aggregates and events are reserved.
+        The table names device, counter, aggregates, events and committed_ids are reserved.
         """
         return self._open().execute(statement, tuple(parameters))
 
@@ -126,6 +159,7 @@ def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Blo
     sql.execute("UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, repair.aggregate))
     sql.execute("UPDATE device SET synced = synced + ?, copy_detected = 1", (count,))
     if repair.stuck_at is not None:
+        sql.execute("UPDATE events SET attempted = 1 WHERE client_seq = ?", (repair.stuck_at,))
         block(sql, repair.aggregate, repair.stuck_at, 0, UNKNOWN_OUTCOME_REASON)
     moved = tuple([(old, _renumber(sql, old)) for old in repair.renumber])
     stuck = () if repair.stuck_at is None else (repair.stuck_at,)
@@ -151,6 +185,8 @@ _RESERVE_BYTES: Final = 128 * 1024
 """Space reserved beyond the limit, so that marking and pruning still work in a full queue."""
 _ROW_BYTES: Final = 160
 """The estimated size of an event's other columns and index entries."""
+_DISK_BYTES_PER_ID: Final = 512
+"""Remembered ids then use about a tenth of a small file."""
 
 
 class QueueStore(QueueFile):
@@ -166,19 +202,30 @@ class QueueStore(QueueFile):
         clock: Clock,
         limits: QueueLimits | None = None,
         client_id: UUID | None = None,
+        owner: Owner | None = None,
         name: str = "the queue",
     ) -> None:
-        """Take ownership of a connection. Use ``open`` to create a store from a path."""
+        """Take ownership of a connection. Use ``open`` to create a store from a path.
+
+        Raises:
+            ConfigurationError: ``owner`` is given, and the file was created for another one.
+        """
         self.clock = clock
         super().__init__(connection, limits or QueueLimits(), name)
         self._room = 0
         """Bytes that can be saved before the file size is measured again."""
-        prepare(connection, name, client_id)
+        prepare(connection, name, client_id, owner or Owner())
         self._page_bytes = connection.execute("PRAGMA page_size").fetchone()[0]
         most = (self.limits.disk_bytes_max + _RESERVE_BYTES) // self._page_bytes
         connection.execute(f"PRAGMA max_page_count = {most}")
-        own = connection.execute("SELECT client_id FROM device").fetchone()[0]
+        own, *stored = connection.execute("SELECT client_id, user, tenant FROM device").fetchone()
         self.client_id = ClientId(UUID(bytes=own))
+        self.owner = Owner(*stored)
+        if owner not in (None, self.owner):
+            raise ConfigurationError(
+                f"{name} was created with user={self.owner.user!r} and tenant={self.owner.tenant!r}. "
+                "Open it with those, and use one file for each user and tenant."
+            )
 
     @classmethod
     def open(
@@ -188,6 +235,7 @@ class QueueStore(QueueFile):
         clock: Clock,
         limits: QueueLimits | None = None,
         client_id: UUID | None = None,
+        owner: Owner | None = None,
     ) -> QueueStore:
         """Open or create a queue file, and lock it until ``close``.
 
@@ -203,7 +251,12 @@ class QueueStore(QueueFile):
             connection = connect_file(path)
             try:
                 store = cls(
-                    connection, clock=clock, limits=limits, client_id=client_id, name=str(path)
+                    connection,
+                    clock=clock,
+                    limits=limits,
+                    client_id=client_id,
+                    owner=owner,
+                    name=str(path),
                 )
             except BaseException:
                 connection.close()
@@ -253,7 +306,7 @@ class QueueStore(QueueFile):
     def _put(
         self,
         sql: sqlite3.Connection,
-        key: AggregateKey,
+        key: QueueKey,
         entry: QueuedEvent,
         may_be_known: bool,  # positional, because Saving calls it that way
     ) -> Saved:
@@ -261,6 +314,7 @@ class QueueStore(QueueFile):
 
         An event whose id is already queued is not added again.
         """
+        self.check_route(is_gateway=isinstance(key, str))
         self._check(entry)
         known = self._known(sql, key, entry) if may_be_known else None
         if known is not None:
@@ -272,7 +326,7 @@ class QueueStore(QueueFile):
         (aggregate,) = sql.execute(
             "INSERT INTO aggregates (key, queued) VALUES (?, 1) "
             "ON CONFLICT (key) DO UPDATE SET queued = queued + 1 RETURNING id",
-            (key.packed,),
+            (pack_key(key),),
         ).fetchone()
         sql.execute(
             "INSERT INTO events (client_seq, aggregate, event_id, event_ms, type_major, type_minor,"
@@ -284,25 +338,48 @@ class QueueStore(QueueFile):
         )
         return Saved(seq, entry.event_id, key)
 
-    def _known(
-        self, sql: sqlite3.Connection, key: AggregateKey, entry: QueuedEvent
-    ) -> Saved | None:
+    def _known(self, sql: sqlite3.Connection, key: QueueKey, entry: QueuedEvent) -> Saved | None:
         """Return the sequence number and id of the saved event with ``entry``'s id, or None.
 
-        Raises ``EventIdReusedError`` if the saved event has different content.
+        Raises ``EventIdReusedError`` if that event has different content, or has an unknown outcome and
+        was abandoned.
         """
-        known = sql.execute(
-            "SELECT e.client_seq, a.key, e.type_major, e.type_minor, e.value FROM events e "
-            "JOIN aggregates a ON a.id = e.aggregate WHERE e.event_id = ?",
-            (entry.event_id.bytes,),
+        id = (entry.event_id.bytes,)
+        committed = sql.execute("SELECT client_seq FROM committed_ids WHERE event_id = ?", id)
+        if (row := committed.fetchone()) is not None:
+            return Saved(row[0], entry.event_id, key)
+        row = sql.execute(
+            "SELECT e.client_seq, e.state, e.attempted, a.key, e.type_major, e.type_minor, e.value "
+            "FROM events e JOIN aggregates a ON a.id = e.aggregate WHERE e.event_id = ?",
+            id,
         ).fetchone()
-        if known is None:
+        if row is None:
             return None
-        if known[1:] != (key.packed, entry.type_major, entry.type_minor, entry.value):
+        seq, state, is_attempted, *content = row
+        if state == ABANDONED and is_attempted:
+            raise EventIdReusedError(
+                f"Event {entry.event_id} was abandoned, but may be committed. Use a new id."
+            )
+        if state == ABANDONED:
+            sql.execute("DELETE FROM events WHERE event_id = ?", id)
+            return None
+        if content != [pack_key(key), entry.type_major, entry.type_minor, entry.value]:
             raise EventIdReusedError(
                 f"Event id {entry.event_id} is already queued with different content. Use a new id."
             )
-        return Saved(known[0], entry.event_id, key)
+        return Saved(seq, entry.event_id, key)
+
+    def check_route(self, *, is_gateway: bool) -> None:
+        """Raise ``ConfigurationError`` unless the queue was created for this way of syncing."""
+        if is_gateway and self.owner.user is None:
+            raise ConfigurationError(
+                "A queue for the gateway belongs to one user. Create it with open(path, user=...)."
+            )
+        if not is_gateway and self.owner.user is not None:
+            raise ConfigurationError(
+                "A queue with user= syncs through the gateway. Use add(name, event), and pass an "
+                "httpx.Client to DeviceQueue.sync, or an httpx.AsyncClient to AsyncQueue.sync."
+            )
 
     def _check(self, entry: QueuedEvent) -> None:
         if entry.type_major < 1:
@@ -337,7 +414,9 @@ class QueueStore(QueueFile):
 
     # --- sending ------------------------------------------------------------------------------
 
-    def take(self, confirmed: ConfirmedRun | None, *, after: int, events_max: int) -> Run | None:
+    def take(
+        self, confirmed: ConfirmedRun | None, *, after: int, events_max: int
+    ) -> Run[AggregateKey] | None:
         """Return the next queued events of one aggregate, or None if nothing can be sent.
 
         The queue records that the returned events may have been sent. Successive calls go through
@@ -365,21 +444,23 @@ class QueueStore(QueueFile):
             if row is None:
                 return None
             aggregate, packed, attempted_seq = row
-            entries = self._first_of(sql, aggregate, events_max)
-            last = entries[-1].client_seq
-            # This must be durable before sending (rule Q9). A taken sequence that was never sent
-            # then proves that the queue was restored or copied.
-            if last > attempted_seq:
-                sql.execute(
-                    "UPDATE events SET attempted = 1 WHERE aggregate = ? AND state = 0 "
-                    "AND attempted = 0 AND client_seq <= ?",
-                    (aggregate, last),
-                )
-                self._set_attempted(sql, aggregate, last)
-            return Run(aggregate, AggregateKey.from_packed(packed), entries, attempted_seq)
+            entries = self._first_of(sql, aggregate, events_max, self.limits.run_bytes_max)
+            run = Run(aggregate, AggregateKey.from_packed(packed), entries, attempted_seq)
+            self._mark_attempted(sql, run)
+            return run
+
+    def _mark_attempted(self, sql: sqlite3.Connection, run: Run[Any]) -> None:
+        """Record that events may be committed. This must be durable before they are sent (rule Q9)."""
+        if run.last > run.attempted_seq:
+            sql.execute(
+                "UPDATE events SET attempted = 1 WHERE aggregate = ? AND state = 0 "
+                "AND attempted = 0 AND client_seq <= ?",
+                (run.aggregate, run.last),
+            )
+            self._set_attempted(sql, run.aggregate, run.last)
 
     def _first_of(
-        self, sql: sqlite3.Connection, aggregate: int, most: int
+        self, sql: sqlite3.Connection, aggregate: int, most: int, bytes_max: int
     ) -> tuple[QueuedEvent, ...]:
         entries: list[QueuedEvent] = []
         size = 0
@@ -391,7 +472,7 @@ class QueueStore(QueueFile):
         for row in rows:
             entry = entry_of(row)
             size += len(entry.value)
-            if entries and size > self.limits.run_bytes_max:
+            if entries and size > bytes_max:
                 break
             entries.append(entry)
         return tuple(entries)
@@ -402,18 +483,19 @@ class QueueStore(QueueFile):
             "UPDATE events SET state = ? WHERE aggregate = ? AND state = 0 AND client_seq <= ?",
             (SYNCED, run.aggregate, confirmed.upto),
         ).rowcount
-        sql.execute(
-            "UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, run.aggregate)
-        )
         if confirmed.upto < run.last:
             self._restore_attempted(sql, run)
+        self._count_synced(sql, run.aggregate, count)
+
+    def _count_synced(self, sql: sqlite3.Connection, aggregate: int, count: int) -> None:
+        sql.execute("UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, aggregate))
         (kept,) = sql.execute(
             "UPDATE device SET synced = synced + ? RETURNING synced", (count,)
         ).fetchone()
         if kept > self.limits.synced_events_max:
             self._prune(sql)
 
-    def record_rejection(self, run: Run) -> None:
+    def record_rejection(self, run: Run[AggregateKey]) -> None:
         """Record that the log rejected a request to store the queued events in ``run``.
 
         If this was the first attempt to send an event, the event is marked as never sent.
@@ -421,7 +503,7 @@ class QueueStore(QueueFile):
         with self._transaction() as sql:
             self._restore_attempted(sql, run)
 
-    def _restore_attempted(self, sql: sqlite3.Connection, run: Run) -> None:
+    def _restore_attempted(self, sql: sqlite3.Connection, run: Run[Any]) -> None:
         sql.execute(
             "UPDATE events SET attempted = 0 WHERE aggregate = ? AND state = 0 AND client_seq > ?",
             (run.aggregate, run.attempted_seq),
@@ -431,9 +513,79 @@ class QueueStore(QueueFile):
     def _set_attempted(self, sql: sqlite3.Connection, aggregate: int, seq: int) -> None:
         sql.execute("UPDATE aggregates SET attempted_seq = ? WHERE id = ?", (seq, aggregate))
 
+    # --- the gateway --------------------------------------------------------------------------
+
+    def list_sendable(self) -> list[int]:
+        """Return the row ids of the aggregates that have queued events and are not blocked."""
+        with self._transaction() as sql:
+            rows = sql.execute(
+                "SELECT id FROM aggregates WHERE queued > 0 AND blocked_seq IS NULL ORDER BY id"
+            )
+            return [id for (id,) in rows]
+
+    def take_upload(self, aggregate: int, events_max: int) -> tuple[Run[str], str] | None:
+        """Return an aggregate's oldest events and its cursor, and record that they may have been sent."""
+        bytes_max = min(self.limits.run_bytes_max, DATA_BYTES_MAX)
+        with self._transaction() as sql:
+            name, attempted_seq, cursor = sql.execute(
+                "SELECT key, attempted_seq, cursor FROM aggregates WHERE id = ?", (aggregate,)
+            ).fetchone()
+            if not (entries := self._first_of(sql, aggregate, events_max, bytes_max)):
+                return None
+            run: Run[str] = Run(aggregate, name, entries, attempted_seq)
+            self._mark_attempted(sql, run)
+            return run, cursor
+
+    def record_upload(self, run: Run[str], cursor: str, result: UploadResult) -> int:
+        """Store the gateway's result with its cursor, and return the number of newly synced events."""
+        with self._transaction() as sql:
+            # No request with an earlier cursor can commit any more.
+            if result.cursor != cursor or not run.entries[0].is_attempted:
+                sql.execute(
+                    "UPDATE events SET attempted = 0 WHERE aggregate = ? AND state = 0 "
+                    "AND client_seq <= ?",
+                    (run.aggregate, max(run.last, run.attempted_seq)),
+                )
+                self._set_attempted(sql, run.aggregate, 0)
+            count = self._mark_committed(sql, run, result.committed)
+            deferred: tuple[int | None, str | None] = (None, None)
+            if result.deferred is not None:
+                deferred = self._find_queued(sql, result.deferred.id), result.deferred.detail
+            sql.execute(
+                "UPDATE aggregates SET cursor = ?, deferred_seq = ?, deferred_reason = ? WHERE id = ?",
+                (result.cursor, *deferred, run.aggregate),
+            )
+            rejected = result.rejected
+            if rejected is not None and (seq := self._find_queued(sql, rejected.id)) is not None:
+                self._block(sql, run.aggregate, seq, rejected.code, rejected.detail)
+            self._count_synced(sql, run.aggregate, count)
+            return count
+
+    def _mark_committed(self, sql: sqlite3.Connection, run: Run[str], ids: list[UUID]) -> int:
+        if ids and ids == [entry.event_id for entry in run.entries[: len(ids)]]:
+            return sql.execute(
+                "UPDATE events SET state = ? WHERE aggregate = ? AND state = 0 AND client_seq <= ?",
+                (SYNCED, run.aggregate, run.entries[len(ids) - 1].client_seq),
+            ).rowcount
+        # After a restore, the queue may have never seen some of these events.
+        mark = "UPDATE events SET state = ? WHERE event_id = ? AND aggregate = ? AND state = 0"
+        unknown = [
+            (id.bytes, 0)
+            for id in ids
+            if not sql.execute(mark, (SYNCED, id.bytes, run.aggregate)).rowcount
+        ]
+        self._remember(sql, unknown)
+        return len(ids) - len(unknown)
+
+    def _find_queued(self, sql: sqlite3.Connection, event_id: UUID) -> int | None:
+        row = sql.execute(
+            "SELECT client_seq FROM events WHERE event_id = ? AND state = 0", (event_id.bytes,)
+        ).fetchone()
+        return None if row is None else int(row[0])
+
     # --- blocked events -----------------------------------------------------------------------
 
-    def block(self, run: Run, *, code: int, reason: str) -> None:
+    def block(self, run: Run[AggregateKey], *, code: int, reason: str) -> None:
         """Stop syncing an aggregate, because the log permanently rejected its next queued event.
 
         Call ``unblock`` to retry the event, or ``abandon`` to skip it.
@@ -443,7 +595,7 @@ class QueueStore(QueueFile):
             self._block(sql, run.aggregate, run.first, code, reason)
 
     def _block(
-        self, sql: sqlite3.Connection, aggregate: int, seq: int, code: int, reason: str
+        self, sql: sqlite3.Connection, aggregate: int, seq: int, code: int | str, reason: str
     ) -> None:
         sql.execute(
             "UPDATE aggregates SET blocked_seq = ?, blocked_code = ?, blocked_reason = ? "
@@ -451,7 +603,7 @@ class QueueStore(QueueFile):
             (seq, code, reason, aggregate),
         )
 
-    def unblock(self, key: AggregateKey) -> bool:
+    def unblock(self, key: QueueKey) -> bool:
         """Resume sending an aggregate's events after the log rejected one of them.
 
         The rejected event is sent again. Return False if the aggregate was not blocked.
@@ -461,7 +613,7 @@ class QueueStore(QueueFile):
                 sql.execute(
                     "UPDATE aggregates SET blocked_seq = NULL, blocked_code = NULL, "
                     "blocked_reason = NULL WHERE key = ? AND blocked_seq IS NOT NULL",
-                    (key.packed,),
+                    (pack_key(key),),
                 ).rowcount
             )
 
@@ -518,11 +670,9 @@ class QueueStore(QueueFile):
 
     # --- reading ------------------------------------------------------------------------------
 
-    def pending(
-        self, key: AggregateKey | None = None
-    ) -> tuple[tuple[AggregateKey, QueuedEvent], ...]:
+    def pending(self, key: QueueKey | None = None) -> tuple[tuple[QueueKey, QueuedEvent], ...]:
         """Return the queued events in order, for one aggregate or for all."""
-        where, values = ("", ()) if key is None else ("AND a.key = ?", (key.packed,))
+        where, values = ("", ()) if key is None else ("AND a.key = ?", (pack_key(key),))
         with self._transaction() as sql:
             rows = sql.execute(
                 f"SELECT a.key, {COLUMNS} FROM events e "  # noqa: S608
@@ -530,7 +680,7 @@ class QueueStore(QueueFile):
                 "ORDER BY e.client_seq",
                 values,
             ).fetchall()
-        return tuple([(AggregateKey.from_packed(row[0]), entry_of(row[1:])) for row in rows])
+        return tuple([(unpack_key(row[0]), entry_of(row[1:])) for row in rows])
 
     def status(self) -> Status:
         """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
@@ -546,16 +696,26 @@ class QueueStore(QueueFile):
             return self._prune(sql)
 
     def _prune(self, sql: sqlite3.Connection) -> int:
-        (upto,) = sql.execute(
-            "SELECT max(client_seq) FROM events WHERE state = ?", (SYNCED,)
-        ).fetchone()
-        if upto is None:
-            return 0
-        count = sql.execute(
-            "DELETE FROM events WHERE state = ? AND client_seq <= ?", (SYNCED, upto)
-        ).rowcount
-        sql.execute("UPDATE device SET synced = 0, pruned_seq = max(pruned_seq, ?)", (upto,))
-        return count
+        deleted = sql.execute(
+            "DELETE FROM events WHERE state = ? RETURNING event_id, client_seq", (SYNCED,)
+        ).fetchall()
+        if deleted:
+            upto = max(seq for _, seq in deleted)
+            sql.execute("UPDATE device SET synced = 0, pruned_seq = max(pruned_seq, ?)", (upto,))
+            self._remember(sql, deleted)
+        return len(deleted)
+
+    def _remember(self, sql: sqlite3.Connection, committed: list[tuple[bytes, int]]) -> None:
+        """Store the ids and sequences of committed events, and delete the oldest beyond the limit."""
+        limits = self.limits
+        most = min(limits.remembered_ids_max, limits.disk_bytes_max // _DISK_BYTES_PER_ID)
+        sql.executemany(
+            "INSERT OR IGNORE INTO committed_ids (event_id, client_seq) VALUES (?, ?)",
+            committed[max(0, len(committed) - most) :],
+        )
+        sql.execute(
+            "DELETE FROM committed_ids WHERE id <= (SELECT max(id) FROM committed_ids) - ?", (most,)
+        )
 
 
 # --- Operator access to a queue that another process owns: listing and resolving blocked events.
@@ -564,7 +724,7 @@ class QueueStore(QueueFile):
 class BlockedEvent(NamedTuple):
     """A queued event that the log permanently rejected, which stops its aggregate from syncing."""
 
-    key: AggregateKey
+    key: QueueKey
     reason: str
     queued: int
     """The number of queued events of the aggregate, including this one."""
@@ -585,7 +745,7 @@ def list_blocked_events(path: Path) -> list[BlockedEvent]:
             f"SELECT a.key, a.blocked_reason, a.queued, {COLUMNS} FROM aggregates a "  # noqa: S608
             "JOIN events e ON e.client_seq = a.blocked_seq ORDER BY e.client_seq"
         ).fetchall()
-    return [BlockedEvent(AggregateKey.from_packed(r[0]), r[1], r[2], entry_of(r[3:])) for r in rows]
+    return [BlockedEvent(unpack_key(r[0]), r[1], r[2], entry_of(r[3:])) for r in rows]
 
 
 @contextmanager

@@ -14,6 +14,7 @@ const STATUS_MS = 100;
  * @property {number} seq Its sequence on this device.
  * @property {string} id
  * @property {string} type The event name.
+ * @property {number} [version] The version of its type in the page that saved it.
  * @property {any} data
  * @property {number} ms When it was saved, as Unix time on the saving device's clock.
  */
@@ -24,51 +25,50 @@ const STATUS_MS = 100;
  * @property {string | null} lastError Why the last attempt failed.
  * @property {boolean} isPersistent True if the browser granted persistent storage.
  * @property {number} lost The number of events that were pending when the browser cleared the storage. Their outcome is unknown.
- * @property {{name: string, seq: number, code: string, detail: string, event: {id: string, type: string, ms: number, data: any}}[]} rejected
+ * @property {Held[]} rejected Each blocks its name until you call `drop` or `resume`.
+ * @property {Held[]} deferred Each is newer than the server, and is sent again until the server accepts it.
  */
+/** @typedef {{name: string, seq: number, code: string, detail: string, event: Event}} Held */
 /** @typedef {{name: string, type: string, data?: any, id?: string, ms?: number}} New */
 
 /** Nothing was saved, because an event is invalid or the storage is full or unavailable. */
 export class NotSavedError extends Error {}
 
 /**
- * Opens the queue of one user on this device.
+ * Opens the queue of one user and tenant on this device.
  * @param {object} [options]
  * @param {string | number} [options.user] The name of the server's `caller`, such as `7` for an id or `"User:7"` for an object. Omit it with `caller="anonymous"`.
+ * @param {string | number} [options.tenant] The tenant that the page shows, if the application has tenants. The events are sent only while it is the server's current tenant.
+ * @param {Record<string, number>} [options.versions] Each event type that this page saves, with the number of upcasts that its class had when the page was written. Without it, a queued event is rejected once its class has an upcast.
  * @param {string} [options.url] The gateway's URL. Defaults to the directory that this module was loaded from.
  * @param {typeof globalThis.fetch} [options.fetch] A replacement for `fetch`, for example to add a token.
- * @param {(rejection: Status["rejected"][number]) => "drop" | void | Promise<"drop" | void>} [options.onRejected] Called for a permanent rejection. The name is blocked until you drop the event or call `resume`.
- * @param {(recovery: {name: string, landed: number[], renumbered: number[], rejected: object | null}) => void} [options.onRecovered] Called after the queue of a restored or copied device was repaired.
+ * @param {(rejection: Held) => "drop" | void | Promise<"drop" | void>} [options.onRejected] Called for a permanent rejection. The name is blocked until you drop the event or call `resume`.
  */
-export async function openQueue({ user = "anonymous", url = new URL(".", import.meta.url).href, fetch = globalThis.fetch.bind(globalThis), onRejected, onRecovered } = {}) {
+export async function openQueue({ user = "anonymous", tenant, versions, url = new URL(".", import.meta.url).href, fetch = globalThis.fetch.bind(globalThis), onRejected } = {}) {
   if (!globalThis.isSecureContext) throw new NotSavedError("The queue requires a secure context. Serve the page over HTTPS or from localhost.");
-  const queue = new Queue(String(user), url, fetch, { onRejected, onRecovered });
+  const owner = { user: String(user), tenant: tenant == null ? null : String(tenant) };
+  const directory = new URL(url.replace(/\/?$/, "/"), location.href).href;
+  const queue = new Queue(owner, directory, fetch, versions && { ...versions }, onRejected);
   await queue.start();
   return queue;
 }
 
-/**
- * Makes this page load offline, by caching it and its resources with a service worker. The worker controls the
- * page's directory and its subdirectories. Do not call this if your application has its own service worker.
- */
-export async function cachePage() {
-  const scope = new URL(".", location.href).pathname;
-  const loaded = /** @type {PerformanceResourceTiming[]} */ (performance.getEntriesByType("resource"));
-  const parts = loaded.filter(({ initiatorType, name }) => !/fetch|xml|beacon/.test(initiatorType) && name.startsWith(location.origin));
-  const pages = await caches.open("landed-pages");
-  await Promise.allSettled([
-    navigator.serviceWorker.register(new URL("service-worker.js", import.meta.url), { scope }),
-    ...[location.href, ...parts.map(({ name }) => name)].map((url) => pages.add(url)), // a failure keeps the cached version
-  ]);
-}
+const isNatural = (/** @type {any} */ number) => Number.isSafeInteger(number) && number >= 0;
 
-/** Throws for an event that the gateway would never accept, which would block the queue. @param {import("./store.js").New} event */
-function validate({ name, type, id, ms, data }) {
-  const isText = (/** @type {any} */ text) => typeof text === "string" && text.length > 0 && text.length <= 200 && text.isWellFormed?.() !== false;
-  if (!isText(name) || !isText(type)) throw new NotSavedError("name and type must be strings of 1 to 200 characters.");
-  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(id)) throw new NotSavedError("id must be a UUID, for example from crypto.randomUUID().");
-  if (!Number.isSafeInteger(ms) || ms < 0) throw new NotSavedError("ms must be a non-negative integer, for example from Date.now().");
-  if (!(JSON.stringify(data)?.length <= EVENT_CHARACTERS_MAX)) throw new NotSavedError(`data must be JSON of at most ${EVENT_CHARACTERS_MAX} characters.`);
+/**
+ * Returns an event as it is stored. Throws for one that the gateway would never accept.
+ * @param {New} event @param {Record<string, number>} [versions] @returns {import("./store.js").New}
+ */
+function prepare({ name, type, data = {}, id, ms = Date.now() }, versions) {
+  const isText = (/** @type {any} */ text) => typeof text === "string" && text.length > 0 && text.length <= 255 && text.isWellFormed?.() !== false;
+  if (!isText(name) || !isText(type)) throw new NotSavedError("name and type must be strings of 1 to 255 characters.");
+  if (versions && !isNatural(versions[type])) throw new NotSavedError(`The type "${type}" has no version. Add it to openQueue({ versions }), with 0 if its class has no upcasts.`);
+  if (id != null && !/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(id)) throw new NotSavedError("id must be a UUID, for example from crypto.randomUUID().");
+  if (!isNatural(ms)) throw new NotSavedError("ms must be a non-negative integer, for example from Date.now().");
+  const text = JSON.stringify(data);
+  if (!(text?.length <= EVENT_CHARACTERS_MAX)) throw new NotSavedError(`data must be JSON of at most ${EVENT_CHARACTERS_MAX} characters.`);
+  // A copy, because the page may change the object before it is stored.
+  return { name, id: id?.toLowerCase() ?? crypto.randomUUID(), isGiven: id != null, type, version: versions?.[type], ms, data: JSON.parse(text) };
 }
 
 /** Wraps `work` so that all calls made while it runs cause only one more run. @param {() => Promise<void>} work @returns {() => void} */
@@ -95,7 +95,8 @@ class Queue {
   #store;
   #sync;
   #channel;
-  #hooks;
+  #versions;
+  #onRejected;
   #closed = new AbortController();
   /** @type {Set<(status: Status) => void>} */
   #watchers = new Set();
@@ -110,17 +111,20 @@ class Queue {
   /** @type {Promise<boolean> | null} */
   #persistRequest = null;
 
-  /** @param {string} user @param {string} url @param {typeof globalThis.fetch} fetch @param {{onRejected?: Function, onRecovered?: Function}} hooks */
-  constructor(user, url, fetch, hooks) {
-    this.#title = `landed ${url} ${user}`;
+  /**
+   * @param {{user: string, tenant: string | null}} owner @param {string} url @param {typeof globalThis.fetch} fetch
+   * @param {Record<string, number>} [versions] @param {Function} [onRejected]
+   */
+  constructor(owner, url, fetch, versions, onRejected) {
+    this.#title = `landed ${JSON.stringify([url, owner.user, owner.tenant])}`;
     this.#store = new Store(this.#title);
-    this.#hooks = hooks;
+    this.#versions = versions;
+    this.#onRejected = onRejected;
     this.#channel = new BroadcastChannel(this.#title);
-    this.#sync = new Sync(this.#store, url, user, fetch, {
+    this.#sync = new Sync(this.#store, url, owner, fetch, {
       lastError: (lastError) => lastError !== this.#state.lastError && this.#broadcast({ state: { lastError } }),
       changed: () => this.#broadcast({ changed: true }),
-      rejected: (rejection) => this.#handleRejection(rejection),
-      recovered: (what) => void this.#hooks.onRecovered?.(what),
+      rejected: (id) => this.#handleRejection(id),
     });
   }
 
@@ -145,7 +149,7 @@ class Queue {
   /**
    * Saves an event. It is durable on this device when the promise resolves, and is sent as soon as possible.
    * @param {string} name The name of its aggregate. @param {string} type The event name. @param {any} [data] A JSON value.
-   * @param {{id?: string, ms?: number}} [options] Saving a queued id again has no effect.
+   * @param {{id?: string, ms?: number}} [options] Saving an id again has no effect while it is queued or among the last 10,000 confirmed ids.
    */
   async save(name, type, data, options = {}) {
     const [saved] = await this.saveAll([{ name, type, data, ...options }]);
@@ -154,10 +158,7 @@ class Queue {
 
   /** Saves several events atomically. @param {New[]} events */
   async saveAll(events) {
-    const whole = events.map(({ name, type, data = {}, id, ms = Date.now() }) => ({
-      name, id: id ?? crypto.randomUUID(), ...(id && { isGiven: true }), type, ms, data,
-    }));
-    for (const event of whole) validate(event);
+    const whole = events.map((event) => prepare(event, this.#versions));
     const saved = await this.#store.save(whole).catch((error) => {
       throw new NotSavedError(`The storage failed, so nothing was saved: ${error.message || error.name}`, { cause: error });
     });
@@ -167,8 +168,8 @@ class Queue {
   }
 
   /** Returns a name's events that the server has not confirmed yet, oldest first. @param {string} name @returns {Promise<Event[]>} */
-  async pending(name) {
-    return (await this.#store.pending(name)).map(({ seq, id, type, data, ms }) => ({ seq, id, type, data, ms }));
+  pending(name) {
+    return this.#store.pending(name);
   }
 
   /** Calls `show` with the status, now and after each change. Returns a function that unsubscribes. @param {(status: Status) => void} show @returns {() => void} */
@@ -197,12 +198,12 @@ class Queue {
   }
 
   /**
-   * Discards an event that was rejected or never sent. Returns false if it may be committed. In that case, save a compensating event.
+   * Discards an event that was rejected, deferred or never sent. Returns false if it may be committed. In that case, save a compensating event.
    * @param {number} seq
    */
   async drop(seq) {
     const isGone = await this.#store.drop(seq);
-    this.#broadcast({ saved: true });
+    this.#broadcast({ awake: true });
     return isGone;
   }
 
@@ -228,10 +229,12 @@ class Queue {
     await this.#store.clear();
   }
 
-  /** @param {{seq: number}} rejection */
-  async #handleRejection(rejection) {
-    const whole = (await this.#store.status()).rejected.find(({ seq }) => seq === rejection.seq);
-    if (whole && (await this.#hooks.onRejected?.(whole)) === "drop") await this.#store.drop(rejection.seq);
+  /** Calls `onRejected` without waiting for it, because it may ask the user while other names sync. @param {string} id */
+  async #handleRejection(id) {
+    const held = this.#onRejected && (await this.#store.status()).rejected.find(({ event }) => event.id === id);
+    if (!held) return;
+    const decide = async () => (await this.#onRejected?.(held)) === "drop" && this.drop(held.seq);
+    decide().catch((error) => console.error("landed:", error));
   }
 
   /** Sends a message to all tabs, including this one. @param {any} message */

@@ -1,24 +1,30 @@
 // @ts-check
 // One user's queue on one device, stored in IndexedDB. Each method is one transaction.
 //
-//   device  the device id and the next sequence
-//   queue   local events that are not confirmed yet, by name and sequence, several per row
-//   names   per name: the highest sequence sent, and any rejection
+//   device     the device id and the next sequence
+//   queue      local events that are not confirmed yet, by name and sequence, several per row
+//   names      per name: the gateway's cursor, the highest sequence sent with it, and any verdict
+//   committed  the ids of the latest confirmed events, many per row
 
-/** @typedef {{seq: number, id: string, isGiven?: boolean, type: string, ms: number, data: any}} Entry `isGiven` is set if the page chose the id. */
-/** @typedef {{name: string, first: number, count: number, given: string[], text: string}} Pack Events of one name as JSON. They share a row because rows are expensive. */
-/** @typedef {Omit<Entry, "seq"> & {name: string}} New */
+/** @typedef {{seq: number, id: string, type: string, version?: number, ms: number, data: any}} Entry */
+/** @typedef {{name: string, first: number, count: number, text: string}} Pack Events of one name as JSON. They share a row because rows are expensive. */
+/** @typedef {Omit<Entry, "seq"> & {name: string, isGiven: boolean}} New `isGiven` is set if the page chose the id. */
 /** @typedef {{seq: number, code: string, detail: string}} Rejection */
-/** @typedef {{name: string, tried: number, rejected: Rejection | null}} Name */
-/** @typedef {{device: string, name: string, tried: number, events: Entry[]}} Run */
+/** @typedef {Rejection & {name: string, event: Entry}} Held An event that the later events of its name wait for. */
+/** @typedef {{name: string, cursor: string, tried: number, rejected: Rejection | null, deferred: Rejection | null}} Name */
+/** @typedef {{device: string, name: string, cursor: string, tried: boolean, events: Entry[]}} Run */
+/** @typedef {{id: string, code: string, detail: string}} Verdict */
+/** @typedef {{cursor: string, committed: string[], rejected?: Verdict, deferred?: Verdict}} Result The gateway's response to a run. */
 
+export const RUN_EVENTS = 1_000;
 const FORMAT = 1;
-const RUN_EVENTS = 1_000;
+const ROW_IDS = 500;
+const ID_ROWS = 21; // at least 10,000 ids, because the last row may be almost empty
 const RUN_PACKS = 40;
 const PACK_EVENTS = 64;
 const RUN_CHARACTERS = 200_000; // the gateway accepts 1 MiB, and a character has up to four bytes
 const PACK_CHARACTERS = 50_000;
-const STORES = ["device", "queue", "names"];
+const STORES = ["device", "queue", "names", "committed"];
 
 /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
 const done = (request) =>
@@ -28,7 +34,7 @@ const done = (request) =>
   });
 
 /** Returns the stored state of a name, or its initial state. @param {IDBObjectStore} names @param {string} name @returns {Promise<Name>} */
-const getNameState = async (names, name) => (await done(names.get(name))) ?? { name, tried: 0, rejected: null };
+const getNameState = async (names, name) => (await done(names.get(name))) ?? { name, cursor: "", tried: 0, rejected: null, deferred: null };
 
 /** Returns the key range of a name's packs that start between two sequences. @param {string} name @param {number} from @param {number} upto */
 const ofName = (name, from = 0, upto = Infinity) => IDBKeyRange.bound([name, from], [name, upto, Infinity]);
@@ -40,8 +46,7 @@ const eventsOf = (packs) => packs.flatMap(({ text }) => JSON.parse(text));
 function appendEvents(queue, name, events) {
   for (let from = 0; from < events.length; from += PACK_EVENTS) {
     const some = events.slice(from, from + PACK_EVENTS);
-    const given = some.filter(({ isGiven }) => isGiven).map(({ id }) => id);
-    queue.add({ name, first: some[0].seq, count: some.length, given, text: JSON.stringify(some) });
+    queue.add({ name, first: some[0].seq, count: some.length, text: JSON.stringify(some) });
   }
 }
 
@@ -62,17 +67,55 @@ async function removeUpto(queue, name, upto) {
   appendEvents(queue, name, eventsOf([last]).filter(({ seq }) => seq > upto));
 }
 
-/** @param {IDBObjectStore} queue @param {string} name @param {number[]} seqs */
-async function remove(queue, name, seqs) {
-  const events = eventsOf(await done(queue.getAll(ofName(name))));
-  queue.delete(ofName(name));
-  appendEvents(queue, name, events.filter(({ seq }) => !seqs.includes(seq)));
+/** Removes the events with these ids, and rewrites only their packs. @param {IDBObjectStore} queue @param {string} name @param {string[]} ids */
+async function remove(queue, name, ids) {
+  const removed = new Set(ids);
+  for (const pack of await done(queue.getAll(ofName(name)))) {
+    const kept = eventsOf([pack]).filter(({ id }) => !removed.has(id));
+    if (kept.length === pack.count) continue;
+    queue.delete([name, pack.first, pack.count]);
+    appendEvents(queue, name, kept);
+  }
+}
+
+/** Removes the events that the gateway has confirmed. @param {IDBObjectStore} queue @param {Run} run @param {string[]} ids */
+async function removeCommitted(queue, { name, events }, ids) {
+  if (ids.length === 0) return;
+  if (ids.every((id, index) => id === events[index]?.id)) await removeUpto(queue, name, events[ids.length - 1].seq);
+  else await remove(queue, name, ids); // the storage was restored, or a copy of it is in use
+}
+
+/** Stores the ids of confirmed events, and deletes the oldest. @param {IDBObjectStore} committed @param {string[]} ids */
+async function remember(committed, ids) {
+  if (ids.length === 0) return;
+  const last = await done(committed.openCursor(null, "prev"));
+  const all = last ? [...last.value.split(" "), ...ids] : ids;
+  let row = Number(last?.key ?? 0);
+  for (let from = 0; from < all.length; from += ROW_IDS) committed.put(all.slice(from, from + ROW_IDS).join(" "), row++);
+  committed.delete(IDBKeyRange.upperBound(row - ID_ROWS, true));
+}
+
+/**
+ * Returns the sequences of those ids that were saved before. A confirmed event has the sequence 0.
+ * @param {IDBObjectStore} queue @param {IDBObjectStore} committed @param {string[]} ids
+ */
+async function findSaved(queue, committed, ids) {
+  /** @type {Map<string, number>} */
+  const found = new Map();
+  if (ids.length === 0) return found;
+  const confirmed = (await done(committed.getAll())).join(" ");
+  const packs = (await done(queue.getAll())).filter(({ text }) => ids.some((id) => text.includes(id)));
+  for (const id of ids) if (confirmed.includes(id)) found.set(id, 0);
+  for (const { id, seq } of eventsOf(packs)) found.set(id, seq);
+  return found;
 }
 
 export class Store {
   #title;
   /** @type {Promise<IDBDatabase> | null} */
   #opened = null;
+  /** Per name: a cursor that the full storage could not take, and the stored one that it replaces. @type {Map<string, {stored: string, cursor: string}>} */
+  #unstored = new Map();
 
   /** @param {string} title The database name, and the localStorage key that holds the number of pending events. */
   constructor(title) {
@@ -88,8 +131,8 @@ export class Store {
         device.put(crypto.randomUUID(), "id"); // created with the stores, so a queue always has an id
         device.put(1, "next");
         device.put(Number(localStorage.getItem(this.#title) ?? 0), "lost"); // above 0 if the browser cleared IndexedDB
-        const queue = db.createObjectStore("queue", { keyPath: ["name", "first", "count"] });
-        queue.createIndex("given", "given", { unique: true, multiEntry: true });
+        db.createObjectStore("queue", { keyPath: ["name", "first", "count"] });
+        db.createObjectStore("committed");
         db.createObjectStore("names", { keyPath: "name" });
       };
       request.onerror = () => {
@@ -117,7 +160,7 @@ export class Store {
    * it is reopened once.
    * @template T
    * @param {"readonly" | "readwrite" | "strict"} mode "strict" flushes to disk. A change that a resend would repeat does not need it.
-   * @param {(stores: {device: IDBObjectStore, queue: IDBObjectStore, names: IDBObjectStore}) => Promise<T>} work
+   * @param {(stores: {device: IDBObjectStore, queue: IDBObjectStore, names: IDBObjectStore, committed: IDBObjectStore}) => Promise<T>} work
    * @returns {Promise<T>}
    */
   async #run(mode, work) {
@@ -133,8 +176,8 @@ export class Store {
       tx.onabort = () => reject(tx.error ?? new Error("The transaction was aborted."));
     });
     try {
-      const [device, queue, names] = STORES.map((name) => tx.objectStore(name));
-      const result = await work({ device, queue, names });
+      const [device, queue, names, committed] = STORES.map((name) => tx.objectStore(name));
+      const result = await work({ device, queue, names, committed });
       tx.commit?.();
       await ended;
       return result;
@@ -154,7 +197,7 @@ export class Store {
   #isSaving = false;
 
   /**
-   * Assigns sequences to events and stores them atomically. An id that is already queued keeps its sequence.
+   * Assigns sequences to events and stores them atomically. An id that was saved before is skipped.
    * Concurrent saves share one disk flush.
    * @param {New[]} events @returns {Promise<{seq: number, id: string}[]>}
    */
@@ -188,15 +231,11 @@ export class Store {
 
   /** @param {New[]} events @param {boolean} isRetry True if the events may already be stored. */
   #add(events, isRetry = false) {
-    return this.#run("strict", async ({ device, queue }) => {
+    return this.#run("strict", async ({ device, queue, committed }) => {
       let next = await done(device.get("next"));
-      const known = new Map(isRetry ? eventsOf(await done(queue.getAll())).map(({ id, seq }) => [id, seq]) : []);
+      const known = await findSaved(queue, committed, events.filter(({ isGiven }) => isGiven || isRetry).map(({ id }) => id));
       const fresh = [];
-      for (const event of events) {
-        if (event.isGiven && !known.has(event.id)) {
-          const pack = await done(queue.index("given").get(event.id));
-          if (pack) for (const { id, seq } of eventsOf([pack])) known.set(id, seq);
-        }
+      for (const { isGiven: _, ...event } of events) {
         if (known.has(event.id)) continue;
         known.set(event.id, next);
         fresh.push({ seq: next++, ...event });
@@ -214,53 +253,62 @@ export class Store {
   }
 
   /**
-   * Returns the next events to send for one name, in order. They are durably marked as sent first, so that a
-   * sequence that was never sent is not mistaken for one whose response was lost.
+   * Returns the next events to send for one name, in order. They are durably marked as sent first, so that
+   * `drop` never discards an event that may be committed.
    * @param {string} last The previous name. Names are served round-robin.
-   * @param {Set<string>} inBackoff Names to skip.
-   * @param {boolean} isFull True if the storage is full. The caller must then track what was sent.
+   * @param {(name: string) => number} sizeOf The number of events to return for a name, or 0 to skip it.
+   * @param {boolean} isFull True if the storage is full, so that nothing can be marked.
    * @returns {Promise<Run | null>}
    */
-  take(last, inBackoff, isFull = false) {
+  take(last, sizeOf, isFull = false) {
     return this.#run(isFull ? "readonly" : "strict", async ({ device, queue, names }) => {
-      const all = (await namesIn(queue)).filter((name) => !inBackoff.has(name));
-      for (const name of [...all.filter((one) => one > last), ...all.filter((one) => one <= last)]) {
-        const known = await getNameState(names, name);
-        if (known.rejected) continue;
+      for await (const name of namesAfter(queue, last)) {
+        const most = sizeOf(name);
+        const known = most > 0 && (await getNameState(names, name));
+        if (!known || known.rejected) continue;
         let size = 0;
-        const waiting = (await waitingOf(queue, name, RUN_PACKS)).slice(0, RUN_EVENTS);
+        const waiting = (await waitingOf(queue, name, RUN_PACKS)).slice(0, most);
         const events = waiting.filter((event, index) => (size += JSON.stringify(event).length) < RUN_CHARACTERS || index === 0);
-        if (events.length === 0) continue;
-        const tried = Math.max(known.tried, events.at(-1)?.seq ?? 0);
-        if (!isFull && tried > known.tried) names.put({ ...known, tried });
-        return { device: await done(device.get("id")), name, tried: known.tried, events };
+        const { seq } = events[events.length - 1];
+        if (!isFull && seq > known.tried) names.put({ ...known, tried: seq });
+        return { device: await done(device.get("id")), name, cursor: this.#cursorOf(known), tried: isFull || known.tried > 0, events };
       }
       return null;
     });
   }
 
-  /**
-   * Removes a name's events up to a sequence, because they are committed.
-   * @param {string} name @param {number} upto
-   * @param {boolean} isFull True if the storage is full. The events are then only deleted, which frees space.
-   */
-  markCommitted(name, upto, isFull = false) {
-    return this.#run("readwrite", async ({ device, queue, names }) => {
-      await removeUpto(queue, name, upto);
-      if (isFull) return;
-      const known = await getNameState(names, name);
-      // While the leader changes, two tabs may get different responses for one event.
-      if (known.rejected && known.rejected.seq <= upto) names.put({ ...known, rejected: null });
-      await renewIdentity(device, queue);
-    });
+  /** @param {Name} known */
+  #cursorOf({ name, cursor }) {
+    const unstored = this.#unstored.get(name);
+    return unstored?.stored === cursor ? unstored.cursor : cursor;
   }
 
-  /** Records a permanent rejection, which blocks the name. @param {Run} run @param {Rejection} rejection */
-  markRejected(run, rejection) {
-    return this.#run("readwrite", async ({ queue, names }) => {
-      if (!(await eventAt(queue, run.name, rejection.seq))) return; // another tab has seen it committed
-      names.put({ ...(await getNameState(names, run.name)), tried: run.tried, rejected: rejection });
+  /**
+   * Removes the committed events, and stores the new cursor and any verdict with them.
+   * @param {Run} run @param {Result} result
+   * @param {boolean} isFull True if the storage is full. The events are then only deleted, which frees space.
+   */
+  async record(run, result, isFull = false) {
+    const { name } = run;
+    /** @param {Verdict} [verdict] */
+    const hold = (verdict) => {
+      const event = run.events.find(({ id }) => id === verdict?.id);
+      return verdict && event ? { seq: event.seq, code: verdict.code, detail: verdict.detail } : null;
+    };
+    const before = await this.#run("readwrite", async ({ device, queue, names, committed }) => {
+      const known = await getNameState(names, name);
+      // Another tab has stored a response to this cursor, or the storage was cleared.
+      if (this.#cursorOf(known) !== run.cursor || (await done(device.get("id"))) !== run.device) return null;
+      await removeCommitted(queue, run, result.committed);
+      if (isFull) return known;
+      await remember(committed, result.committed);
+      /** The event may have been dropped while a tab with full storage sent it. @param {Rejection | null} held */
+      const ifQueued = async (held) => (held && (await eventAt(queue, name, held.seq)) ? held : null);
+      // No request with an earlier cursor can commit any more, so nothing counts as sent.
+      names.put({ name, cursor: result.cursor, tried: 0, rejected: await ifQueued(hold(result.rejected)), deferred: await ifQueued(hold(result.deferred)) });
+      return known;
     });
+    if (before && isFull) this.#unstored.set(name, { stored: before.cursor, cursor: result.cursor });
   }
 
   /** Unblocks a name, so that its events are sent again. @param {string} name */
@@ -271,44 +319,21 @@ export class Store {
   }
 
   /**
-   * Discards an event that was rejected or never sent. Its sequence is not reused.
+   * Discards an event that cannot be committed, because it was rejected, deferred or never sent.
    * @param {number} seq @returns {Promise<boolean>} False if the event may be committed, or is not queued.
    */
   drop(seq) {
-    return this.#run("readwrite", async ({ queue, names }) => {
-      for (const name of await namesIn(queue)) {
-        if (!(await eventAt(queue, name, seq))) continue;
+    return this.#run("strict", async ({ queue, names }) => {
+      for await (const name of namesAfter(queue, "")) {
+        const event = await eventAt(queue, name, seq);
+        if (!event) continue;
         const known = await getNameState(names, name);
-        const isRejected = known.rejected?.seq === seq;
-        if (seq <= known.tried && !isRejected) return false;
-        await remove(queue, name, [seq]);
-        if (isRejected) names.put({ ...known, rejected: null });
+        if (seq <= known.tried) return false;
+        await remove(queue, name, [event.id]);
+        if (known.rejected?.seq === seq) names.put({ ...known, rejected: null });
         return true;
       }
       return false;
-    });
-  }
-
-  /**
-   * Repairs the queue after this device was restored or copied. Committed events are removed, and events that
-   * cannot have been committed are renumbered in order.
-   * @param {string} name
-   * @param {{highest: number, landed: number[], renumber: number[], rejected: Rejection | null}} plan
-   */
-  repair(name, plan) {
-    return this.#run("strict", async ({ device, queue, names }) => {
-      let next = Math.max(await done(device.get("next")), plan.highest + 1);
-      const events = eventsOf(await done(queue.getAll(ofName(name)))).filter(({ seq }) => !plan.landed.includes(seq));
-      const moved = new Set(plan.renumber);
-      queue.delete(ofName(name));
-      appendEvents(queue, name, [
-        ...events.filter(({ seq }) => !moved.has(seq)),
-        ...events.filter(({ seq }) => moved.has(seq)).map((event) => ({ ...event, seq: next++ })),
-      ]);
-      device.put(next, "next");
-      names.put({ ...(await getNameState(names, name)), rejected: plan.rejected, tried: plan.rejected?.seq ?? 0 });
-      device.put(true, "copyDetected");
-      await renewIdentity(device, queue);
     });
   }
 
@@ -318,40 +343,33 @@ export class Store {
   }
 
   /**
-   * Returns the pending, rejected and lost events.
-   * @returns {Promise<{waiting: number, sinceMs: number | null, rejected: (Rejection & {name: string, event: Entry})[], lost: number}>}
+   * Returns the pending, rejected, deferred and lost events.
+   * @returns {Promise<{waiting: number, sinceMs: number | null, rejected: Held[], deferred: Held[], lost: number}>}
    */
   status() {
     return this.#run("readonly", async ({ device, queue, names }) => {
       let waiting = 0;
       let sinceMs = null;
-      const rejected = [];
-      for (const name of await namesIn(queue)) {
+      /** @type {{rejected: Held[], deferred: Held[]}} */
+      const held = { rejected: [], deferred: [] };
+      for await (const name of namesAfter(queue, "")) {
         const known = await getNameState(names, name);
         const [oldest] = await waitingOf(queue, name, 1);
         /** @type {any[]} */
         const packs = await done(queue.getAllKeys(ofName(name)));
         waiting += packs.reduce((sum, key) => sum + key[2], 0);
         sinceMs = Math.min(sinceMs ?? oldest.ms, oldest.ms);
-        const event = known.rejected && (await eventAt(queue, name, known.rejected.seq));
-        if (event && known.rejected) rejected.push({ ...known.rejected, name, event });
+        const verdict = known.rejected ?? known.deferred;
+        const event = verdict && (await eventAt(queue, name, verdict.seq));
+        if (verdict && event) held[known.rejected ? "rejected" : "deferred"].push({ ...verdict, name, event });
       }
-      return { waiting, sinceMs, rejected, lost: /** @type {number} */ (await done(device.get("lost"))) };
+      return { waiting, sinceMs, ...held, lost: /** @type {number} */ (await done(device.get("lost"))) };
     });
   }
 
   /** Resets the count of lost events. */
   acknowledgeLoss() {
     return this.#run("readwrite", async ({ device }) => void device.put(0, "lost"));
-  }
-
-  /** Returns the pending events of a name. @param {string} name @returns {Promise<{device: string, events: {seq: number, id: string, isTried: boolean}[]}>} */
-  queued(name) {
-    return this.#run("readonly", async ({ device, queue, names }) => {
-      const known = await getNameState(names, name);
-      const events = (await waitingOf(queue, name)).map(({ seq, id }) => ({ seq, id, isTried: seq <= known.tried }));
-      return { device: /** @type {string} */ (await done(device.get("id"))), events };
-    });
   }
 
   /** Deletes the database, including the device id. */
@@ -361,15 +379,17 @@ export class Store {
   }
 }
 
-/** Returns the names that have queued events. @param {IDBObjectStore} queue */
-async function namesIn(queue) {
-  /** @type {string[]} */
-  const names = [];
-  for (;;) {
-    const beyond = names.length === 0 ? null : IDBKeyRange.lowerBound([names.at(-1), []]); // after all of its sequences
-    const next = await done(queue.openKeyCursor(beyond));
-    if (!next) return names;
-    names.push(/** @type {[string, number]} */ (next.key)[0]);
+/** Yields each name that has queued events, beginning after `last` and ending with it. @param {IDBObjectStore} queue @param {string} last */
+async function* namesAfter(queue, last) {
+  // An array sorts after every sequence.
+  for (const [from, upto] of [[last, null], ["", last]]) {
+    for (let name = from; ; ) {
+      const next = await done(queue.openKeyCursor(IDBKeyRange.lowerBound([name, []])));
+      if (!next) break;
+      name = /** @type {[string, number]} */ (next.key)[0];
+      if (upto !== null && name > upto) break;
+      yield name;
+    }
   }
 }
 
@@ -379,15 +399,4 @@ async function namesIn(queue) {
  */
 async function waitingOf(queue, name, packs) {
   return eventsOf(await done(queue.getAll(ofName(name), packs)));
-}
-
-/**
- * Generates a new device id if a copy of this device was detected and all events are committed. The id cannot
- * change earlier, because the copy may resend the same events and the log deduplicates them per id.
- * @param {IDBObjectStore} device @param {IDBObjectStore} queue
- */
-async function renewIdentity(device, queue) {
-  if (!(await done(device.get("copyDetected"))) || (await done(queue.count())) > 0) return;
-  device.put(crypto.randomUUID(), "id");
-  device.delete("copyDetected");
 }

@@ -3,17 +3,19 @@
 // Requests are retried indefinitely, and only a response from the gateway itself changes the queue.
 
 /** @typedef {import("./store.js").Run} Run */
-/** @typedef {import("./store.js").Rejection} Rejection */
-/** @typedef {{landed: number, rejected?: Rejection, regressed?: number}} WriteResponse */
-/** @typedef {{failure: string, afterMs: number, isFromGateway: boolean}} Failure A transient failure or an unknown outcome. `isFromGateway` is set if the gateway reported it. */
+/** @typedef {import("./store.js").Result} Result */
+/** @typedef {{failure: string, status: number, afterMs: number, isOfName: boolean}} Failure An unknown outcome. `isOfName` is set if other names may succeed. */
 
+import { RUN_EVENTS } from "./store.js";
 import { WakeUp } from "./tabs.js";
 
-const RESPONSE_TIMEOUT_MS = 20_000; // longer than the gateway's write timeout, so that its response arrives first
-const IN_FLIGHT_MS = 15_000; // how long a request without a response may still commit
+const RESPONSE_TIMEOUT_MS = 30_000;
+const SESSION_CODES = ["wrong_user", "wrong_tenant"];
+const PROXY_STATUSES = [502, 503, 504];
+const UNREADABLE_STATUSES = [400, 413];
 const PAUSE_FIRST_MS = 500;
 const PAUSE_MAX_MS = 60_000;
-const KEEPALIVE_BYTES = 32 * 1024; // smaller requests continue after the page is closed
+const KEEPALIVE_CHARACTERS = 16 * 1024; // smaller requests continue after the page is closed, up to 64 KiB in all
 
 // Delays use a monotonic clock.
 const now = () => performance.now();
@@ -21,25 +23,24 @@ const now = () => performance.now();
 export class Sync {
   #store;
   #url;
-  #user;
+  #owner;
   #fetch;
   #callbacks;
   #saved = new WakeUp();
   #sendAgain = new WakeUp();
-  /** Names that are in backoff after a transient error from the gateway. @type {Map<string, {failures: number, untilMs: number}>} */
+  /** Names that are in backoff, because their request failed or their event was deferred. @type {Map<string, {failures: number, untilMs: number}>} */
   #inBackoff = new Map();
-  /** Per name: the highest sequence this page sent, and when a response was last missed. A full store cannot record this. @type {Map<string, {tried: number, noResponseAtMs: number}>} */
-  #sent = new Map();
+  /** The number of events per request, for names whose requests have failed. @type {Map<string, number>} */
+  #sizes = new Map();
 
   /**
-   * @param {import("./store.js").Store} store @param {string} url @param {string} user @param {typeof globalThis.fetch} fetch
-   * @param {{lastError: (words: string | null) => void, changed: () => void,
-   *   rejected: (rejection: Rejection & {name: string}) => Promise<void>, recovered: (plan: object) => void}} callbacks
+   * @param {import("./store.js").Store} store @param {string} url @param {{user: string, tenant: string | null}} owner @param {typeof globalThis.fetch} fetch
+   * @param {{lastError: (words: string | null) => void, changed: () => void, rejected: (id: string) => Promise<void>}} callbacks
    */
-  constructor(store, url, user, fetch, callbacks) {
+  constructor(store, url, owner, fetch, callbacks) {
     this.#store = store;
     this.#url = url;
-    this.#user = user;
+    this.#owner = owner;
     this.#fetch = fetch;
     this.#callbacks = callbacks;
   }
@@ -74,39 +75,38 @@ export class Sync {
     let failures = 0;
     let last = "";
     while (!leadership.aborted) {
-      const pauses = [...this.#inBackoff].filter(([, { untilMs }]) => untilMs > now());
-      const inBackoff = new Set(pauses.map(([name]) => name));
-      const run = await this.#store.take(last, inBackoff).catch(ifFull(() => this.#store.take(last, inBackoff, true)));
+      const pauses = new Map([...this.#inBackoff].filter(([, { untilMs }]) => untilMs > now()));
+      const sizeOf = (/** @type {string} */ name) => (pauses.has(name) ? 0 : (this.#sizes.get(name) ?? RUN_EVENTS));
+      const run = await this.#store.take(last, sizeOf).catch(ifFull(() => this.#store.take(last, sizeOf, true)));
       if (run === null) {
-        if (pauses.length === 0) this.#callbacks.lastError(null);
-        await this.#saved.wait(Math.min(...pauses.map(([, { untilMs }]) => untilMs)) - now());
+        if (pauses.size === 0) this.#callbacks.lastError(null);
+        await this.#saved.wait([...pauses.values()].reduce((soonest, { untilMs }) => Math.min(soonest, untilMs), Infinity) - now());
         continue;
       }
       const { name, events } = run;
       last = name;
-      const before = this.#sent.get(name) ?? { tried: 0, noResponseAtMs: 0 }; // assume an earlier page sent until this one loaded
-      const tried = Math.max(run.tried, before.tried);
-      const left = { tried: Math.max(tried, events.at(-1)?.seq ?? 0), noResponseAtMs: before.noResponseAtMs };
-      this.#sent.set(name, left);
-      const response = await this.#post("events", run.device, { name, tried }, events.map(asJson));
+      let response = await this.#post(run, events);
       if ("failure" in response) {
-        left.noResponseAtMs = now();
+        // A smaller request may pass a slow network, and it isolates an event that causes an error.
+        this.#sizes.set(name, Math.ceil(events.length / 2));
+        if (UNREADABLE_STATUSES.includes(response.status)) {
+          if (events.length > 1) continue;
+          response = await this.#requestVerdict(run, response);
+        }
+      } else if (this.#sizes.has(name)) {
+        this.#sizes.set(name, Math.min(RUN_EVENTS, 2 * sizeOf(name)));
+      }
+      if ("failure" in response) {
         this.#callbacks.lastError(response.failure);
-        if (response.isFromGateway) this.#backOff(name, response.afterMs);
+        if (response.isOfName) this.#backOff(name, response.afterMs);
         else await this.#sendAgain.wait(Math.max(response.afterMs, pauseMs(++failures)));
         continue;
       }
-      // A rejection is final only once no earlier attempt can still commit.
-      const waitMs = left.noResponseAtMs + IN_FLIGHT_MS - now();
-      if (response.rejected && response.rejected.seq <= tried && waitMs > 0) {
-        this.#callbacks.lastError("confirming a rejection");
-        this.#inBackoff.set(name, { failures: 0, untilMs: now() + waitMs });
-        continue;
-      }
       failures = 0;
-      this.#inBackoff.delete(name);
-      this.#callbacks.lastError(null);
-      await this.#handleResponse(run, response);
+      if (response.deferred) this.#backOff(name, 0);
+      else this.#inBackoff.delete(name);
+      this.#callbacks.lastError(response.deferred?.detail ?? null);
+      await this.#record(run, response);
     }
   }
 
@@ -116,67 +116,59 @@ export class Sync {
     this.#inBackoff.set(name, { failures, untilMs: now() + Math.max(atLeastMs, pauseMs(failures)) });
   }
 
-  /** @param {Run} run @param {WriteResponse} response */
-  async #handleResponse(run, response) {
-    const { name } = run;
-    if (response.landed >= run.events[0].seq) {
-      const { landed } = response;
-      await this.#store.markCommitted(name, landed).catch(ifFull(() => this.#store.markCommitted(name, landed, true)));
-    }
-    if (response.rejected) {
-      this.#sent.delete(name);
-      await this.#store.markRejected(run, response.rejected);
-      await this.#callbacks.rejected({ ...response.rejected, name });
-    }
-    if (response.regressed !== undefined) await this.#recover(name, response.regressed);
+  /** @param {Run} run @param {Result} result */
+  async #record(run, result) {
+    const onlyDelete = async () => {
+      await this.#store.record(run, result, true);
+      if (result.rejected) this.#backOff(run.name, PAUSE_MAX_MS); // there is no room for the rejection yet
+    };
+    await this.#store.record(run, result).catch(ifFull(onlyDelete));
     this.#callbacks.changed();
+    if (result.rejected) await this.#callbacks.rejected(result.rejected.id);
   }
 
-  /** Repairs the queue when the log has events under this device id that it never sent. @param {string} name @param {number} highest */
-  async #recover(name, highest) {
-    const { device, events } = await this.#store.queued(name);
-    const plan = /** @type {any} */ (await this.#post("recover", device, { name, highest }, events.map((event) => JSON.stringify(event))));
-    if ("failure" in plan) return; // retried after the next send
-    this.#sent.delete(name);
-    await this.#store.repair(name, plan);
-    this.#callbacks.recovered({ name, landed: plan.landed, renumbered: plan.renumber, rejected: plan.rejected });
+  /** Sends only the id of an event that no request can carry. It is looked up, and else rejected. @param {Run} run @param {Failure} failure */
+  async #requestVerdict(run, { status, failure }) {
+    const response = await this.#post(run, [{ id: run.events[0].id }]);
+    if ("failure" in response || !response.rejected) return response;
+    return { ...response, rejected: { ...response.rejected, code: status === 413 ? "too_large" : "invalid_event", detail: failure } };
   }
 
   /**
    * Sends a request to the gateway. Anything but the gateway's own success response is returned as a `Failure`,
    * including a proxy error, a captive portal, a login page or a timeout.
-   * @param {string} path @param {string} device @param {object} what @param {string[]} events
-   * @returns {Promise<WriteResponse | Failure>}
+   * @param {Run} run @param {object[]} events
+   * @returns {Promise<Result | Failure>}
    */
-  async #post(path, device, what, events) {
-    const text = `${JSON.stringify({ user: this.#user, device, ...what }).slice(0, -1)},"events":[${events}]}`;
-    const failure = { afterMs: 0, isFromGateway: false };
+  async #post(run, events) {
+    const text = JSON.stringify({ ...this.#owner, ...run, events });
+    const failure = { status: 0, afterMs: 0, isOfName: false };
     try {
-      const response = await this.#fetch(this.#url + path, {
+      const response = await this.#fetch(`${this.#url}events`, {
         method: "POST",
         headers: { "Content-Type": "application/json" },
         body: text,
         cache: "no-store",
         redirect: "manual",
-        keepalive: text.length < KEEPALIVE_BYTES,
+        keepalive: text.length < KEEPALIVE_CHARACTERS,
         signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
       });
-      if (response.status === 401 || response.type === "opaqueredirect") return { ...failure, failure: "signed out" };
+      const { status } = response;
+      if (status === 401 || response.type === "opaqueredirect") return { ...failure, failure: "signed out" };
       const body = await response.json().catch(() => null);
-      if (response.ok && body?.device === device) return body;
+      if (response.ok && body?.device === run.device && Array.isArray(body.committed)) return body;
+      const isOfAll = status < 400 || status === 429 || SESSION_CODES.includes(body?.code) || (PROXY_STATUSES.includes(status) && !body?.code);
       return {
-        failure: body?.detail ?? `unexpected response (status ${response.status})`,
-        afterMs: 1_000 * (Number(response.headers.get("Retry-After")) || 0),
-        isFromGateway: body?.code !== undefined,
+        failure: typeof body?.detail === "string" ? body.detail : `unexpected response (status ${status})`,
+        status,
+        afterMs: Math.min(PAUSE_MAX_MS, 1_000 * (Number(response.headers.get("Retry-After")) || 0)),
+        isOfName: !isOfAll,
       };
     } catch {
       return { ...failure, failure: "no connection" };
     }
   }
 }
-
-/** @param {import("./store.js").Entry} entry */
-const asJson = ({ seq, id, type, ms, data }) => JSON.stringify({ seq, id, type, ms, data });
 
 /** @template T @param {() => Promise<T>} otherwise @returns {(error: Error) => Promise<T>} */
 const ifFull = (otherwise) => (error) => (error.name === "QuotaExceededError" ? otherwise() : Promise.reject(error));

@@ -1,0 +1,109 @@
+"""Whether an uploaded event is allowed, valid, or newer than this release. Nothing here does I/O."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from landed._internal.config import log_exception
+from landed._internal.errors import Rejected, is_final
+from landed._internal.fingerprint import NotExactError, parse_json
+from landed.aggregates.events import SAVED_MS_MAX
+from landed.aggregates.model import Address, Envelope
+from landed.aggregates.values import Event, UnknownMemberError
+from landed.log.errors import UndecodableEventError
+from landed.log.offline.protocol import DATA_BYTES_MAX, NEWER, SentEvent, Verdict
+
+_DETAIL_CHARS_MAX: Final = 500
+_LOG: Final = logging.getLogger("landed")
+
+
+class Admitted(NamedTuple):
+    """An event that the client may append."""
+
+    id: UUID
+    saved_ms: int
+    event: Event
+    """The event after any upcasts."""
+    value: bytes
+    """The bytes that a command would store for it."""
+
+
+def admit(sent: SentEvent, address: Address, listed: Collection[type], user: str) -> Admitted:
+    """Return an uploaded event as this release stores it.
+
+    Raises:
+        Rejected: The event is not listed or is invalid. With the code ``NEWER``, a later release may
+            accept it.
+    """
+    aggregate = address.aggregate
+    _check_form(sent)
+    kind = aggregate._events.get(sent.type)
+    # A client that states a version has this type in its code, so it is not a typo.
+    if kind is None and sent.version is not None:
+        raise _newer(f"The server has no event {sent.type!r} for a {aggregate.name}.")
+    if kind is None or kind not in listed:
+        detail = f"A client may not send the event {sent.type!r} for a {aggregate.name}."
+        raise Rejected("event_not_allowed", detail)
+    current = len(kind.__landed_upcasts__)
+    if sent.version is None and current:
+        detail = f"The event {sent.type!r} has changed, and the client did not state its version."
+        raise Rejected("version_missing", detail)
+    version = sent.version or 0
+    if version > current:
+        raise _newer(f"The event {sent.type!r} has version {version}, and the server {current}.")
+    try:
+        event = aggregate._decode(Envelope(sent.type, address.id, sent.data, upcasts=version), 0)
+    except UndecodableEventError as error:
+        raise _explain(error, sent.type, is_upcast=version < current) from None
+    try:
+        value = aggregate._encode(event, address.id, address.tenant, user)
+    except (ValueError, OverflowError) as error:
+        raise Rejected("invalid_event", str(error)) from None
+    return Admitted(sent.id, sent.ms, event, value)
+
+
+def _check_form(sent: SentEvent) -> None:
+    if type(sent.type) is not str:
+        raise Rejected("invalid_event", "The type must be a string.")
+    if not (sent.version is None or _is_natural(sent.version)):
+        raise Rejected("invalid_event", "The version must be an integer of 0 or more.")
+    if not (_is_natural(sent.ms) and sent.ms <= SAVED_MS_MAX):
+        raise Rejected("invalid_event", "ms must be a Unix time in milliseconds.")
+    if len(sent.data) > DATA_BYTES_MAX:
+        raise Rejected("too_large", f"An event's data must not exceed {DATA_BYTES_MAX} bytes.")
+    try:
+        data = parse_json(bytes(sent.data))
+    except NotExactError as error:
+        raise Rejected("invalid_event", str(error)) from None
+    if type(data) is not dict:
+        raise Rejected("invalid_event", "The data must be a JSON object.")
+
+
+def _is_natural(number: Any) -> bool:
+    return type(number) is int and number >= 0
+
+
+def _explain(error: UndecodableEventError, name: str, *, is_upcast: bool) -> Rejected:
+    """Return the verdict for an event that does not fit its class, without the advice for developers."""
+    cause = error.__cause__
+    if is_upcast:  # the mistake may be the application's
+        log_exception(_LOG, error, "Rejected a queued event %s", name, level=logging.WARNING)
+        return Rejected("invalid_event", f"The event {name!r} does not fit its stated version.")
+    if isinstance(cause, UnknownMemberError):
+        return _newer(str(cause))
+    return Rejected("invalid_event", str(cause))
+
+
+def _newer(reason: str) -> Rejected:
+    return Rejected(NEWER, f"{reason} The event waits for the server's next release.")
+
+
+def to_verdict(id: UUID, rejection: Rejected) -> Verdict:
+    """Return the verdict for an event. Raise ``rejection`` if a retry or a login may overcome it."""
+    if rejection.retryable or not (is_final(rejection.status) or rejection.status == 403):
+        raise rejection
+    detail = str(rejection.detail)[:_DETAIL_CHARS_MAX]
+    return Verdict(id, str(rejection.code), detail.encode(errors="replace").decode())

@@ -1,0 +1,37 @@
+"""The gateway's routes in Django."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django.http import HttpRequest, HttpResponse
+from django.urls import path
+from django.views.decorators.http import require_POST, require_safe
+
+from landed._internal.blocking import run_blocking
+from landed.aggregates.gateway.responses import Receive, Reply, read_stream, serve_file
+from landed.django.urls import exempt_view
+from landed.idempotency.once import Caller
+
+
+def build_urls(caller: Caller, receive: Receive) -> list[Any]:
+    """Return the gateway's routes. They check the login and prevent CSRF themselves."""
+
+    def upload(request: HttpRequest, **_prefix: object) -> HttpResponse:
+        async def read_body() -> bytes:
+            return read_stream(request.read)
+
+        user = caller(request) if callable(caller) else caller
+        return _respond(run_blocking(receive(user, request.headers, read_body)))
+
+    def script(request: HttpRequest, script: str, **_prefix: object) -> HttpResponse:
+        return _respond(serve_file(f"{script}.js", request.headers))
+
+    return [
+        path("events", exempt_view(require_POST(upload))),
+        path("<script>.js", exempt_view(require_safe(script))),
+    ]
+
+
+def _respond(reply: Reply) -> HttpResponse:
+    return HttpResponse(reply.body, status=reply.status, headers=reply.headers)

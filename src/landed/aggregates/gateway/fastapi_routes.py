@@ -1,0 +1,39 @@
+"""The gateway's routes in FastAPI."""
+
+# No deferred annotations, because FastAPI could not resolve those of nested functions.
+
+from contextlib import suppress
+from typing import Annotated, Any
+
+from fastapi import APIRouter, Request, Response
+from starlette.requests import ClientDisconnect
+
+from landed.aggregates.gateway.responses import Receive, serve_file
+from landed.frameworks.fastapi.keys import depend_on
+from landed.idempotency.once import Caller
+from landed.log.offline.protocol import BODY_BYTES_MAX
+
+
+def build_router(caller: Caller, receive: Receive) -> APIRouter:
+    """Return the gateway's routes. ``caller`` is a dependency of the upload."""
+    router = APIRouter(include_in_schema=False)
+
+    @router.post("/events")
+    async def landed_upload(request: Request, user: Annotated[Any, depend_on(caller)]) -> Response:
+        return Response(*await receive(user, request.headers, lambda: _read_body(request)))
+
+    @router.get("/{name}.js")
+    async def landed_script(request: Request, name: str) -> Response:
+        return Response(*serve_file(f"{name}.js", request.headers))
+
+    return router
+
+
+async def _read_body(request: Request) -> bytes:
+    body = bytearray()
+    with suppress(ClientDisconnect):  # an incomplete body is not valid JSON
+        async for chunk in request.stream():
+            body += chunk
+            if len(body) > BODY_BYTES_MAX:
+                break
+    return bytes(body)

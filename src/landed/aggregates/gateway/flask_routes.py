@@ -1,0 +1,44 @@
+"""The gateway's routes in Flask."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import flask
+
+from landed._internal.blocking import run_blocking
+from landed.aggregates.gateway.responses import Receive, read_stream, serve_file
+from landed.frameworks.flask.keys import resolve_caller
+from landed.idempotency.once import Caller
+
+
+def build_blueprint(caller: Caller, receive: Receive) -> Any:
+    """Return the gateway's routes."""
+    blueprint = flask.Blueprint("landed_gateway", __name__)
+
+    def upload() -> Any:
+        reply = run_blocking(receive(resolve_caller(caller), flask.request.headers, _read_body))
+        return flask.current_app.response_class(*reply)
+
+    def script(name: str) -> Any:
+        return flask.current_app.response_class(*serve_file(f"{name}.js", flask.request.headers))
+
+    def exempt_from_tokens() -> None:
+        """Exempt the upload from Flask-WTF, which may be added later. The gateway prevents CSRF itself."""
+        csrf = flask.current_app.extensions.get("csrf")
+        if hasattr(csrf, "exempt"):
+            csrf.exempt(upload)
+
+    def install(state: Any) -> None:
+        state.app.before_request_funcs.setdefault(None, []).insert(0, exempt_from_tokens)
+
+    blueprint.add_url_rule("/events", view_func=upload, methods=["POST"])
+    blueprint.add_url_rule("/<name>.js", view_func=script)
+    blueprint.record_once(install)
+    return blueprint
+
+
+async def _read_body() -> bytes:
+    if flask.request.content_length is None:
+        return read_stream(flask.request.stream.read)
+    return bytes(flask.request.get_data())  # the application may have read the stream already

@@ -1,0 +1,203 @@
+"""The journal of one client's uploads for one name, which makes each event commit at most once.
+
+A journal is an aggregate of Landed's own. Each entry lists the ids of one upload, and is committed in the
+same write as those events. That write expects the version of the client's cursor, so of all requests
+with one cursor, only one can commit. An entry without ids makes a rejection final.
+
+A lookup reads only the journal. It therefore needs no access to the aggregate, costs nothing for a long
+history, and still works after an erasure.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+from collections.abc import Sequence
+from contextlib import aclosing, suppress
+from functools import partial
+from typing import Any, Final, NamedTuple, cast
+from uuid import UUID, uuid4
+
+from landed._internal.config import log_exception
+from landed._internal.errors import ConfigurationError, Rejected
+from landed.aggregates.commands import Executor, erased, unavailable
+from landed.aggregates.gateway.admission import Admitted, to_verdict
+from landed.aggregates.model import EVENT, INTERNAL, UPLOAD, Address, Names, Ref
+from landed.aggregates.states import TIMEOUT_S, Folded
+from landed.log.client.base import batches_of
+from landed.log.errors import (
+    AggregateClosedError,
+    AggregateMissingError,
+    UndecodableEventError,
+    VersionConflictError,
+)
+from landed.log.ids import AggregateKey, ClientId
+from landed.log.model import Batch, Event, Part, Read, ReadFilters, Write
+from landed.log.offline.protocol import NEWER, Upload, UploadResult, Verdict
+
+LOOKUP_ENTRIES_MAX: Final = 1_000
+LOOKUP_IDS_MAX: Final = 5_000
+"""A lookup ends at either limit. The client's next request continues it."""
+_CONFLICTS_MAX: Final = 10
+_ID_BYTES: Final = 16
+_CURSOR: Final = re.compile(r"([1-9][0-9]{0,15})\.[0-9a-f]{32}")
+_LOG: Final = logging.getLogger("landed")
+
+
+class Destination(NamedTuple):
+    """The aggregate that the application's ``key`` function has chosen."""
+
+    ref: Ref[Any, Any]
+    address: Address
+
+
+class Journal:
+    """The journal that one upload belongs to. Call its methods on the log's event loop.
+
+    The upload's user and tenant must have been checked, because they decide whose journal it is.
+    """
+
+    def __init__(self, names: Names, upload: Upload) -> None:
+        client = upload.tenant, upload.user, str(upload.device)
+        self._upload = upload
+        self._client_id = ClientId(names.derive("client", *client))
+        self._key = AggregateKey(names.org, INTERNAL, names.derive("journal", *client, upload.name))
+        self._version = 0
+
+    async def look_up(self, executor: Executor) -> UploadResult | None:
+        """Return what was committed after the upload's cursor, or ``None`` if the cursor is current."""
+        cursor = self._upload.cursor
+        self._version = int(parsed[1]) if (parsed := _CURSOR.fullmatch(cursor)) else 0
+        entries = await self._read(executor, max(self._version, 1))
+        if self._version and entries and _format_cursor(entries[0]) == cursor:
+            del entries[0]
+        elif self._version:  # the log was restored, so the cursor says nothing about this journal
+            self._version = 0
+            entries = await self._read(executor, 1)
+        if not entries:
+            return None
+        ids = b"".join(entry.events[0].value for entry in entries)
+        committed = [UUID(bytes=ids[at : at + _ID_BYTES]) for at in range(0, len(ids), _ID_BYTES)]
+        return UploadResult(self._upload.device, _format_cursor(entries[-1]), committed)
+
+    async def _read(self, executor: Executor, first: int) -> list[Batch]:
+        read = Read(self._key, ReadFilters(first, first + LOOKUP_ENTRIES_MAX))
+        batches = batches_of(read, partial(executor.log.read, timeout_s=TIMEOUT_S))
+        entries, count = [], 0
+        with suppress(AggregateMissingError):
+            async with aclosing(cast("Any", batches)):
+                async for entry in batches:
+                    entries.append(entry)
+                    count += len(entry.events[0].value) // _ID_BYTES
+                    if count >= LOOKUP_IDS_MAX:
+                        break
+        return entries
+
+    async def append(
+        self,
+        executor: Executor,
+        destination: Destination | None,
+        events: Sequence[Admitted],
+        verdict: Verdict | None,
+    ) -> UploadResult:
+        """Commit events up to the first that the aggregate cannot take. Call ``look_up`` first.
+
+        Args:
+            executor: The open log.
+            destination: The aggregate. It may be ``None`` if there are no events.
+            events: The admitted events.
+            verdict: The reason why the event after them was not admitted, if there is one.
+
+        Raises:
+            LandedError: The outcome is unknown, or the log is busy.
+        """
+        keys = [destination.address.key] if destination else []
+        if (held := await executor.locks.acquire(keys, timeout_s=TIMEOUT_S)) is None:
+            raise unavailable("Other clients are writing to the aggregate.")
+        try:
+            for _ in range(_CONFLICTS_MAX):
+                try:
+                    if destination is None or not events:
+                        return await self._record_verdict(executor, verdict)
+                    return await self._write_events(executor, destination, events, verdict)
+                except VersionConflictError:
+                    if (missed := await self.look_up(executor)) is not None:
+                        return missed
+        finally:
+            executor.locks.release(held)
+        raise unavailable("The aggregate is being modified concurrently.")
+
+    async def _write_events(
+        self,
+        executor: Executor,
+        destination: Destination,
+        events: Sequence[Admitted],
+        verdict: Verdict | None,
+    ) -> UploadResult:
+        key, entry_id = destination.address.key, uuid4()
+        try:
+            latest = await executor.read_latest(key)
+        except Rejected as rejection:  # the aggregate was erased
+            return await self._record_verdict(executor, to_verdict(events[0].id, rejection))
+        state, appended = latest.state, []
+        for one in events:
+            # Not the client's id, which it could choose to equal that of another caller's command.
+            event = Event.new(
+                EVENT, one.value, client_seq=0, event_id=entry_id, event_ms=one.saved_ms
+            )
+            try:
+                state = _apply(executor, destination, state, event)
+            except Rejected as rejection:
+                verdict = to_verdict(one.id, rejection)
+                break
+            appended.append(event)
+        if not appended:
+            return await self._record_verdict(executor, verdict)
+        ids = [one.id for one in events[: len(appended)]]
+        part = Part(key, tuple(appended), latest.version, True, False)
+        write = Write(self._client_id, (part, self._build_entry(entry_id, ids)))
+        try:
+            await executor.append(write, state)
+        except AggregateClosedError:
+            return await self._record_verdict(executor, to_verdict(events[0].id, erased()))
+        return self._build_result(f"{self._version + 1}.{entry_id.hex}", ids, verdict)
+
+    async def _record_verdict(self, executor: Executor, verdict: Verdict | None) -> UploadResult:
+        """Move the cursor, so that no earlier request can commit the event after its verdict."""
+        assert verdict is not None
+        if verdict.code == NEWER and not self._upload.tried:
+            return self._build_result(self._upload.cursor, [], verdict)  # it is asked repeatedly
+        entry_id = uuid4()
+        write = Write(self._client_id, (self._build_entry(entry_id, []),))
+        await executor.log.write(write, timeout_s=TIMEOUT_S)
+        return self._build_result(f"{self._version + 1}.{entry_id.hex}", [], verdict)
+
+    def _build_entry(self, entry_id: UUID, ids: Sequence[UUID]) -> Part:
+        value = b"".join([id.bytes for id in ids])
+        entry = Event.new(UPLOAD, value, client_seq=0, event_id=entry_id)
+        return Part(self._key, (entry,), self._version, True, False)
+
+    def _build_result(self, cursor: str, ids: list[UUID], verdict: Verdict | None) -> UploadResult:
+        if verdict is not None and verdict.code == NEWER:
+            return UploadResult(self._upload.device, cursor, ids, deferred=verdict)
+        return UploadResult(self._upload.device, cursor, ids, rejected=verdict)
+
+
+def _format_cursor(entry: Batch) -> str:
+    """Return the cursor after an entry. A version recurs after a restore, but its id does not."""
+    entry_id = entry.events[0].event_id
+    assert entry_id is not None
+    return f"{entry.version}.{entry_id.hex}"
+
+
+def _apply(executor: Executor, destination: Destination, state: Folded, event: Event) -> Folded:
+    """Return the state after a new event. Raise ``Rejected`` if it would make the aggregate unreadable."""
+    ref, address = destination
+    ref._check(state.version)
+    try:
+        return executor.folder.fold(state, event, address.key)
+    except (ConfigurationError, UndecodableEventError) as error:
+        name = address.aggregate.name
+        log_exception(_LOG, error, "Rejected a queued event of %s", name, level=logging.WARNING)
+        detail = f"The event cannot be applied to the current state of the {name}."
+        raise Rejected("event_not_applicable", detail) from None

@@ -1,0 +1,78 @@
+"""What the gateway's routes share in every framework, including the files of the JavaScript client."""
+
+from __future__ import annotations
+
+import functools
+import gzip
+import hashlib
+import re
+from collections.abc import Awaitable, Callable, Coroutine
+from importlib import resources
+from typing import Any, Final, NamedTuple, Protocol
+
+from landed.log.offline.protocol import BODY_BYTES_MAX
+
+_COMMENTS: Final = re.compile(r"/\*\*.*?(?:\*/|\Z)|^ *//[^\n]*\n", re.DOTALL | re.MULTILINE)
+"""Comments are stripped to reduce the download size."""
+
+
+class Headers(Protocol):
+    """A request's headers in any framework. Names are case-insensitive."""
+
+    def get(self, name: str, default: str, /) -> str:
+        """Return a header's value."""
+
+
+class Reply(NamedTuple):
+    """An HTTP response for any framework."""
+
+    body: bytes
+    status: int
+    headers: dict[str, str]
+
+
+Receive = Callable[[Any, Headers, Callable[[], Awaitable[bytes]]], Coroutine[Any, Any, Reply]]
+"""Handles an upload. It takes the caller, the headers, and a function that reads the body."""
+
+
+def read_stream(read: Callable[[int], bytes]) -> bytes:
+    """Return a blocking stream's content. Stop reading once it exceeds the limit of a body."""
+    body = bytearray()
+    while len(body) <= BODY_BYTES_MAX and (chunk := read(BODY_BYTES_MAX + 1 - len(body))):
+        body += chunk
+    return bytes(body)
+
+
+class _File(NamedTuple):
+    text: bytes
+    zipped: bytes
+    etag: str
+
+
+def serve_file(name: str, request_headers: Headers) -> Reply:
+    """Return one JavaScript file, 304 if the browser's copy is current, or 404."""
+    file = _read_files().get(name)
+    if file is None:
+        return Reply(b"File not found.", 404, {"Content-Type": "text/plain"})
+    headers = {
+        "Content-Type": "text/javascript; charset=utf-8",
+        "Cache-Control": "no-cache",
+        "ETag": file.etag,
+        "Vary": "Accept-Encoding",
+    }
+    if file.etag in request_headers.get("if-none-match", ""):
+        return Reply(b"", 304, headers)
+    if "gzip" not in request_headers.get("accept-encoding", ""):
+        return Reply(file.text, 200, headers)
+    return Reply(file.zipped, 200, {**headers, "Content-Encoding": "gzip"})
+
+
+@functools.cache
+def _read_files() -> dict[str, _File]:
+    found = {}
+    for file in (resources.files(__package__) / "static").iterdir():
+        if file.name.endswith(".js"):
+            text = _COMMENTS.sub("", file.read_text("utf-8")).encode()
+            etag = f'"{hashlib.sha256(text).hexdigest()[:16]}"'
+            found[file.name] = _File(text, gzip.compress(text, mtime=0), etag)
+    return found
