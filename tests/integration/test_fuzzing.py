@@ -160,7 +160,9 @@ def doors(folder: Path) -> Iterator[list[Door]]:
                 LANDED_DEMO_DATABASE=f"sqlite:///{folder}/shop.db",
             )
         )
-        queued = {"client": str(UUID(int=9)), "events": [{"id": str(UUID(int=8)), "value": {}}]}
+        data = {"item": "1", "what": "milk", "by": "a"}
+        event = {"id": str(UUID(int=8)), "type": "added", "version": 0, "ms": 1, "data": data}
+        queued = {"user": "a", "device": str(UUID(int=9)), "name": "home", "events": [event]}
         pages = [
             http("GET /landed/api/incidents"),
             http("GET /landed/api/find?q=a"),
@@ -168,8 +170,8 @@ def doors(folder: Path) -> Iterator[list[Door]]:
                 "POST /landed/api/incidents/1", {"action": "retry", "version": "1", "reason": "x"}
             ),
             http("POST /landed/shop", {"type": "order.paid"}, *signed),
-            http("POST /lists/offline/send", queued, "X-Phone: a"),
-            http("GET /lists/offline/list", None, "X-Phone: a"),
+            http("POST /lists/offline/events", queued, "X-Phone: a"),
+            http("GET /lists/offline/queue.js", None, "X-Phone: a"),
         ]
         yield [
             Door("log", log.port, log_requests(), probe, version),

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import sys
+from datetime import UTC, datetime
+from pathlib import Path
 from uuid import uuid4
 
 import httpx
 import pytest
+from fastapi import FastAPI
 from sqlalchemy.orm import Session
 
 from landed.aggregates import AggregateEvent, Event, Store, Value
@@ -15,33 +19,38 @@ from tests.both_databases.aggregates.shop import Card, Issued, issue
 from tests.both_databases.aggregates.test_commands import started
 from tests.both_databases.aggregates.test_event_handlers import Cards
 from tests.both_databases.sample_app import note
+from tests.support import forked
+
+SAVED_AT = datetime(2024, 5, 1, 12, tzinfo=UTC)
+SAVED_MS = int(SAVED_AT.timestamp()) * 1000
 
 
 class Browser:
     """A page that sends its saved events as the JavaScript queue does."""
 
     def __init__(self, store: Store, aggregate, *names: str, **data: object) -> None:
-        self.app = store.browser_sync(key=lambda _user, name: aggregate[name])
-        self.device, self.tried = str(uuid4()), 0
-        self.events = [
-            {"seq": seq, "id": str(uuid4()), "type": name, "ms": 1, "data": data}
-            for seq, name in enumerate(names, 1)
+        gateway = store.offline_gateway(
+            events=[Issued, Added, Removed], key=lambda _user, name: aggregate[name]
+        )
+        self.app = FastAPI()
+        self.app.include_router(gateway.fastapi_router())
+        self.upload = {"user": "anonymous", "device": str(uuid4()), "name": "ours"}
+        self.upload["events"] = [
+            {"id": str(uuid4()), "type": name, "ms": SAVED_MS, "data": data} for name in names
         ]
 
-    async def send(self, first_seq: int = 1) -> tuple[int, str | None]:
-        body = {"user": "anonymous", "device": self.device, "name": "ours"}
-        body["tried"], self.tried = self.tried, len(self.events)
+    async def send(self) -> tuple[int, str | None]:
+        """Return the number of committed events and the code of a rejection, and lose the cursor."""
         transport = httpx.ASGITransport(self.app)
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as http:
-            body["events"] = self.events[first_seq - 1 :]
-            response = (await http.post("/events", json=body)).raise_for_status()
-        return response.json()["landed"], response.json().get("rejected", {}).get("code")
+            result = (await http.post("/events", json=self.upload)).raise_for_status().json()
+        return len(result["committed"]), result.get("rejected", {}).get("code")
 
 
 async def send_from_device(store: Store, path, *encoded) -> None:
     async def send(log) -> None:
         async with await AsyncQueue.open(path) as queue:
-            await queue.enqueue(*encoded)
+            await queue.enqueue(*encoded, event_ms=SAVED_MS)
             await queue.sync(log, timeout_s=30)
 
     await store._log.run_on_log(send)
@@ -73,6 +82,29 @@ async def test_events_of_commands_devices_and_browsers_reach_evolve_handlers_and
         assert sorted(await cards.work_until(8)) == [
             f"{by} ours {cents}" for by in ("handled", "projected") for cents in (1, 2, 4, 8)
         ]
+
+
+async def test_history_handlers_and_projections_show_when_a_queued_event_was_saved(
+    app_db, tmp_path
+):
+    cards = Cards(app_db)
+    projection = cards.store.projection("notes", version=1, reset=lambda _db: None)
+
+    def record(event: AggregateEvent[Issued], db: Session) -> None:
+        db.execute(note(f"{event.version} {event.saved_at}"))
+
+    cards.store.on(cards.cards)(record)
+    projection.on(cards.cards)(record)
+    async with cards:
+        store, card = cards.store, cards.cards["ours"]
+        await cards.do(issue, "ours", 1)
+        await send_from_device(store, tmp_path / "queue", *store.encode(card, Issued(2)))
+        await Browser(store, cards.cards, "issued", cents=4).send()
+        history = await store.history(card)
+        assert [one.saved_at for one in history] == [None, SAVED_AT, SAVED_AT]
+        assert all(one.at > SAVED_AT for one in history)
+        expected = ["1 None", f"2 {SAVED_AT}", f"3 {SAVED_AT}"]
+        assert sorted(await cards.work_until(6)) == sorted(expected * 2)
 
 
 async def test_a_devices_event_that_names_another_aggregate_is_not_applied(app_db, tmp_path):
@@ -109,21 +141,9 @@ async def test_a_browsers_event_is_rejected_if_evolve_raises():
     async with started("memory:", caller="anonymous") as shop:
         lists = shop.store.aggregate("list", Shopping(), evolve)
         browser = Browser(shop.store, lists, "added", "removed", "removed", item="milk")
-        assert await browser.send() == (2, None)
+        assert await browser.send() == (2, "event_not_applicable")
         assert await browser.send() == (2, None), "a retry after a lost response"
-        assert await browser.send(2) == (2, None), "a stored event is never rejected"
-        assert await browser.send(3) == (0, "event_not_applicable")
         assert (await shop.store.load(lists["ours"])).version == 2
-
-
-async def test_a_browsers_event_is_rejected_if_it_does_not_fit_a_class_or_its_aggregate_is_erased():
-    async with started("memory:", caller="anonymous") as shop:
-        store, cards = shop.store, shop.cards
-        assert await Browser(store, cards, "unknown").send() == (0, "unknown_event")
-        for data in {"cents": "5"}, {"cents": 5, "other": 1}:
-            assert await Browser(store, cards, "issued", **data).send() == (0, "invalid_event")
-        await store.erase(cards["ours"])
-        assert await Browser(store, cards, "issued", cents=5).send() == (0, "erased")
 
 
 async def test_only_one_of_several_concurrent_browser_events_removing_the_same_item_is_accepted(
@@ -139,3 +159,11 @@ async def test_only_one_of_several_concurrent_browser_events_removing_the_same_i
         results = await asyncio.gather(*[browser.send() for browser in browsers])
         assert sorted(results) == [(0, "event_not_applicable")] * 5 + [(1, None)]
         assert (await store.load(lists["ours"])).state == Shopping()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("framework", ["fastapi", "flask", "django"])
+def test_a_device_syncs_through_each_framework_and_a_forged_form_does_not(framework, tmp_path):
+    script = Path(__file__).with_name("framework_gateway.py")
+    done = forked.run([sys.executable, str(script), framework, str(tmp_path)], timeout=120)
+    assert done.stdout == "synced\n", done.stderr

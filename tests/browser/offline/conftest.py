@@ -1,13 +1,58 @@
-"""One shop for all tests, and one browser and its devices for those of a file: each test has a list of its own."""
+"""One shop and two browsers for all tests. Each test runs in Chromium and in Firefox, with a list of its own."""
 
 from __future__ import annotations
 
+import asyncio
+import shlex
+import shutil
+import sys
 from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
 
 import pytest
-from playwright.sync_api import Browser
+from playwright.sync_api import Browser, Playwright
 
-from tests.browser.offline.devices import Device, Shop
+from tests.browser.conftest import BROWSER, FLAGS
+from tests.browser.offline.devices import Device, Engine, Shop
+
+FIREFOX = shutil.which("firefox-esr")
+
+
+@pytest.fixture(scope="session")
+def firefox_options(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
+    if FIREFOX is None:
+        pytest.skip("no Firefox: apt install firefox-esr")
+    relay = shlex.join([sys.executable, str(Path(__file__).parents[1] / "firefox.py"), FIREFOX])
+    executable = tmp_path_factory.mktemp("firefox") / "firefox"
+    executable.write_text(f'#!/bin/sh\nexec {relay} "$@"\n')
+    executable.chmod(0o755)
+    return {"channel": "moz-firefox", "executable_path": executable}
+
+
+@pytest.fixture(scope="session")
+def firefox(started: Any, firefox_options: dict[str, Any]) -> Iterator[Browser]:
+    running, _, loop = started
+    launched = running.firefox.launch(**firefox_options)
+    yield launched
+    asyncio._set_running_loop(loop)
+    launched.close()
+
+
+@pytest.fixture(scope="module", params=["chromium", "firefox"])
+def engine(request: pytest.FixtureRequest, playwright: Playwright) -> Engine:
+    if request.param == "firefox":
+        return Engine(playwright.firefox, request.getfixturevalue("firefox_options"))
+    return Engine(playwright.chromium, {"executable_path": BROWSER, "args": FLAGS})
+
+
+@pytest.fixture(scope="module")
+def browser(request: pytest.FixtureRequest, started: Any, engine: Engine) -> Iterator[Browser]:
+    is_firefox = engine.launcher.name == "firefox"
+    launched = request.getfixturevalue("firefox") if is_firefox else started[1]
+    yield launched
+    for context in launched.contexts:
+        context.close()
 
 
 @pytest.fixture(scope="session")
@@ -34,7 +79,7 @@ def name(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.fixture(scope="module")
-def devices() -> list[Device]:
+def devices(browser: Browser) -> list[Device]:
     """Those that the next test may have."""
     return []
 
@@ -46,6 +91,7 @@ def device(browser: Browser, shop: Shop, devices: list[Device]) -> Iterator[Call
     own: list[Device] = []
 
     def make(user: str = "ann", *, is_own: bool = False) -> Device:
+        is_own |= browser.browser_type.name != "chromium"  # only Chromium can clear its storage
         one = devices.pop() if devices and not is_own else Device.new(browser, shop)
         one.login(user)
         (own if is_own else lent).append(one)

@@ -11,15 +11,18 @@ import time
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import urlencode
 
-from playwright.sync_api import Browser, BrowserContext, Page
+import pytest
+from playwright.sync_api import Browser, BrowserContext, BrowserType, Page
 
 from tests.support import forked
 
 ROOT = Path(__file__).parents[3]
 PATIENCE_S = 90.0
+only_chromium = pytest.mark.parametrize("engine", ["chromium"], indirect=True)
+"""For a test that needs Chromium's DevTools protocol."""
 T = TypeVar("T")
 
 
@@ -101,7 +104,14 @@ class Shop:
 
     def has(self, name: str) -> list[str]:
         """What was added to a list, in the log's order."""
-        return [event["added"]["what"] for event in self.log(name)]
+        return [event["what"] for event in self.log(name)]
+
+
+class Engine(NamedTuple):
+    """One kind of browser, and the options that launch it."""
+
+    launcher: BrowserType
+    options: dict[str, Any]
 
 
 class Tab:

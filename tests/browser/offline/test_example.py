@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.browser.offline.devices import PATIENCE_S, Shop, until
+from tests.browser.offline.devices import PATIENCE_S, ROOT, Shop
+from tests.support import forked
 
 SENT = "everything is sent"
 
@@ -25,7 +28,7 @@ def add(page: Page, what: str) -> None:
     page.get_by_role("button", name="Add").click()
 
 
-def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_server(
+def test_the_example_page_saves_items_without_a_server_and_shares_them_with_a_device(
     shop: Shop, browser: Browser
 ) -> None:
     """Guards against a guide that shows what does not run."""
@@ -38,12 +41,7 @@ def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_ser
     expect(state).to_have_text(SENT)
     expect(items).to_have_text(["milk"])
     expect(items).not_to_have_class("waiting")
-    kept = "caches.open('landed-pages').then((pages) => pages.keys()).then(({ length }) => length)"
-    until(lambda: page.evaluate(kept) >= 5)
     shop.stop()
-    page.close()
-    page = context.new_page()
-    page.goto("/")
     add(page, "bread")
     state, items = page.get_by_role("status"), page.get_by_role("listitem")
     expect(state).to_have_text("1 not sent yet: no connection")
@@ -56,5 +54,13 @@ def test_the_offline_example_page_loads_and_saves_items_without_a_network_or_ser
     expect(other.get_by_role("listitem")).to_have_text(["milk", "bread"])
     other.get_by_text("milk").click()
     expect(items).to_have_text(["bread"], timeout=PATIENCE_S * 1000)
+    device = forked.run(
+        [sys.executable, str(ROOT / "examples/shopping_device.py"), "tea"],
+        cwd=shop.folder,
+        env={**os.environ, "SHOP_URL": shop.url},
+        timeout=PATIENCE_S,
+    )
+    assert device.stdout == "1 landed, 0 left\n", device.stderr
+    assert list(shop.ask("/lists/home").values()) == ["bread", "tea"]
     other.close()
     context.close()

@@ -2,18 +2,29 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 import pytest
-from playwright.sync_api import Browser, Route
+from playwright.sync_api import Browser, Page
 
-from tests.browser.offline.devices import Device, Shop, Tab, until
+from tests.browser.offline.devices import Device, Shop, until
 from tests.integration.process import Serving
 
-Begin = Callable[..., tuple[Tab, "Future[Any]"]]
+Begin = Callable[[str], tuple[Page, "Future[Any]"]]
+# The first request is left to the test, and all later ones go to the second replica.
+SAVE = """async ([second, name, what]) => {
+  const { openQueue } = await import("/landed/offline/queue.js");
+  const balance = async (url, init) => {
+    if (window.first) return fetch(second + new URL(url).pathname, init);
+    window.first = JSON.parse(init.body);
+    await new Promise((resolve) => (window.giveUp = resolve));
+    throw new TypeError("timeout");
+  };
+  window.queue = await openQueue({ user: "ann", fetch: balance });
+  await queue.save(name, "added", { what });
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -28,34 +39,23 @@ def replicas(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Shop, S
 
 @pytest.fixture
 def begin(browser: Browser, replicas: tuple[Shop, Shop], name: str) -> Iterator[Begin]:
-    """Saves an event; the first replica has it and keeps silent, and all that follows is the second's."""
+    """Save an event whose first request stalls in the first replica, after its lookup."""
     first, second = replicas
     ann = Device.new(browser, first)
     with ThreadPoolExecutor() as threads:
 
-        def saved(what: str) -> tuple[Tab, Future[Any]]:
-            late: list[Future[Any]] = []
-
-            def balance(route: Route) -> None:
-                if late:
-                    path = route.request.url.removeprefix(first.url)
-                    route.fulfill(response=route.fetch(url=second.url + path))
-                    return
-                body = json.loads(route.request.post_data or "")
-                late.append(threads.submit(first.ask, "/landed/offline/events", body))
-                until(lambda: first.ask("/asked") == [name])
-                route.abort()
-
-            ann.context.route("**/offline/events", balance)
+        def save(what: str) -> tuple[Page, Future[Any]]:
             page = ann.context.new_page()
-            page.clock.install()
-            tab = ann.tab(name, page)
+            page.goto(f"http://127.0.0.1:{first.port}/blank")
             first.ask("/rules", {"slow": [name]})
-            tab.save(what)
-            until(lambda: tab.status() and late)
-            return tab, late[0]
+            page.evaluate(SAVE, [second.url, name, what])
+            body = until(lambda: page.evaluate("window.first"))
+            late = threads.submit(first.ask, "/landed/offline/events", body)
+            until(lambda: first.ask("/asked") == [name])
+            page.evaluate("giveUp()")
+            return page, late
 
-        yield saved
+        yield save
         first.ask("/rules", {"slow": []})
     ann.context.close()
 
@@ -65,28 +65,21 @@ def test_an_event_commits_once_when_a_slow_replica_writes_it_after_the_browsers_
 ):
     """Guards against an event that lands twice because two processes have it."""
     first, second = replicas
-    tab, late = begin("milk")
-    tab.is_sent()
-    assert second.has(name) == ["milk"]
+    page, late = begin("milk")
+    until(lambda: page.evaluate("queue.status()")["waiting"] == 0)
     first.ask("/rules", {"slow": []})
-    assert late.result()["landed"] == 0  # by this request
-    tab.save("bread")
-    tab.is_sent()
-    assert second.has(name) == ["milk", "bread"]
+    assert len(late.result()["committed"]) == 1
+    assert second.has(name) == ["milk"]
 
 
-def test_a_browser_reports_no_rejection_while_a_slow_replica_can_still_commit_the_event(
+def test_a_slow_replica_cannot_commit_an_event_after_another_replica_has_rejected_it(
     replicas, begin, name
 ):
     """Guards against "rejected" for an event that is committed a moment later."""
     first, second = replicas
     second.ask("/rules", {"forbidden": ["gin"]})  # it runs the newer release
-    tab, late = begin("gin")
-    until(lambda: tab.status()["lastError"] == "confirming a rejection")
-    assert tab.status()["rejected"] == []
+    page, late = begin("gin")
+    until(lambda: page.evaluate("queue.status()")["rejected"])
     first.ask("/rules", {"slow": []})
-    assert late.result()["landed"] == 1
-    tab.page.clock.fast_forward(16_000)
-    tab.is_sent()
-    assert tab.status()["rejected"] == []
-    assert second.has(name) == ["gin"]
+    assert late.result()["committed"] == []
+    assert second.has(name) == []

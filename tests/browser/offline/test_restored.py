@@ -10,23 +10,25 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Error, Playwright
+from playwright.sync_api import Error
 
-from tests.browser.conftest import BROWSER, FLAGS
-from tests.browser.offline.devices import Device, Shop, Tab, until
+from tests.browser.offline.devices import Device, Engine, Shop, Tab, until
 
 Open = Callable[[Path], tuple[Device, Tab]]
 
+# Firefox takes several seconds to start. The generated test also restores its storage.
+pytestmark = pytest.mark.parametrize(
+    "engine", ["chromium", pytest.param("firefox", marks=pytest.mark.long)], indirect=True
+)
+
 
 @pytest.fixture
-def open_profile(playwright: Playwright, shop: Shop, name: str) -> Iterator[Open]:
+def open_profile(engine: Engine, shop: Shop, name: str) -> Iterator[Open]:
     """Starts a browser that keeps what it has in a folder."""
     opened: list[Device] = []
 
     def start(folder: Path) -> tuple[Device, Tab]:
-        context = playwright.chromium.launch_persistent_context(
-            folder, executable_path=BROWSER, args=FLAGS
-        )
+        context = engine.launcher.launch_persistent_context(folder, **engine.options)
         device = Device(context, shop)
         opened.append(device)
         return device, device.tab(name, context.pages[0])
@@ -70,7 +72,7 @@ def command(pid: int | str) -> str:
 def test_a_browser_profile_restored_from_a_backup_loses_and_duplicates_no_event(
     shop, open_profile, name, tmp_path
 ):
-    """Guards against numbers that the log has seen and the restored storage has not."""
+    """Guards against a cursor that is older than the journal."""
     now, backup = tmp_path / "now", tmp_path / "backup"
     device, tab = open_profile(now)
     tab.save("one")
@@ -93,7 +95,7 @@ def test_a_browser_profile_restored_from_a_backup_loses_and_duplicates_no_event(
 def test_a_browser_profile_restored_with_queued_events_for_two_aggregates_duplicates_none(
     shop, open_profile, name, tmp_path
 ):
-    """Guards against a new identity while events of the old one wait, which the log would take for new."""
+    """Guards against events that the restored storage takes for never sent."""
     device, tab = open_profile(tmp_path / "now")
     device.offline()
     tab.save("milk")
@@ -107,10 +109,10 @@ def test_a_browser_profile_restored_with_queued_events_for_two_aggregates_duplic
     assert (shop.has(name), shop.has(f"{name}2")) == (["milk"], ["nails"])
 
 
-def test_two_copies_of_a_browser_profile_end_up_with_different_client_ids_and_lose_no_event(
+def test_two_copies_of_a_browser_profile_lose_and_duplicate_no_event(
     shop, open_profile, name, tmp_path
 ):
-    """Guards against two devices that keep taking each other's sequence numbers."""
+    """Guards against two devices that keep moving each other's cursor."""
     device, tab = open_profile(tmp_path / "a")
     tab.save("first")
     tab.is_sent()
@@ -124,6 +126,3 @@ def test_two_copies_of_a_browser_profile_end_up_with_different_client_ids_and_lo
             tab.is_sent()
             expected.append(what)
     assert shop.has(name) == expected
-    clients = [event["client"] for event in shop.log(name)]
-    assert len(set(clients[-2:])) == 2
-    assert clients[-4:-2] == clients[-2:]

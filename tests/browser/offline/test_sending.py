@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import shutil
+from uuid import uuid4
 
 import pytest
-from playwright.sync_api import Route
 
 from tests.browser.offline.devices import until
 
@@ -30,21 +31,15 @@ def test_an_event_saved_offline_survives_its_tab_and_commits_once(shop, device, 
 
 
 def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(shop, device, name):
-    """Guards against a resend under a new number."""
-    ann, lost = device(), []
-    tab = ann.tab(name)
-
-    def lose(route: Route) -> None:
-        if route.request.method == "POST" and len(lost) < 3:
-            lost.append(route.fetch().json())  # it lands, and the browser does not hear of it
-            route.abort()
-        else:
-            route.continue_()
-
-    ann.context.route("**/offline/events", lose)
-    tab.save("milk", "bread")
+    """Guards against a resend that commits again."""
+    tab = device().tab(name)
+    shop.ask("/rules", {"lost": [name]})
+    tab.save("milk")
+    until(lambda: shop.has(name) and tab.status()["lastError"])
+    tab.save("bread")
+    shop.ask("/rules", {"lost": []})
+    tab.retry()
     tab.is_sent()
-    assert lost
     assert shop.has(name) == ["milk", "bread"]
 
 
@@ -52,7 +47,11 @@ def test_a_browser_event_commits_once_when_the_servers_responses_are_lost(shop, 
     "response",
     [
         {"status": 200, "content_type": "text/html", "body": "<h1>Welcome to our hotel</h1>"},
-        {"status": 200, "content_type": "application/json", "body": '{"landed": 99, "version": 9}'},
+        {
+            "status": 200,
+            "content_type": "application/json",
+            "body": '{"cursor": "9", "committed": []}',
+        },
         {"status": 302, "headers": {"Location": "/login"}},
         {"status": 401, "body": ""},
         {"status": 403, "content_type": "text/html", "body": "blocked by a firewall"},
@@ -122,26 +121,21 @@ def test_the_on_rejected_callback_can_drop_a_rejected_event_so_that_sending_cont
     assert page.evaluate("asked") == [["not_sold", "wine"]]
 
 
+@pytest.mark.parametrize("change", ["forbidden", "barred", "erased"])
 def test_a_browser_reports_no_rejection_for_a_committed_event_that_a_new_rule_forbids_on_retry(
-    shop, device, name
+    shop, device, name, change
 ):
     """Guards against a rule that changed between the first attempt, whose response was lost, and the second."""
-    ann, lost = device(), []
-    tab = ann.tab(name)
-
-    def lose(route: Route) -> None:
-        if route.request.method == "POST" and not lost:
-            lost.append(route.fetch().json())
-            shop.ask("/rules", {"forbidden": ["gin"]})
-            route.abort()
-        else:
-            route.continue_()
-
-    ann.context.route("**/offline/events", lose)
+    tab = device().tab(name)
+    shop.ask("/rules", {"lost": [name], "forbidden": []})
     tab.save("gin")
-    tab.is_sent()
+    until(lambda: shop.has(name) == ["gin"])
+    if change == "erased":
+        shop.ask("/erase", {}, name=name)
+    shop.ask("/rules", {change: ["gin", name], "lost": []})
+    tab.retry()
+    until(lambda: (status := tab.status())["rejected"] or not status["waiting"])
     assert tab.status()["rejected"] == []
-    assert shop.has(name) == ["gin"]
 
 
 def test_an_event_for_a_forbidden_aggregate_is_rejected_while_other_aggregates_sync(
@@ -191,7 +185,7 @@ def test_a_users_queued_events_are_not_sent_while_another_user_is_signed_in(shop
     tab.page.close()
     ann.tab(name).is_sent()
     assert shop.has(name) == ["ben's bread", "ann's secret"]
-    assert len({event["client"] for event in shop.log(name)}) == 2
+    assert [event["caller"] for event in shop.log(name)] == ["ben", "ann"]
 
 
 def test_saving_one_event_id_three_times_in_the_browser_queue_commits_one_event(shop, device, name):
@@ -206,6 +200,23 @@ def test_saving_one_event_id_three_times_in_the_browser_queue_commits_one_event(
     assert shop.has(name) == ["milk"]
 
 
+def test_a_browser_remembers_the_ids_of_its_last_ten_thousand_confirmed_events(shop, device, name):
+    tab = device().tab(name)
+    tab.page.evaluate(
+        """async (name) => {
+          const events = Array.from({ length: 10_999 }, () => ({ name, type: "added", data: { what: "x" } }));
+          window.ids = (await queue.saveAll(events)).map(({ id }) => id);
+        }""",
+        name,
+    )
+    tab.is_sent()
+    again = "([name, at]) => queue.save(name, 'added', { what: `${at}` }, { id: ids.at(at).toUpperCase() })"
+    for at in -1, -10_000, 0:
+        tab.page.evaluate(again, [name, at])
+    tab.is_sent()
+    assert shop.has(name)[10_998:] == ["x", "0"], "only the oldest id is forgotten"
+
+
 def test_saving_to_the_browser_queue_does_not_wait_for_a_hanging_network_request(device, name):
     """Guards against a save that is blocked by a request without a response."""
     ann, held = device(), []
@@ -214,7 +225,7 @@ def test_saving_to_the_browser_queue_does_not_wait_for_a_hanging_network_request
     tab.save("first")
     until(lambda: tab.status() and held)
     tab.page.evaluate(
-        "async (name) => { for (let n = 0; n < 100; n++) await queue.save(name, 'added', { what: n }); }",
+        "async (name) => { for (let n = 0; n < 100; n++) await queue.save(name, 'added', { what: `${n}` }); }",
         name,
     )
     assert tab.status()["waiting"] == 101
@@ -259,15 +270,60 @@ def test_a_cross_origin_page_sends_events_with_its_bearer_token(shop, device, na
     assert {request.headers.get("authorization") for request in sent} == {"Bearer t"}
 
 
-def test_browser_events_are_validated_against_the_applications_aggregate_class(shop, device, name):
-    """Guards against permanently storing an event that no server could read."""
-    stock = f"stock{name}"
+@pytest.mark.parametrize("what", ["5", "'\\ud83d'"], ids=["number", "half an emoji"])
+def test_a_browsers_invalid_event_is_rejected_after_the_events_before_it_commit(
+    shop, device, name, what
+):
+    """The second makes the whole request unreadable."""
     tab = device().tab(name)
-    save = "([name, data]) => queue.save(name, 'counted', data)"
-    tab.page.evaluate(save, [stock, {"count": 12}])
-    until(lambda: shop.ask("/stock", name=stock) == 12)
-    tab.page.evaluate(save, [stock, {"count": "many"}])
-    assert until(lambda: tab.status()["rejected"])[0]["code"] == "invalid_event"
+    tab.page.evaluate(
+        f"(name) => queue.saveAll(['milk', {what}, 'bread'].map((what) => ({{ name, type: 'added', data: {{ what }} }})))",
+        name,
+    )
+    held = "queue.status().then(({ rejected }) => rejected.map(({ seq, code }) => [seq, code]))"
+    assert until(lambda: tab.page.evaluate(held)) == [[2, "invalid_event"]]
+    assert shop.has(name) == ["milk"]
+    assert tab.page.evaluate("queue.drop(2)") is True
+    tab.is_sent()
+    assert shop.has(name) == ["milk", "bread"]
+
+
+def test_a_page_can_drop_a_deferred_event_but_not_one_with_an_unknown_outcome(shop, device, name):
+    tab = device().tab(name)
+    shop.ask("/rules", {"lost": [name]})
+    tab.page.evaluate("(name) => queue.save(name, 'added', { what: 'tea', brand: 'new' })", name)
+    tab.save("milk")
+    until(lambda: tab.status()["lastError"])
+    assert tab.page.evaluate("queue.drop(1)") is False
+    shop.ask("/rules", {"lost": []})
+    tab.retry()
+    (deferred,) = until(lambda: tab.status()["deferred"])
+    assert "no field 'brand'" in deferred["detail"]
+    assert (tab.status()["rejected"], shop.has(name)) == ([], [])
+    until(lambda: tab.page.evaluate("queue.drop(1)"))  # it fails while a request is in progress
+    tab.is_sent()
+    assert shop.has(name) == ["milk"]
+
+
+def test_a_page_on_another_site_cannot_send_events_with_the_users_cookie(shop, device, name):
+    """These are the requests that a browser sends without a preflight, and one that needs it."""
+    ann = device()
+    page = ann.context.new_page()
+    page.goto(f"{shop.url}/blank".replace("localhost", "evil.localhost"))
+    event = {"id": str(uuid4()), "type": "added", "ms": 1, "data": {"what": "forged"}}
+    upload = {"user": "ann", "device": str(uuid4()), "name": name, "events": [event]}
+    page.evaluate(
+        """async ([url, body]) => {
+          for (const type of ["text/plain", "text/plain; application/json", "application/json"])
+            for (const mode of ["no-cors", "cors"])
+              await fetch(url, { method: "POST", mode, credentials: "include", headers: { "Content-Type": type }, body }).catch(() => null);
+        }""",
+        [f"{shop.url}/landed/offline/events", json.dumps(upload)],
+    )
+    assert shop.has(name) == []
+    ann.errors.clear()  # Firefox reports each request that it has blocked
+    shop.ask("/landed/offline/events", upload)
+    assert shop.has(name) == ["forged"], "the request itself was valid"
 
 
 def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device, name):
@@ -277,7 +333,7 @@ def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device
         """async (name) => {
           const cyclic = {}; cyclic.self = cyclic;
           const wrong = [
-            [name, "added", {}, { id: "milk" }], [name, "added", {}, { ms: 1.5 }], [name, "", {}], ["", "added", {}],
+            [name, "added", {}, { id: "milk" }], [name, "added", {}, { ms: 1.5 }], [name, "", {}], [name, "unversioned", {}], ["", "added", {}],
             [name, "added", "x".repeat(200_000)], [name, "added", () => 0], [name, "added", cyclic],
           ];
           const texts = [];
@@ -290,45 +346,8 @@ def test_the_browser_queue_refuses_to_save_a_malformed_or_oversized_event(device
     assert tab.status()["waiting"] == 0
 
 
-def test_a_browser_reports_an_unknown_outcome_if_a_response_is_lost_and_the_aggregate_is_deleted(
-    shop, device, name
-):
-    """Guards against an event that landed, was deleted, and comes back; and against one that is dropped in silence."""
-    ann, lost = device("ann", is_own=True), []
-    page = ann.context.new_page()
-    page.clock.install()
-    tab = ann.tab(name, page)
-
-    def lose(route: Route) -> None:
-        if route.request.method == "POST" and not lost:
-            lost.append(route.fetch().json())
-            ann.offline()
-            route.abort()
-        else:
-            route.continue_()
-
-    ann.context.route("**/offline/events", lose)
-    tab.save("milk")
-    until(lambda: tab.status()["lastError"] and lost)
-    shop.ask("/delete", {}, name=name)
-    ben = device("ben").tab(name)
-    ben.save("anew")
-    ben.is_sent()
-    ann.offline(False)
-    tab.retry()
-    until(lambda: tab.status()["lastError"] == "confirming a rejection")
-    page.clock.fast_forward(16_000)
-    (rejected,) = until(lambda: tab.status()["rejected"])
-    assert (rejected["code"], rejected["event"]["data"]) == ("outcome_unknown", {"what": "milk"})
-    assert shop.has(name) == ["anew"]
-    tab.save("milk again")
-    assert tab.page.evaluate("(seq) => queue.drop(seq)", rejected["seq"]) is True
-    tab.is_sent()
-    assert shop.has(name) == ["anew", "milk again"]
-
-
 def test_a_browser_sends_its_pending_events_after_a_log_restore(shop, device, name, tmp_path):
-    """Guards against a queue that stops because the log has forgotten its latest sequences."""
+    """Guards against a queue that stops because the log has forgotten its cursor."""
     tab = device().tab(name)
     tab.save("one")
     tab.is_sent()

@@ -5,11 +5,12 @@ from __future__ import annotations
 import random
 import string
 
-from tests.browser.offline.devices import until
+from tests.browser.offline.devices import only_chromium, until
 
 CLEAR = {"storageTypes": "indexeddb"}
 
 
+@only_chromium
 def test_with_full_browser_storage_saving_fails_and_queued_events_are_still_sent(
     shop, device, name
 ):
@@ -39,6 +40,7 @@ def test_with_full_browser_storage_saving_fails_and_queued_events_are_still_sent
     session.send("Storage.overrideQuotaForOrigin", {"origin": shop.url})
 
 
+@only_chromium
 def test_events_that_the_browser_cleared_are_counted_as_lost(shop, device, name):
     """Guards against an empty queue that looks as if all were sent."""
     ann = device()
@@ -59,6 +61,7 @@ def test_events_that_the_browser_cleared_are_counted_as_lost(shop, device, name)
     assert tab.status()["lost"] == 0
 
 
+@only_chromium
 def test_the_browser_queue_counts_lost_events_and_keeps_working_if_storage_is_cleared_while_open(
     shop, device, name
 ):
@@ -154,7 +157,7 @@ def test_a_wrong_device_clock_affects_event_timestamps_but_not_order_or_delivery
     tab.is_sent()
     assert shop.has(name) == ["milk", "bread"]
     first, second = shop.log(name)
-    assert first["ms"] > second["ms"]
+    assert first["saved_at"] > second["saved_at"]
 
 
 def test_clearing_the_queue_fails_with_unsent_events_and_otherwise_deletes_its_database(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.browser.offline.devices import until
+from tests.browser.offline.devices import only_chromium, until
 
 
 def test_two_tabs_share_one_ordered_queue(shop, device, name):
@@ -21,6 +21,7 @@ def test_two_tabs_share_one_ordered_queue(shop, device, name):
     assert shop.has(name) == things
 
 
+@only_chromium
 def test_a_frozen_tab_does_not_block_another_tab_from_sending(shop, device, name):
     """Guards against browsers that stop a tab which holds the lock."""
     ann = device()

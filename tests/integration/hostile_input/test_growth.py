@@ -18,9 +18,8 @@ from fastapi.testclient import TestClient
 from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
-from landed import Api, Landed, Operator, ReceivedEvent, providers
+from landed import Api, Landed, Operator, ReceivedEvent, aggregates, providers
 from landed._internal.config import prepare_error
-from landed.aggregates import Store
 from landed.effects.transport import BufferingTransport, ConnectionPools
 from landed.fastapi import install
 from landed.inbox import Message
@@ -341,36 +340,39 @@ def test_the_cost_of_a_dashboard_request_is_linear_in_its_size(landed):
             )
 
 
-def test_the_cost_of_a_browser_sync_request_is_linear_in_its_size():
+class Noted(aggregates.Event, name="noted"):
+    text: str
+
+
+def count_notes(count: int, _event: Noted) -> int:
+    return count + 1
+
+
+def test_the_cost_of_an_upload_to_the_gateway_is_linear_in_its_size():
     users = ["ann"]
-    store = Store(Landed("shop", caller=lambda: users[-1]), "memory:")
+    store = aggregates.Store(Landed("shop", caller=lambda: users[-1]), "memory:")
+    notes = store.aggregate("notes", 0, count_notes)
+    gateway = store.offline_gateway(events=[Noted], key=lambda _user, name: notes[name])
     app = FastAPI()
-    app.mount("/landed/offline", store.browser_sync(key=lambda *_: key(1), check=lambda *_: None))
+    app.include_router(gateway.fastapi_router())
 
-    def post(body: bytes, path: str = "events") -> int:
+    def post(body: bytes) -> int:
         headers = {"content-type": "application/json"}
-        return client.post(f"/landed/offline/{path}", content=body, headers=headers).status_code
+        return client.post("/events", content=body, headers=headers).status_code
 
-    def upload(events: int, data: bytes = b"1", path: str = "events") -> int:
-        fields = {"type": "noted", "ms": 1, "data": "HERE", "isTried": True}
-        sent = [{"seq": n + 1, "id": str(uuid4()), **fields} for n in range(events + 1)]
-        body = {
-            "user": "ann",
-            "device": str(UUID(int=1)),
-            "name": next(ids),
-            "tried": 0,
-            "highest": 0,
-        }
-        return post(json.dumps(body | {"events": sent}).encode().replace(b'"HERE"', data), path)
+    def upload(events: int, data: bytes = b'{"text": "a"}') -> int:
+        fields = {"type": "noted", "ms": 1, "data": "HERE"}
+        sent = [{"id": str(uuid4()), **fields} for _ in range(events + 1)]
+        body = {"user": "ann", "device": str(UUID(int=1)), "name": next(ids), "events": sent}
+        return post(json.dumps(body).encode().replace(b'"HERE"', data))
 
     with TestClient(app) as client:
-        assert upload(1) == upload(1, path="recover") == 200
+        assert upload(1) == 200
         assert_linear(post, growth.JSON)
         assert_linear(lambda data: upload(0, data), growth.JSON)
         assert_linear(upload, {"events": int}, 999)
-        assert_linear(lambda events: upload(events, path="recover"), {"events": int}, 8_000)
         users.append(None)
-        assert post(b"not JSON") == post(b"not JSON", "recover") == 401
+        assert post(b"not JSON") == 401
 
 
 def test_the_cost_of_processing_uuids_with_colliding_hashes_is_linear_in_their_number():

@@ -1,89 +1,432 @@
-"""The JavaScript module as a phone gets it."""
+"""The gateway as a hostile or faulty client sees it, and a device's queue that syncs through it."""
 
 from __future__ import annotations
 
+import asyncio
 import json
+from collections.abc import Iterator
+from enum import StrEnum
+from typing import Any, Literal
 from uuid import UUID, uuid4
 
+import httpx
 import pytest
 from fastapi import FastAPI
 from starlette.testclient import TestClient
 
-from landed import ConfigurationError, Landed
-from landed.aggregates import Store
-from landed.log import AggregateKey
+from landed import ConfigurationError, Key, Landed, Rejected, Tenants
+from landed.aggregates import Event, Store, Value
+from landed.aggregates.gateway import journal
+from landed.cli.app import run
+from landed.log import AsyncQueue, DeviceQueue
+from landed.log.errors import RequestTooLargeError
 
-PARTS = ("queue.js", "store.js", "sync.js", "tabs.js")
+pytestmark = pytest.mark.real_loop
 
-
-def client(check=None) -> TestClient:
-    store = Store(Landed("shop", caller="anonymous"), "memory:")
-    key, app = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3)), FastAPI()
-    app.mount("/landed/offline", store.browser_sync(key=lambda *_: key, check=check))
-    return TestClient(app)
+FAST = {"backoff_first_s": 0.001, "backoff_max_s": 0.001}
 
 
-def test_the_browser_queues_javascript_is_served_gzipped_under_10_kb_and_supports_etags():
-    """Guards against a page that a slow network keeps from opening."""
-    with client() as http:
-        responses = [http.get(f"/landed/offline/{name}") for name in PARTS]
-        assert sum(int(response.headers["content-length"]) for response in responses) < 10_000
-        assert all(response.headers["content-encoding"] == "gzip" for response in responses)
-        known = {"if-none-match": responses[0].headers["etag"]}
-        assert http.get("/landed/offline/queue.js", headers=known).status_code == 304
-        assert http.get("/landed/offline/gateway.py").status_code == 404
+class Till(StrEnum):
+    FRONT = "front"
 
 
-def test_the_browser_sync_endpoint_accepts_only_json_up_to_one_mebibyte():
-    """Guards against another site that posts a form, and against a body that fills the memory."""
-    with client() as http:
-        path = "/landed/offline/events"
-        assert http.post(path, content=b"{}").status_code == 415
-        assert http.post(path, json={}).status_code == 400
-        assert http.post(path, json=["x" * 1_100_000]).status_code == 413
+class Cash(Value):
+    currency: Literal["EUR"] = "EUR"
+
+
+class Voucher(Value):
+    till: Till
+
+
+class Issued(Event, name="issued"):
+    cents: int
+
+
+class Redeemed(Event, name="redeemed"):
+    cents: int
+    note: str | None = None
+    by: Cash | Voucher | None = None
+
+
+class Tipped(Event, name="tipped", upcasts=[lambda old: {"cents": old["euros"] * 100}]):
+    cents: int
+
+
+def evolve(cents: int, event: Issued | Redeemed | Tipped) -> int:
+    return cents + (-event.cents if isinstance(event, Redeemed) else event.cents)
+
+
+def issue(_cents: int) -> list[Issued]:
+    return [Issued(100)]
+
+
+class Shop:
+    """An application whose caller, tenant and rules a test can change."""
+
+    def __init__(self, *, has_tenants: bool = False, **options: Any) -> None:
+        self.user: str | None = "ann"
+        self.tenant: str | None = None
+        self.barred: set[str] = set()
+        tenants = Tenants(current=lambda: self.tenant, activate=print) if has_tenants else None
+        self.landed = Landed("shop", caller=lambda: self.user, tenants=tenants)
+        self.store = Store(self.landed, "memory:")
+        self.cards = self.store.aggregate("card", 0, evolve)
+        options = {"events": [Redeemed, Tipped], "key": self.key} | options
+        self.app = FastAPI()
+        self.app.include_router(self.store.offline_gateway(**options).fastapi_router())
+        self.http = TestClient(self.app, raise_server_exceptions=False)
+
+    def key(self, _user: str, name: str) -> Any:
+        return None if name in self.barred else self.cards[name]
+
+    def send(self, *events: dict[str, Any], **fields: Any) -> dict[str, Any]:
+        upload = {"user": self.user, "device": str(UUID(int=1)), "name": "a", "events": events}
+        return self.http.post("/events", json=upload | fields).json()
+
+    def history(self, name: str = "a") -> list[Event]:
+        return [one.data for one in self.store.history_sync(self.cards[name])]
+
+    def connect(self, intercept: Any = lambda _request: None) -> httpx.Client:
+        """Return a device's client. ``intercept`` may respond in the application's place."""
+
+        def forward(request: httpx.Request) -> httpx.Response:
+            if (intercepted := intercept(request)) is not None:
+                return intercepted
+            response = self.http.post("/events", content=request.content, headers=JSON)
+            return httpx.Response(response.status_code, content=response.content)
+
+        return httpx.Client(transport=httpx.MockTransport(forward), base_url="http://shop")
+
+
+JSON = {"content-type": "application/json"}
+
+
+def event(type: Any = "redeemed", **fields: Any) -> dict[str, Any]:
+    return {"id": str(uuid4()), "type": type, "version": 0, "ms": 1, "data": {"cents": 1}} | fields
+
+
+def verdict(result: dict[str, Any]) -> str | None:
+    return (result.get("rejected") or result.get("deferred") or {}).get("code")
+
+
+@pytest.fixture
+def open_shop() -> Iterator[Any]:
+    opened: list[Shop] = []
+    yield lambda **options: opened.append(Shop(**options)) or opened[-1]
+    for one in opened:
+        one.landed.close_sync()
+
+
+@pytest.fixture
+def shop(open_shop) -> Shop:
+    return open_shop()
+
+
+@pytest.fixture
+def queue(tmp_path) -> Iterator[DeviceQueue]:
+    with DeviceQueue.open(tmp_path / "till.db", user="ann", **FAST) as opened:
+        yield opened
+
+
+# --- The protocol
+
+
+def test_the_browser_queues_javascript_is_served_gzipped_under_10_kb_and_supports_etags(shop):
+    responses = [shop.http.get(f"/{name}.js") for name in ("queue", "store", "sync", "tabs")]
+    assert sum(int(response.headers["content-length"]) for response in responses) < 10_000
+    assert all(response.headers["content-encoding"] == "gzip" for response in responses)
+    known = {"if-none-match": responses[0].headers["etag"]}
+    assert shop.http.get("/queue.js", headers=known).status_code == 304
+    assert shop.http.get("/gateway.py").status_code == 404
+    assert shop.http.get("/service-worker.js").status_code == 404
 
 
 @pytest.mark.parametrize(
-    ("data", "landed"),
+    ("sent", "code"),
     [
-        pytest.param(
-            b'[1e+21, 0.1, {"a": "\\u0000"}, %b]' % (b"[" * 50 + b"]" * 50), 1, id="valid"
-        ),
-        pytest.param(b"[" * 300 + b"]" * 300, 0, id="too deep"),
-        pytest.param(b'{"$defaulted": 1e999}', 0, id="infinite"),
-        pytest.param(b'{"a": 1, "a": 2}', 0, id="repeated member"),
-        pytest.param(b'"\xff"', 0, id="not UTF-8"),
+        (event("issued"), "event_not_allowed"),
+        (event("typo", version=None), "event_not_allowed"),
+        (event("tipped", version=None), "version_missing"),
+        (event("tipped", data={"cents": 1}), "invalid_event"),
+        (event(data={"cents": "1"}), "invalid_event"),
+        (event(data={}), "invalid_event"),
+        (event(data=[]), "invalid_event"),
+        (event(data={"cents": 1, "by": {"_type": "Voucher", "till": 5}}), "invalid_event"),
+        (event(data={"cents": json.loads("[" * 70 + "]" * 70)}), "invalid_event"),
+        (event(["redeemed"]), "invalid_event"),
+        (event(version=-1), "invalid_event"),
+        (event(version=True), "invalid_event"),
+        (event(ms=2**62), "invalid_event"),
+        (event(ms="now"), "invalid_event"),
+        ({"id": str(uuid4())}, "invalid_event"),
+        (event(data={"cents": 1, "note": "x" * 600_000}), "too_large"),
+        (event(version=1), "newer_than_server"),
+        (event("refunded"), "newer_than_server"),
+        (event(data={"cents": 1, "cashier": "ann"}), "newer_than_server"),
+        (event(data={"cents": 1, "by": {"_type": "Card"}}), "newer_than_server"),
+        (event(data={"cents": 1, "by": {"_type": "Cash", "coins": 2}}), "newer_than_server"),
+        (event(data={"cents": 1, "by": {"_type": "Cash", "currency": "CHF"}}), "newer_than_server"),
+        (event(data={"cents": 1, "by": {"_type": "Voucher", "till": "back"}}), "newer_than_server"),
     ],
 )
-def test_the_browser_sync_endpoint_rejects_an_event_whose_data_could_not_be_decoded_later(
-    data, landed
+def test_an_unlisted_invalid_or_newer_event_stops_an_upload_after_the_events_before_it(
+    shop, sent, code
 ):
-    """Guards against one user's event that stops an aggregate's loads or handlers for good."""
-    event = {"seq": 1, "id": str(uuid4()), "type": "noted", "ms": 1, "data": "HERE"}
-    body = {"user": "anonymous", "device": str(uuid4()), "name": "a", "tried": 0, "events": [event]}
-    with client() as http:
-        found = http.post(
-            "/landed/offline/events",
-            content=json.dumps(body).encode().replace(b'"HERE"', data),
-            headers={"content-type": "application/json"},
-        ).json()
-    assert found["landed"] == landed
-    assert landed or found["rejected"]["code"] == "invalid_event"
+    before = event()
+    result = shop.send(before, sent, event())
+    held = result["deferred" if code == "newer_than_server" else "rejected"]
+    assert (result["committed"], held["id"], held["code"]) == ([before["id"]], sent["id"], code)
+    assert shop.history() == [Redeemed(1)]
+
+
+@pytest.mark.parametrize("data", [b'{"cents": 1e999}', b'{"cents": 1, "cents": 2}', b'"\xff"'])
+def test_the_gateway_rejects_an_event_whose_json_is_ambiguous(shop, data):
+    upload = {"user": "ann", "device": str(uuid4()), "name": "a", "events": [event(data="HERE")]}
+    body = json.dumps(upload).encode().replace(b'"HERE"', data)
+    assert verdict(shop.http.post("/events", content=body, headers=JSON).json()) == "invalid_event"
+
+
+def test_an_older_event_passes_through_the_upcasts_before_the_check(open_shop):
+    checked = []
+    shop = open_shop(check=lambda *given: checked.append(given))
+    shop.send(event("tipped", data={"euros": 2}), event("tipped", version=1))
+    assert shop.history() == [Tipped(200), Tipped(1)]
+    assert checked == [("ann", "a", Tipped(200)), ("ann", "a", Tipped(1))]
+
+
+def test_the_gateway_obeys_existing_and_new(open_shop):
+    shop = open_shop(key=lambda _user, name: getattr(shop.cards["a"], name)())
+    assert verdict(shop.send(event(), name="existing")) == "not_found"
+    assert verdict(shop.send(event(), event(), name="new")) == "already_exists"
+    assert verdict(shop.send(event(), name="existing", device=str(uuid4()))) is None
+    assert len(shop.history()) == 2
+
+
+def test_an_invalid_id_or_an_erased_aggregate_is_a_rejection(shop):
+    assert verdict(shop.send(event(), name=" ")) == "invalid_id"
+    shop.store.erase_sync(shop.cards["a"])
+    assert verdict(shop.send(event())) == "erased"
+
+
+@pytest.mark.parametrize("events", [[], None, Redeemed, ["redeemed"], [Cash], [Event]])
+def test_a_gateway_needs_a_list_of_event_classes(events):
+    with pytest.raises(ConfigurationError, match="events= must list"):
+        Shop(events=events)
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-@pytest.mark.parametrize("result", [False, True, 0, "forbidden", iter(())])
-def test_a_check_that_returns_a_value_accepts_no_event(result, is_async):
+@pytest.mark.parametrize("result", [False, True, "forbidden"])
+def test_a_check_that_returns_a_value_accepts_no_event(open_shop, result, is_async):
     """``True`` raises too, because a predicate may deny with ``None``, as ``re.match`` does."""
-    results = [None, result]
 
     async def check(*_):
-        return results.pop()
+        return result
 
-    event = {"seq": 1, "id": str(uuid4()), "type": "noted", "ms": 1, "data": 1}
-    body = {"user": "anonymous", "device": str(uuid4()), "name": "a", "tried": 0, "events": [event]}
-    with client(check if is_async else lambda *_: results.pop()) as http:
-        with pytest.raises(ConfigurationError, match="raise Rejected"):
-            http.post("/landed/offline/events", json=body)
-        body["events"] = [event | {"id": str(uuid4())}]  # the sequence is still free
-        assert http.post("/landed/offline/events", json=body).json()["landed"] == 1
+    shop = open_shop(check=check if is_async else lambda *_: result)
+    shop.http = TestClient(shop.app)
+    with pytest.raises(ConfigurationError, match="raise Rejected"):
+        shop.send(event())
+    assert shop.history() == []
+
+
+@pytest.mark.parametrize(
+    ("options", "is_final"),
+    [({}, True), ({"status": 403}, True), ({"status": 401}, False), ({"retryable": True}, False)],
+)
+def test_a_check_rejects_an_event_unless_a_retry_or_a_login_may_help(open_shop, options, is_final):
+    def check(*_):
+        raise Rejected("no", **options)
+
+    assert ("rejected" in open_shop(check=check).send(event())) == is_final
+
+
+@pytest.mark.parametrize("change", ["barred", "erased"])
+def test_a_committed_event_is_confirmed_after_its_access_or_its_aggregate_has_gone(shop, change):
+    sent = event()
+    first = shop.send(sent, sent)
+    assert shop.history() == [Redeemed(1)]
+    if change == "erased":
+        shop.store.erase_sync(shop.cards["a"])
+    else:
+        shop.barred.add("a")
+    assert shop.send(sent) == first
+    assert first["committed"] == [sent["id"]]
+
+
+def test_a_lookup_shows_only_the_events_of_the_same_user_tenant_device_and_name(open_shop):
+    shop, sent = open_shop(has_tenants=True), event()
+    shop.tenant = "acme"
+    cursor = shop.send(sent, tenant="acme")["cursor"]
+    shop.barred |= {"a", "b"}
+    for shop.user, shop.tenant, fields in (
+        ("bob", "acme", {}),
+        ("ann", "globex", {}),
+        ("ann", "acme", {"device": str(uuid4())}),
+        ("ann", "acme", {"name": "b"}),
+    ):
+        result = shop.send(sent, tenant=shop.tenant, cursor=cursor, **fields)
+        assert (result["committed"], verdict(result)) == ([], "not_allowed")
+
+
+def test_an_upload_for_another_user_or_tenant_gets_no_verdict(open_shop):
+    shop = open_shop(has_tenants=True)
+    shop.tenant = "acme"
+    assert shop.send(event(), tenant="acme", user="bob")["code"] == "wrong_user"
+    assert shop.send(event(), tenant="globex")["code"] == "wrong_tenant"
+    assert shop.send(event())["code"] == "wrong_tenant"
+    assert shop.history() == []
+
+
+def test_a_clients_event_id_cannot_stand_in_for_a_command(shop):
+    key = Key.shared("issue")
+    shop.send(event(id=str(shop.store._identify(key, None))), device=str(uuid4()))
+    assert shop.store.execute_sync(shop.cards["a"], issue, key=key).state == 99
+
+
+def test_a_deferred_event_moves_the_cursor_only_if_an_earlier_request_may_still_commit(shop):
+    newer = event(version=1)
+    assert shop.send(newer)["cursor"] == ""
+    assert shop.send(newer, tried=True)["cursor"] != ""
+
+
+# --- The device's queue
+
+
+def test_a_restored_device_catches_up_in_bounded_lookups(shop, tmp_path, monkeypatch):
+    monkeypatch.setattr(journal, "LOOKUP_ENTRIES_MAX", 2)
+    path, backup, ids = tmp_path / "till.db", tmp_path / "backup", [uuid4() for _ in range(9)]
+    with DeviceQueue.open(path, user="ann") as queue:
+        queue.add("a", Redeemed(0), event_id=ids[0])
+    backup.write_bytes(path.read_bytes())
+    with DeviceQueue.open(path, user="ann") as queue:
+        for cents, id in enumerate(ids):
+            queue.add("a", Redeemed(cents), event_id=id)
+            queue.sync(shop.connect())
+    requests = []
+    with DeviceQueue.open(backup, user="ann") as queue:
+        queue.add("a", Redeemed(8), event_id=ids[8])
+        queue.add("a", Redeemed(9))
+        assert queue.sync(shop.connect(requests.append)).left == 0
+        queue.add("a", Redeemed(4), event_id=ids[4])
+        assert queue.pending() == ()
+    assert shop.history() == [Redeemed(cents) for cents in range(10)]
+    assert len(requests) == 5
+
+
+@pytest.mark.parametrize("user", [None, "bob"])
+def test_a_sync_without_the_queues_login_ends_at_once_and_loses_nothing(shop, queue, user):
+    queue.add("a", Redeemed(1))
+    shop.user = user
+    synced = queue.sync(shop.connect())
+    assert (synced.needs_login, synced.left, synced.blocked) == (True, 1, ())
+    shop.user = "ann"
+    assert queue.sync(shop.connect()).landed == 1
+
+
+def test_a_rejected_or_deferred_event_holds_only_the_later_events_of_its_name(shop, queue, capsys):
+    class Refunded(Event, name="refunded"):
+        pass
+
+    saved = [
+        queue.add(name, one)
+        for name, first in (("a", Issued(1)), ("b", Refunded()), ("c", Redeemed(1)))
+        for one in (first, Redeemed(2))
+    ]
+    synced = queue.sync(shop.connect())
+    assert [one[:3] for one in synced.blocked] == [("a", 1, "event_not_allowed")]
+    assert [one[:3] for one in synced.deferred] == [("b", 3, "newer_than_server")]
+    assert (synced.landed, synced.left, synced.is_in_time) == (2, 4, True)
+    assert run(["incidents", "list", "--queue", queue._store._name]) == 1
+    assert "till/1" in capsys.readouterr().out
+    for held in (*synced.blocked, *synced.deferred):
+        queue.abandon(held.client_seq, "a mistake")
+    queue.add("a", Redeemed(3), event_id=saved[0].event_id)  # the corrected event
+    assert queue.sync(shop.connect()).left == 0
+    assert (shop.history("a"), shop.history("b")) == ([Redeemed(2), Redeemed(3)], [Redeemed(2)])
+
+
+def test_an_event_that_crashes_the_check_holds_back_no_earlier_event_and_no_other_name(
+    open_shop, queue
+):
+    def check(_user, _name, event):
+        assert event.cents
+
+    shop = open_shop(check=check)
+    for name, cents in ("a", 1), ("a", 2), ("a", 0), ("a", 3), ("b", 4):
+        queue.add(name, Redeemed(cents))
+    requests = []
+
+    def give_up(request: httpx.Request) -> httpx.Response | None:
+        requests.append(request)
+        return httpx.Response(401) if len(requests) > 12 else None
+
+    synced = queue.sync(shop.connect(give_up))
+    assert (synced.landed, synced.left, synced.blocked) == (3, 2, ())
+
+
+def test_an_event_that_is_too_large_for_a_proxy_is_rejected_after_a_lookup(shop, queue):
+    for note in "", "x" * 2_000, "":
+        queue.add("a", Redeemed(1, note))
+    http = shop.connect(lambda sent: httpx.Response(413) if len(sent.content) > 1_000 else None)
+    synced = queue.sync(http)
+    assert (synced.landed, [one[1:3] for one in synced.blocked]) == (1, [(2, "too_large")])
+
+
+@pytest.mark.parametrize(
+    "response",
+    [
+        httpx.Response(200, text="<h1>Welcome to our hotel</h1>"),
+        httpx.Response(200, json={"device": str(uuid4()), "cursor": "1", "committed": []}),
+        httpx.Response(400, text="Invalid host"),
+        httpx.Response(403),
+        httpx.Response(503, headers={"Retry-After": "999"}),
+    ],
+    ids=lambda response: str(response.status_code),
+)
+def test_a_response_that_is_not_the_gateways_leaves_a_devices_event_queued(shop, queue, response):
+    queue.add("a", Redeemed(1))
+    synced = queue.sync(shop.connect(lambda _: response), timeout_s=0.05)
+    assert (synced.left, synced.blocked, synced.is_in_time) == (1, (), False)
+
+
+def test_a_queue_file_belongs_to_one_user_tenant_and_way_of_syncing(shop, tmp_path):
+    path = tmp_path / "till.db"
+    with DeviceQueue.open(path, user=7, tenant="acme") as queue:
+        with pytest.raises(ConfigurationError, match="through the gateway"):
+            queue.enqueue(*shop.store.encode(shop.cards["a"], Issued(1)))
+        with pytest.raises(RequestTooLargeError):
+            queue.add("a", Redeemed(1, "x" * 600_000))
+    for owner in {}, {"user": 7}, {"user": 8, "tenant": "acme"}, {"user": 7, "tenant": "globex"}:
+        with pytest.raises(ConfigurationError, match="created with user='7' and tenant='acme'"):
+            DeviceQueue.open(path, **owner)
+    with DeviceQueue.open(tmp_path / "direct.db") as queue:
+        with pytest.raises(ConfigurationError, match="user="):
+            queue.add("a", Redeemed(1))
+        with pytest.raises(ConfigurationError, match="user="):
+            queue.sync(shop.connect())
+
+
+async def test_an_async_queue_syncs_forever_and_continues_after_a_login(tmp_path):
+    async def key(_user, name):
+        return shop.cards[name]
+
+    async def sign_in(response: httpx.Response) -> None:
+        statuses.append(response.status_code)
+        shop.user = "ann"
+
+    shop, statuses, has_landed = Shop(key=key), [], asyncio.Event()
+    shop.user = None
+    http = httpx.AsyncClient(
+        transport=httpx.ASGITransport(shop.app),
+        base_url="http://shop",
+        event_hooks={"response": [sign_in]},
+    )
+    options = {"user": "ann", "on_event": lambda *_: has_landed.set(), **FAST}
+    async with http, await AsyncQueue.open(tmp_path / "till.db", **options) as queue:
+        await queue.add("a", Redeemed(5))
+        syncing = asyncio.create_task(queue.sync_forever(http))
+        await has_landed.wait()
+        syncing.cancel()
+        await asyncio.wait([syncing])
+    assert (statuses, (await shop.store.load(shop.cards["a"])).state) == ([401, 200], -5)
+    await shop.landed.close()

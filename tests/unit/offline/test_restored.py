@@ -6,9 +6,9 @@ import pytest
 
 from landed._internal.errors import OutcomeUnknownError
 from landed.log.errors import TrimmedError
-from landed.log.ids import EventId
+from landed.log.ids import AggregateKey, EventId
 from landed.log.model import ANY, Event, Trim, Write
-from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run, plan_repair
+from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run
 from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
 from landed.log.offline.sequences import Sequence, SequencedWriter
 from tests.stories.faulty import LoseRequest, LoseResponse
@@ -215,12 +215,34 @@ async def replace_history(log) -> None:
     await log.trim(Trim(NOTES, version, CLIENT))
 
 
-def test_restore_recovery_blocks_a_sent_event_missing_from_the_log_and_renumbers_unsent_events():
-    entries = (entry(3), entry(4, is_attempted=False))
-    repair = plan_repair(1, NOTES, entries, owners={}, reported=9)
-    assert (repair.stuck_at, repair.renumber, repair.synced) == (3, (4,), ())
-    repair = plan_repair(1, NOTES, entries[1:], owners={}, reported=9)
-    assert (repair.stuck_at, repair.renumber, repair.highest_seq) == (None, (4,), 9)
+async def test_a_restored_queue_that_first_tries_offline_recovers_for_every_aggregate():
+    keys = [AggregateKey(UUID(int=1), UUID(int=2), UUID(int=number)) for number in range(10, 15)]
+    async with world() as (device, log):
+        backup = device.copy_of_disk()
+        for key in keys:
+            await device.put("old", key=key)
+        await device.queue.sync(log)
+        device.restore(backup)
+        for key in reversed(keys):
+            await device.put("new", key=key)
+        log.on_write(*[LoseRequest() for _ in keys])
+        synced = await device.queue.sync(log)
+        assert (synced.left, synced.blocked) == (0, ())
+        for key in keys:
+            assert [value for _, value in await landed(log, key)] == ["old", "new"]
+
+
+async def test_a_restored_queue_does_not_resend_an_event_that_was_synced_and_trimmed_after_its_backup():
+    """The backup says that it was never sent, which proves nothing."""
+    async with world() as (device, log):
+        await device.put("1")
+        backup = device.copy_of_disk()
+        await device.queue.sync(log)
+        await replace_history(log)
+        device.restore(backup)
+        (blocked,) = (await device.queue.sync(log)).blocked
+        assert blocked.is_outcome_unknown
+        assert await landed(log) == [(0, "all")]
 
 
 async def test_restoring_the_same_queue_backup_twice_duplicates_no_event():

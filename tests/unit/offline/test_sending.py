@@ -120,7 +120,7 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
         assert await landed(log) == [(1, "1")]
         assert await landed(log, OTHERS) == [(4, "x")]
         (blocked,) = synced.blocked
-        assert blocked == (NOTES, 2, 2020, "no such kind of note", 2)
+        assert blocked == (NOTES, 2, 2020, "no such kind of note", 2, False)
         assert synced.left == 2
         await device.put("4")
         assert (await device.queue.sync(Picky())).landed == 0
@@ -165,6 +165,29 @@ async def test_sync_blocks_the_queued_events_of_an_aggregate_that_was_deleted_fr
         await device.put("b")
         (blocked,) = (await device.queue.sync(log)).blocked
         assert (blocked.client_seq, blocked.code) == (2, 2006)
+
+
+@pytest.mark.parametrize("may_read", [True, False])
+async def test_sync_looks_up_an_event_with_a_lost_response_before_it_reports_a_rejection(may_read):
+    async with world() as (device, log):
+        await device.put("a")
+        log.on_write(LoseResponse())
+        await device.queue.sync(log, timeout_s=0.2)
+        await device.put("b")
+
+        class Revoked:
+            def read_all(self, read):
+                if not may_read:
+                    raise NotAllowedError("not yours", code=10007)
+                return log.read_all(read)
+
+            async def write(self, _write, *, timeout_s=None):
+                raise NotAllowedError("not yours", code=10007)
+
+        (blocked,) = (await device.queue.sync(Revoked())).blocked
+        assert (blocked.client_seq, blocked.is_outcome_unknown) == (
+            (2, False) if may_read else (1, True)
+        )
 
 
 async def test_sync_raises_on_a_version_conflict_and_keeps_the_event_queued():

@@ -95,6 +95,16 @@ def test_enqueuing_an_event_id_again_is_idempotent_and_raises_if_the_content_dif
         assert (queue.status().queued, queue.status().next_seq) == (1, 2)
 
 
+async def test_enqueuing_a_synced_event_id_again_has_no_effect_within_the_window():
+    async with world(limits=QueueLimits(remembered_ids_max=2)) as (device, log):
+        ids = [(await device.queue.enqueue(NOTES, 1, b"%d" % n)).event_id for n in range(3)]
+        await device.queue.sync(log)
+        assert await device.queue.prune() == 3
+        for n, id in enumerate(ids):
+            await device.queue.enqueue(NOTES, 1, b"%d" % n, event_id=id)
+        assert [one.value for _, one in await device.queue.pending()] == [b"0"]
+
+
 def test_the_offline_queue_rejects_an_invalid_event_without_using_up_a_sequence(tmp_path):
     with DeviceQueue.open(tmp_path / "q.db", event_bytes_max=10) as queue:
         with pytest.raises(RequestTooLargeError):

@@ -1,0 +1,150 @@
+"""A device syncs through the gateway of one framework: ``framework_gateway.py FRAMEWORK FOLDER``.
+
+Flask and Django have their CSRF protection, and Django has its login middleware and ``ATOMIC_REQUESTS``.
+"""
+
+import asyncio
+import json
+import sys
+import threading
+from contextlib import suppress
+from types import SimpleNamespace
+from uuid import uuid4
+
+import httpx
+
+from landed import Landed
+from landed.aggregates import Event, Store
+from landed.log import DeviceQueue
+
+framework, folder = sys.argv[1:]
+threads = set()
+
+
+class Redeemed(Event, name="redeemed"):
+    cents: int
+
+
+class Issued(Event, name="issued"):
+    cents: int
+
+
+def evolve(cents: int, event: Redeemed | Issued) -> int:
+    return cents + event.cents
+
+
+store = Store(Landed("shop", caller="anonymous"), "memory:")
+cards = store.aggregate("card", 0, evolve)
+urlpatterns = []
+
+
+def observe(*_):
+    with suppress(RuntimeError):
+        raise AssertionError(f"It may block, but runs on {asyncio.get_running_loop()}.")
+    threads.add(threading.current_thread())
+    if framework == "django":
+        from django.db import connection
+
+        connection.cursor().execute("SELECT 1")
+        assert not connection.in_atomic_block
+
+
+def build_gateway(caller):
+    return store.offline_gateway(
+        events=[Redeemed],
+        key=lambda user, name: observe() or cards[f"{user}/{name}"],
+        check=observe,
+        caller=caller,
+    )
+
+
+def serve_fastapi():
+    from fastapi import FastAPI, Header
+    from starlette.testclient import TestClient
+
+    app = FastAPI()
+    gateway = build_gateway(lambda user=Header(None): user)
+    app.include_router(gateway.fastapi_router(), prefix="/offline")
+
+    def forward(request):
+        response = TestClient(app).request(
+            request.method, str(request.url), content=request.read(), headers=dict(request.headers)
+        )
+        return httpx.Response(response.status_code, content=response.content)
+
+    return httpx.MockTransport(forward)
+
+
+def serve_flask():
+    import flask
+
+    def require_token():
+        if (
+            flask.request.method == "POST"
+            and app.view_functions[flask.request.endpoint] not in exempt
+        ):
+            flask.abort(400)
+
+    app = flask.Flask("shop")
+    app.secret_key, app.testing = "secret", True
+    gateway = build_gateway(lambda: flask.request.headers.get("user"))
+    app.register_blueprint(gateway.flask_blueprint(), url_prefix="/offline")
+    exempt = set()  # as Flask-WTF does it
+    app.extensions["csrf"] = SimpleNamespace(exempt=exempt.add)
+    app.before_request(require_token)
+    return httpx.WSGITransport(app)
+
+
+def serve_django():
+    from django.conf import settings
+    from django.core.wsgi import get_wsgi_application
+    from django.urls import include, path
+
+    database = {"ENGINE": "django.db.backends.sqlite3", "NAME": f"{folder}/app.db"}
+    settings.configure(
+        ALLOWED_HOSTS=["shop"],
+        DATABASES={"default": {**database, "ATOMIC_REQUESTS": True}},
+        DEBUG_PROPAGATE_EXCEPTIONS=True,
+        INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes", "landed.django"],
+        MIDDLEWARE=[
+            "django.middleware.csrf.CsrfViewMiddleware",
+            "django.contrib.sessions.middleware.SessionMiddleware",
+            "django.contrib.auth.middleware.AuthenticationMiddleware",
+            "django.contrib.auth.middleware.LoginRequiredMiddleware",
+        ],
+        ROOT_URLCONF=__name__,
+        SECRET_KEY="secret",
+        SESSION_ENGINE="django.contrib.sessions.backends.signed_cookies",
+    )
+    application = get_wsgi_application()
+    gateway = build_gateway(lambda request: request.headers.get("user"))
+    urlpatterns.append(path("offline/", include(gateway.django_urls())))
+    return httpx.WSGITransport(application)
+
+
+http = httpx.Client(transport=globals()[f"serve_{framework}"](), base_url="http://shop/offline")
+assert "openQueue" in http.get("queue.js").text
+assert http.get("missing.js").status_code == 404
+
+with DeviceQueue.open(f"{folder}/till.db", user="ann") as queue:
+    for one in Redeemed(1), Redeemed(2), Issued(1_000):
+        queue.add("gift", one)
+    assert queue.sync(http, timeout_s=30).needs_login
+    http.headers["user"] = "ann"
+    synced = queue.sync(http, timeout_s=30)
+assert (synced.landed, [one.code for one in synced.blocked]) == (2, ["event_not_allowed"]), synced
+
+event = {"id": str(uuid4()), "type": "redeemed", "ms": 1, "data": {"cents": 4}}
+forged = json.dumps({"user": "ann", "device": str(uuid4()), "name": "gift", "events": [event]})
+for kind, body, status in (
+    ("text/plain", forged, 415),
+    ("text/plain; application/json", forged, 415),
+    ("application/x-www-form-urlencoded", forged, 415),
+    ("multipart/form-data; boundary=application/json", forged, 415),
+    ("application/json", "{}", 400),
+    ("application/json", forged + " " * 1_100_000, 413),
+):
+    assert http.post("events", content=body, headers={"content-type": kind}).status_code == status
+assert store.load_sync(cards["ann/gift"]).state == 3
+assert framework == "fastapi" or threads == {threading.main_thread()}, "only the request's thread"
+print("synced")

@@ -1,0 +1,184 @@
+"""Generated lives of a page, with the steps and the oracle of tests/simulation/gateway_run.py."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+from uuid import UUID
+
+import pytest
+from playwright.sync_api import Browser, Route
+
+from landed.aggregates import Event
+from tests.browser.offline.devices import Device, Shop, only_chromium
+from tests.integration.process import Serving
+from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
+
+STEPS = 60
+# Each request waits in the page until the test has given it its fate.
+OPEN = """async ([user, tenant, versions]) => {
+  const { openQueue } = await import("/landed/offline/queue.js");
+  const pause = () => new Promise((resolve) => setTimeout(resolve, 5));
+  let request = null;
+  window.nextRequest = async (response) => {
+    if (response !== undefined) {
+      const { resolve, reject } = request;
+      request = null;
+      if (response) resolve(new Response(response[1], { status: response[0] }));
+      else reject(new TypeError("no response"));
+    }
+    for (let round = 0; round < 4 && !request; round++) {
+      await queue.status();
+      queue.retry();
+      await pause();
+    }
+    return request?.body;
+  };
+  window.readView = async () => {
+    const { rejected, deferred } = await queue.status();
+    const pending = [...(await queue.pending("a")), ...(await queue.pending("b"))];
+    return [pending, ...[rejected, deferred].map((held) => held.map(({ event }) => event))];
+  };
+  const fetch = (_, { body }) => new Promise((resolve, reject) => (request = { body, resolve, reject }));
+  window.queue = await openQueue({ user, tenant, versions, fetch });
+}"""
+# Returns all rows of all databases. If it is given such a result, it first replaces them.
+COPY = """async (backup) => {
+  const done = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+  const copy = {};
+  for (const { name } of await indexedDB.databases()) {
+    if (backup && !backup[name]) {
+      await done(indexedDB.deleteDatabase(name));
+      localStorage.removeItem(name);
+      continue;
+    }
+    const db = await done(indexedDB.open(name));
+    const tx = db.transaction(db.objectStoreNames, "readwrite");
+    copy[name] = {};
+    for (const title of db.objectStoreNames) {
+      const store = tx.objectStore(title);
+      if (backup) store.clear();
+      for (const [key, row] of backup?.[name][title] ?? []) store.put(row, store.keyPath ? undefined : key);
+      const [keys, rows] = [await done(store.getAllKeys()), await done(store.getAll())];
+      copy[name][title] = keys.map((key, index) => [key, rows[index]]);
+    }
+    await new Promise((resolve) => (tx.oncomplete = resolve));
+    db.close();
+  }
+  return copy;
+}"""
+
+
+class Tab:
+    """A page, which a reload ends without warning."""
+
+    def __init__(self, device: Device) -> None:
+        self.page = device.blank()
+
+    def start(self, login: Login, release: int) -> None:
+        self.page.reload()
+        self.page.evaluate(OPEN, [*login, {"paid": min(release, 1), "tipped": 0}])
+
+    def save(self, name: str, event: Event, id: UUID, ms: int) -> None:
+        kind, _, data = event.__landed_queued__()
+        options = {"id": str(id), "ms": ms}
+        self.page.evaluate("(given) => queue.save(...given)", [name, kind, data, options])
+
+    def sync(self, network: Network) -> None:
+        body = self.page.evaluate("nextRequest()")
+        while body is not None:
+            response = network(body.encode())
+            reply = response and [response[0], response[1].decode()]
+            body = self.page.evaluate("(reply) => nextRequest(reply)", reply)
+            if reply and "deferred" in json.loads(reply[1] if reply[0] == 200 else "{}"):
+                return  # each retry() would send it again
+
+    def view(self) -> View:
+        lists = self.page.evaluate("readView()")
+        return View(*({one["data"]["number"] for one in events} for events in lists))
+
+    def discard(self, number: int) -> bool:
+        pending, *_ = self.page.evaluate("readView()")
+        (seq,) = (one["seq"] for one in pending if one["data"]["number"] == number)
+        return self.page.evaluate("(seq) => queue.drop(seq)", seq)
+
+    def resume(self, name: str) -> None:
+        self.page.evaluate("(name) => queue.resume(name)", name)
+
+    def back_up(self) -> Any:
+        self.page.reload()
+        return self.page.evaluate(COPY)
+
+    def restore(self, backup: Any) -> None:
+        self.page.reload()
+        self.page.evaluate(COPY, backup)
+
+
+@pytest.fixture(scope="module")
+def log_url() -> Iterator[str]:
+    with Serving("memory:") as log:
+        yield f"landed://127.0.0.1:{log.port}"
+
+
+def live(
+    seeds: range,
+    browser: Browser,
+    shop: Shop,
+    log_url: str,
+    bug: tuple[str, str, str] | None = None,
+) -> Counter[str]:
+    def inject(route: Route) -> None:
+        source = route.fetch().text()
+        assert bug[1] in source
+        route.fulfill(body=source.replace(*bug[1:]), content_type="text/javascript")
+
+    counts: Counter[str] = Counter()
+    for seed in seeds:
+        device = Device.new(browser, shop)
+        if bug is not None:
+            device.context.route(f"**/{bug[0]}", inject)
+        try:
+            Life(seed, Tab(device), log_url, counts).run(STEPS)
+            assert device.errors == []
+        finally:
+            device.context.close()
+    return counts
+
+
+@pytest.mark.parametrize("seeds", [2, pytest.param(40, marks=pytest.mark.long)])
+def test_each_event_of_a_page_commits_once_with_its_meaning_or_stays_visible(
+    seeds, browser, shop, log_url, request
+):
+    counts = live(range(seeds), browser, shop, log_url)
+    request.node.user_properties.append(("summary", str(dict(counts))))
+    required = COVERED if seeds > 2 else ("accepted", "kills", "late requests")
+    assert [one for one in required if not counts[one]] == []
+
+
+@only_chromium
+@pytest.mark.parametrize(
+    ("bug", "symptom"),
+    [
+        pytest.param(
+            ("store.js", "await remember(committed, result.committed);", ""),
+            "committed twice",
+            id="forget committed ids",
+        ),
+        pytest.param(
+            ("queue.js", "version: versions?.[type]", "version: versions?.[type] && 0"),
+            "another meaning",
+            id="state the first version",
+        ),
+        pytest.param(
+            ("store.js", "id === events[index]?.id", "index < events.length"),
+            "is lost",
+            id="count the committed events instead of comparing their ids",
+            marks=pytest.mark.long,
+        ),
+    ],
+)
+def test_the_generated_lives_of_a_page_detect_an_injected_bug(bug, symptom, browser, shop, log_url):
+    with pytest.raises(AssertionError, match=symptom):
+        live(range(40), browser, shop, log_url, bug)

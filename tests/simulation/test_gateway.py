@@ -1,0 +1,205 @@
+"""Generated lives of a device that syncs through the gateway, and the bugs that they must detect."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from uuid import UUID, uuid4
+
+import flask
+import httpx
+import msgspec
+import pytest
+
+from landed.aggregates import Event
+from landed.aggregates.gateway import admission, gateway, journal
+from landed.log import DeviceQueue
+from landed.log.offline.models import EventIdReusedError
+from landed.log.offline.store import QueueStore
+from tests.integration.process import Serving
+from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
+
+STEPS = 60
+
+
+class Device:
+    """A device with one queue file for each login. Closing a queue writes nothing, so it equals a kill."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder / uuid4().hex
+        self.folder.mkdir()
+        self.queue: DeviceQueue | None = None
+
+    def stop(self) -> None:
+        if self.queue is not None:
+            self.queue.close()
+
+    def start(self, login: Login, _release: int) -> None:
+        self.stop()
+        self.queue = DeviceQueue.open(
+            self.folder / f"{login.user}-{login.tenant}.db",
+            user=login.user,
+            tenant=login.tenant,
+            run_events_max=3,
+            synced_events_max=2,
+            backoff_first_s=1e-5,
+            backoff_max_s=1e-5,
+        )
+
+    def save(self, name: str, event: Event, id: UUID, ms: int) -> None:
+        with suppress(EventIdReusedError):  # another release has saved it, in another form
+            self.queue.add(name, event, event_id=id, event_ms=ms)
+
+    def sync(self, network: Network) -> None:
+        def send(request: httpx.Request) -> httpx.Response:
+            if (response := network(request.content)) is None:
+                raise httpx.ReadTimeout("no response")
+            return httpx.Response(response[0], content=response[1])
+
+        with httpx.Client(transport=httpx.MockTransport(send), base_url="http://shop") as http:
+            self.queue.sync(http, timeout_s=20)
+
+    def numbers(self) -> dict[int, int]:
+        return {
+            one.client_seq: json.loads(one.value)["data"]["number"]
+            for _, one in self.queue.pending()
+        }
+
+    def view(self) -> View:
+        numbers, status = self.numbers(), self.queue.status()
+        held = (
+            {numbers[one.client_seq] for one in each} for each in (status.blocked, status.deferred)
+        )
+        return View(set(numbers.values()), *held)
+
+    def discard(self, number: int) -> bool:
+        (seq,) = (seq for seq, one in self.numbers().items() if one == number)
+        if any(one.is_attempted for _, one in self.queue.pending() if one.client_seq == seq):
+            return False
+        self.queue.abandon(seq, "the user said so")
+        return True
+
+    def resume(self, name: str) -> None:
+        self.queue.unblock(name)
+
+    def back_up(self) -> Path:
+        self.stop()
+        return shutil.copytree(self.folder, self.folder.with_name(uuid4().hex))
+
+    def restore(self, backup: Path) -> None:
+        self.stop()
+        shutil.rmtree(self.folder)
+        shutil.copytree(backup, self.folder)
+
+
+@pytest.fixture(scope="module")
+def log_url() -> Iterator[str]:
+    with Serving("memory:") as log:
+        yield f"landed://127.0.0.1:{log.port}"
+
+
+def live(seeds: range, folder: Path, log_url: str) -> Counter[str]:
+    counts: Counter[str] = Counter()
+    for seed in seeds:
+        device = Device(folder)
+        try:
+            Life(seed, device, log_url, counts).run(STEPS)
+        finally:
+            device.stop()
+    return counts
+
+
+@pytest.mark.parametrize("seeds", [12, pytest.param(500, marks=pytest.mark.long)])
+def test_each_event_of_a_device_commits_once_with_its_meaning_or_stays_visible(
+    seeds, tmp_path, log_url, request
+):
+    counts = live(range(seeds), tmp_path, log_url)
+    request.node.user_properties.append(("summary", str(dict(counts))))
+    assert [one for one in COVERED if not counts[one]] == []
+
+
+# --- Injected bugs
+
+
+def judge_before_the_lookup(patch: pytest.MonkeyPatch) -> None:
+    commit = gateway.Gateway._commit
+
+    async def deny_first(self, caller, upload):
+        if self._key(caller, upload.name) is None:
+            verdict = journal.Verdict(upload.events[0].id, "not_allowed", "")
+            return journal.UploadResult(upload.device, uuid4().hex, [], verdict)
+        return await commit(self, caller, upload)
+
+    patch.setattr(gateway.Gateway, "_commit", deny_first)
+
+
+def reject_without_a_journal_entry(patch: pytest.MonkeyPatch) -> None:
+    async def respond(self, _executor, verdict):
+        return self._build_result(uuid4().hex, [], verdict)
+
+    patch.setattr(journal.Journal, "_record_verdict", respond)
+
+
+def write_the_journal_at_any_version(patch: pytest.MonkeyPatch) -> None:
+    build = journal.Journal._build_entry
+    patch.setattr(
+        journal.Journal,
+        "_build_entry",
+        lambda *given: build(*given)._replace(expected_version=None),
+    )
+
+
+def skip_the_upcasts(patch: pytest.MonkeyPatch) -> None:
+    def admit(sent, address, *rest):
+        if kind := address.aggregate._events.get(sent.type):
+            sent.version = max(sent.version, len(kind.__landed_upcasts__))
+        return admission.admit(sent, address, *rest)
+
+    patch.setattr(gateway, "admit", admit)
+
+
+def drop_unknown_fields(patch: pytest.MonkeyPatch) -> None:
+    def admit(sent, address, *rest):
+        if kind := address.aggregate._events.get(sent.type):
+            data = json.loads(bytes(sent.data))
+            known = {name: data[name] for name in data.keys() & kind.__landed_fields__.keys()}
+            sent.data = msgspec.Raw(json.dumps(known).encode())
+        return admission.admit(sent, address, *rest)
+
+    patch.setattr(gateway, "admit", admit)
+
+
+def trust_the_sessions_tenant(patch: pytest.MonkeyPatch) -> None:
+    def decode(body, original=gateway._decode_upload):
+        return msgspec.structs.replace(original(body), tenant=flask.request.headers["tenant"])
+
+    patch.setattr(gateway, "_decode_upload", decode)
+
+
+def forget_committed_ids(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(QueueStore, "_remember", lambda *_: None)
+
+
+@pytest.mark.parametrize(
+    ("inject", "symptom"),
+    [
+        (judge_before_the_lookup, "committed, but shown as rejected"),
+        (reject_without_a_journal_entry, "but is committed|committed, but shown as rejected"),
+        (write_the_journal_at_any_version, "committed twice|shown as rejected"),
+        (skip_the_upcasts, "another meaning"),
+        (drop_unknown_fields, "another meaning"),
+        (trust_the_sessions_tenant, "another user, tenant or name|committed twice"),
+        (forget_committed_ids, "committed twice|shown as rejected"),
+    ],
+    ids=lambda one: getattr(one, "__name__", ""),
+)
+def test_the_generated_lives_of_a_device_detect_an_injected_bug(
+    inject, symptom, tmp_path, log_url, monkeypatch
+):
+    inject(monkeypatch)
+    with pytest.raises(AssertionError, match=symptom):
+        live(range(40), tmp_path, log_url)
