@@ -5,7 +5,6 @@ process on this machine, with a log of its own. The figures are medians of inter
 """
 
 import argparse
-
 import os
 import socket
 import subprocess
@@ -21,6 +20,7 @@ from typing import Any
 from uuid import uuid4
 
 import httpx
+from benchmarks.__main__ import SETTINGS
 from fastapi import FastAPI
 
 from landed import Landed
@@ -167,7 +167,7 @@ def main() -> None:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         logs = [f"sqlite:///{folder}/log-{number}.db" for number in (1, 2)]
         if options.log == "postgres":
-            cluster = stack.enter_context(postgres.cluster(CLUSTER))
+            cluster = stack.enter_context(postgres.cluster(folder, settings=SETTINGS))
             logs = [cluster.landed_url(cluster.create()) for _ in logs]
         uvicorn = "uvicorn benchmarks.offline:app --port {port} --log-level warning"
         log_server = "landed log serve --engine {log} --listen 127.0.0.1:{port}"

@@ -1,6 +1,7 @@
 """The guides about aggregates and the event log."""
 
 import asyncio
+import json
 import re
 import runpy
 import sqlite3
@@ -13,14 +14,13 @@ from uuid import UUID, uuid4
 import httpx
 import pytest
 from fastapi import FastAPI
+from starlette.testclient import TestClient
 
 import landed.log
 from landed import Key, Landed, aggregates
 from landed.aggregates import Store
 from landed.log import (
     AggregateKey,
-    Delete,
-    DeletePart,
     DeviceQueue,
     Event,
     NewEvent,
@@ -30,7 +30,7 @@ from landed.log import (
     connect,
     fingerprint,
 )
-from tests.both_databases.aggregates.shop import Card, Redeemed, Shop, evolve_card, redeem
+from tests.both_databases.aggregates.shop import Card, Redeemed, Shop, evolve_card, issue, redeem
 from tests.docs.shop import Redemption
 from tests.support import forked
 from tests.support.pages import ROOT, Page
@@ -40,6 +40,7 @@ pytestmark = pytest.mark.real_loop
 AGGREGATE_IMPORTS = {name: getattr(aggregates, name) for name in aggregates.__all__} | {
     "Mapping": Mapping
 }
+PROTOCOL = "docs/reference/gateway.md"
 CLIENT = UUID(int=9)
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 
@@ -65,7 +66,7 @@ async def test_the_aggregates_examples_run():
     await page.run("def post_redeem")
     page = Page("docs/log/offline.md", **page.names)
     page.placeholders["landed://log.example:10000"] = "sqlite:///cards.sqlite"
-    await asyncio.to_thread(lambda: page.run_sync("DeviceQueue.open(", DeviceQueue=DeviceQueue))
+    await asyncio.to_thread(lambda: page.run_sync("trusted.db", DeviceQueue=DeviceQueue))
     transport = httpx.ASGITransport(page["app"])
     async with httpx.AsyncClient(transport=transport, base_url="http://x") as http:
         response = await http.post("/cards/gift-1/redeem?cents=1", headers={"Idempotency-Key": "1"})
@@ -195,27 +196,35 @@ def test_the_example_of_a_projection_into_application_tables_runs():
         assert done.stdout == f"{shown}\n", done.stderr
 
 
-def test_the_example_of_saving_an_event_with_a_row_stores_both():
-    page = Page("docs/log/offline.md", key=KEY, text="a kingfisher")
-    with DeviceQueue.open("field-notes.db") as queue:
-        queue.save(lambda tx: tx.execute("CREATE TABLE notes (seq, text)"))
-        page.run_sync("def save_note", queue=queue)
-        assert len(queue.pending()) == 1
-    with closing(sqlite3.connect("field-notes.db")) as db:
-        assert db.execute("SELECT * FROM notes").fetchall() == [(1, "a kingfisher")]
+def test_the_examples_of_the_gateway_and_its_device_run(capsys, monkeypatch):
+    def forward(_transport, request: httpx.Request) -> httpx.Response:
+        response = client.post(
+            request.url.path, content=request.read(), headers=dict(request.headers)
+        )
+        return httpx.Response(response.status_code, content=response.content)
 
+    shop = Shop("memory:", caller="anonymous")
+    store, card, client = shop.store, shop.cards["gift-1"], TestClient(app := FastAPI())
+    monkeypatch.setattr(httpx.HTTPTransport, "handle_request", forward)
+    store.execute_sync(card, issue, 1_000, key=Key.shared("1"))
+    page = Page("docs/log/offline.md", store=store, cards=shop.cards, app=app, Redeemed=Redeemed)
+    page.run_sync("store.offline_gateway(")
+    page.run_sync("till.db", user="anonymous", token="")
+    http = page["http"]
+    with closing(http), DeviceQueue.open("till.db", user="anonymous") as queue:
+        queue.save(lambda tx: tx.execute("CREATE TABLE sales (id, product)"))
+        queue.add("gift-1", Redeemed(-5))
+        page.run_sync("def save_sale", queue=queue)
+        queue.sync(http)
+        page.run_sync("queue.abandon(")
+        assert queue.sync(http).left == 0
+    assert capsys.readouterr().out.startswith("gift-1 invalid_amount")
+    assert store.load_sync(card).state.cents == 400
+    with closing(sqlite3.connect("till.db")) as db:
+        assert db.execute("SELECT product FROM sales").fetchall() == [("espresso",)]
 
-def test_the_example_of_abandoning_a_rejected_event_unblocks_its_aggregate(capsys):
-    async def open_log_with_deleted_aggregate():
-        log = await landed.log.connect("memory:")
-        await append(log, 1)
-        await log.delete(Delete(CLIENT, (DeletePart(KEY, 1, False, False),)))
-        return log
-
-    page = Page("docs/log/offline.md")
-    with landed.log.DeviceQueue.open("field-notes.db") as queue:
-        queue.enqueue(KEY, 1, b"a heron")
-        queue.sync(open_log_with_deleted_aggregate, timeout_s=60)
-        page.run_sync("queue.abandon(", queue=queue)
-        assert (queue.status().abandoned, queue.status().blocked) == (1, ())
-    assert capsys.readouterr().out.startswith(str(KEY))
+    request, result = re.findall(r"```json\n(.*?)```", (ROOT / PROTOCOL).read_text(), re.DOTALL)
+    upload = json.loads(request) | {"user": "anonymous", "tenant": None}
+    response = client.post("/offline/events", json=upload).json()
+    assert response == json.loads(result) | {"cursor": response["cursor"]}
+    shop.landed.close_sync()

@@ -18,6 +18,7 @@ RELATED: Final = {
     },
     "landed.aggregates": {
         "landed.aggregates.model": ("Aggregate", "Ref", "Target"),
+        "landed.aggregates.gateway.gateway": ("Gateway",),
         "landed.aggregates.projections": ("TableProjection",),
     },
     "landed.effects": {"landed.effects.models": ("EffectState",)},
@@ -34,6 +35,7 @@ RELATED: Final = {
         "landed.log.commands.models": ("Applied", "FaultKind", "ResponseSource", "StateAt"),
         "landed.log.offline.models": (
             *("Blocked", "QueuedEvent", "QueueLimits", "Recovered", "Saved", "Status"),
+            "TypedEvent",
             *("EventIdReusedError", "QueueError", "SendingFaultError", "SequenceOrderError"),
         ),
         "landed.log.offline.sender": ("Synced",),

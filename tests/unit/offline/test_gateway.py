@@ -277,6 +277,17 @@ def test_an_upload_for_another_user_or_tenant_gets_no_verdict(open_shop):
     assert shop.history() == []
 
 
+def test_a_key_function_cannot_move_an_event_to_another_tenant(open_shop):
+    def key(_user, name):
+        shop.tenant = "globex"
+        return shop.cards[name]
+
+    shop = open_shop(has_tenants=True, key=key)
+    shop.tenant = "acme"
+    assert shop.send(event(), tenant="acme")["code"] == "wrong_tenant"
+    assert shop.history() == []
+
+
 def test_a_clients_event_id_cannot_stand_in_for_a_command(shop):
     key = Key.shared("issue")
     shop.send(event(id=str(shop.store._identify(key, None))), device=str(uuid4()))

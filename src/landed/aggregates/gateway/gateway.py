@@ -153,9 +153,7 @@ class Gateway:
             tenant = self._find_tenant()
         except TenantError:
             tenant = None  # enough for shared aggregates
-        if upload.tenant != tenant:
-            detail = f"Your tenant is {tenant!r}, but this queue was opened for {upload.tenant!r}."
-            raise Problem("wrong_tenant", detail)
+        _check_tenant(upload, tenant)
         return upload
 
     async def _commit(self, caller: Any, upload: Upload) -> UploadResult:
@@ -166,7 +164,7 @@ class Gateway:
         destination, events = None, list[Admitted]()
         verdict: Verdict | None
         try:
-            destination = await self._choose_destination(caller, upload.name)
+            destination = await self._choose_destination(caller, upload)
         except Rejected as rejection:
             verdict = to_verdict(upload.events[0].id, rejection)
         else:
@@ -184,7 +182,8 @@ class Gateway:
             log_exception(_LOG, error, "Queued events must be sent again", level=logging.WARNING)
             raise unavailable(str(error)) from error
 
-    async def _choose_destination(self, caller: Any, name: str) -> Destination:
+    async def _choose_destination(self, caller: Any, upload: Upload) -> Destination:
+        name = upload.name
         if inspect.iscoroutinefunction(self._key):
             found = self._key(caller, name)
         else:
@@ -198,7 +197,10 @@ class Gateway:
                 f"The gateway's key= returned {type(found).__name__}. It must return an aggregate "
                 "such as lists[name], or None to deny access."
             )
-        return Destination(found, self._locate(found))
+        address = self._locate(found)
+        if address.tenant is not None:  # the key function may have selected another one
+            _check_tenant(upload, address.tenant)
+        return Destination(found, address)
 
     async def _admit(
         self, caller: Any, upload: Upload, address: Address
@@ -241,6 +243,12 @@ class Gateway:
 async def _off_loop(function: Callable[[], T]) -> T:
     """Call the application's ``def``, which may block. Under WSGI, it needs the request's thread."""
     return function() if blocking.is_blocking() else await asyncio.to_thread(function)
+
+
+def _check_tenant(upload: Upload, tenant: str | None) -> None:
+    if upload.tenant != tenant:
+        detail = f"Your tenant is {tenant!r}, but this queue was opened for {upload.tenant!r}."
+        raise Problem("wrong_tenant", detail)
 
 
 def _exceeds_limit(headers: Headers) -> bool:

@@ -31,7 +31,7 @@ from landed.log.errors import (
     UndecodableEventError,
     VersionConflictError,
 )
-from landed.log.ids import AggregateKey, ClientId
+from landed.log.ids import AggregateKey
 from landed.log.model import Batch, Event, Part, Read, ReadFilters, Write
 from landed.log.offline.protocol import NEWER, Upload, UploadResult, Verdict
 
@@ -60,7 +60,7 @@ class Journal:
     def __init__(self, names: Names, upload: Upload) -> None:
         client = upload.tenant, upload.user, str(upload.device)
         self._upload = upload
-        self._client_id = ClientId(names.derive("client", *client))
+        self._client_id = names.client_id
         self._key = AggregateKey(names.org, INTERNAL, names.derive("journal", *client, upload.name))
         self._version = 0
 
