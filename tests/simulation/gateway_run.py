@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -194,8 +195,9 @@ class Server:
         return self._histories[tenant, name]
 
     def close(self) -> None:
-        for landed, *_ in self._releases:
-            landed.close_sync()
+        with ThreadPoolExecutor(1) as thread:  # Playwright's event loop runs on this one
+            for landed, *_ in self._releases:
+                thread.submit(landed.close_sync).result()
 
 
 class Life:

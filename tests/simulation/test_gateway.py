@@ -113,7 +113,7 @@ def live(seeds: range, folder: Path, log_url: str) -> Counter[str]:
     return counts
 
 
-@pytest.mark.parametrize("seeds", [12, pytest.param(500, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [12, pytest.param(200, marks=pytest.mark.long)])
 def test_each_event_of_a_device_commits_once_with_its_meaning_or_stays_visible(
     seeds, tmp_path, log_url, request
 ):

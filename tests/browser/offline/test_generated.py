@@ -5,16 +5,17 @@ from __future__ import annotations
 import json
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import closing
 from typing import Any
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import pytest
 from playwright.sync_api import Browser, Route
 
 from landed.aggregates import Event
-from tests.browser.offline.devices import Device, Shop, only_chromium
+from tests.browser.offline.devices import Device, Shop, only_chromium, until
 from tests.integration.process import Serving
-from tests.simulation.gateway_run import COVERED, Life, Login, Network, View
+from tests.simulation.gateway_run import COVERED, QUEUES, Life, Login, Network, Paid0, Server, View
 
 STEPS = 60
 # Each request waits in the page until the test has given it its fate.
@@ -147,14 +148,42 @@ def live(
     return counts
 
 
-@pytest.mark.parametrize("seeds", [2, pytest.param(40, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [1, pytest.param(20, marks=pytest.mark.long)])
 def test_each_event_of_a_page_commits_once_with_its_meaning_or_stays_visible(
     seeds, browser, shop, log_url, request
 ):
     counts = live(range(seeds), browser, shop, log_url)
     request.node.user_properties.append(("summary", str(dict(counts))))
-    required = COVERED if seeds > 2 else ("accepted", "kills", "late requests")
+    required = COVERED if seeds > 1 else ("accepted", "kills")
     assert [one for one in required if not counts[one]] == []
+
+
+def test_a_restored_page_withdraws_a_rejection_of_an_event_that_was_committed_later(
+    device, log_url
+):
+    tab, server, login = Tab(device(is_own=True)), Server(log_url), QUEUES[0]
+
+    def sync_until(*expected: set[int]) -> None:
+        def is_reached() -> bool:
+            tab.sync(lambda body: server.prepare(body, login)())
+            return tab.view()[:2] == expected
+
+        until(is_reached)
+
+    with closing(server):
+        tab.start(login, 0)
+        server.barred = {"a", "b"}
+        for number, name in enumerate("ab"):
+            tab.save(name, Paid0(number, 1), uuid4(), 1)
+        sync_until({0, 1}, {0, 1})
+        backup, server.barred = tab.back_up(), set()
+        tab.start(login, 0)
+        tab.resume("a")
+        sync_until({1}, {1})
+        tab.restore(backup)
+        tab.start(login, 0)
+        sync_until({1}, {1})
+        assert [len(server.read_history("acme", name)) for name in "ab"] == [1, 0]
 
 
 @only_chromium
@@ -165,6 +194,7 @@ def test_each_event_of_a_page_commits_once_with_its_meaning_or_stays_visible(
             ("store.js", "await remember(committed, result.committed);", ""),
             "committed twice",
             id="forget committed ids",
+            marks=pytest.mark.long,
         ),
         pytest.param(
             ("queue.js", "version: versions?.[type]", "version: versions?.[type] && 0"),

@@ -324,6 +324,27 @@ def test_a_restored_device_catches_up_in_bounded_lookups(shop, tmp_path, monkeyp
     assert len(requests) == 5
 
 
+def test_a_restored_device_withdraws_a_rejection_of_an_event_that_was_committed_later(
+    shop, tmp_path
+):
+    path, backup, requests = tmp_path / "till.db", tmp_path / "backup", []
+    shop.barred = {"a", "b"}
+    with DeviceQueue.open(path, user="ann") as queue:
+        queue.add("a", Redeemed(1))
+        queue.add("b", Redeemed(2))
+        assert len(queue.sync(shop.connect()).blocked) == 2
+    backup.write_bytes(path.read_bytes())
+    shop.barred = set()
+    with DeviceQueue.open(path, user="ann") as queue:
+        queue.unblock("a")
+        queue.sync(shop.connect())
+    with DeviceQueue.open(backup, user="ann") as queue:
+        synced = queue.sync(shop.connect())
+        assert (synced.landed, synced.left, [one.key for one in synced.blocked]) == (1, 1, ["b"])
+        queue.sync(shop.connect(requests.append))
+    assert (shop.history("a"), shop.history("b"), requests) == ([Redeemed(1)], [], [])
+
+
 @pytest.mark.parametrize("user", [None, "bob"])
 def test_a_sync_without_the_queues_login_ends_at_once_and_loses_nothing(shop, queue, user):
     queue.add("a", Redeemed(1))

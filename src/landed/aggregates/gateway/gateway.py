@@ -161,6 +161,8 @@ class Gateway:
         # This comes first, so that no rule of today is applied to an event that is already committed.
         if (missed := await self._run_on_log(journal.look_up)) is not None:
             return missed
+        if not upload.events:
+            return UploadResult(upload.device, upload.cursor, [])
         destination, events = None, list[Admitted]()
         verdict: Verdict | None
         try:

@@ -45,7 +45,8 @@ class Upload(msgspec.Struct, kw_only=True):
     cursor: Annotated[str, msgspec.Meta(max_length=100)] = ""
     tried: bool = False
     """Whether an earlier request with this cursor may still commit."""
-    events: Annotated[list[SentEvent], msgspec.Meta(min_length=1, max_length=EVENTS_MAX)]
+    events: Annotated[list[SentEvent], msgspec.Meta(max_length=EVENTS_MAX)]
+    """Without events, the request is only a lookup."""
 
 
 class Verdict(msgspec.Struct):

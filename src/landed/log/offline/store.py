@@ -214,6 +214,8 @@ class QueueStore(QueueFile):
         super().__init__(connection, limits or QueueLimits(), name)
         self._room = 0
         """Bytes that can be saved before the file size is measured again."""
+        self.has_checked_rejections = False
+        """Whether the gateway has confirmed the stored rejections since the file was opened."""
         prepare(connection, name, client_id, owner or Owner())
         self._page_bytes = connection.execute("PRAGMA page_size").fetchone()[0]
         most = (self.limits.disk_bytes_max + _RESERVE_BYTES) // self._page_bytes
@@ -522,6 +524,29 @@ class QueueStore(QueueFile):
                 "SELECT id FROM aggregates WHERE queued > 0 AND blocked_seq IS NULL ORDER BY id"
             )
             return [id for (id,) in rows]
+
+    def list_rejected(self) -> list[tuple[Run[str], str]]:
+        """Return a run without events, and the cursor, for each blocked aggregate."""
+        with self._transaction() as sql:
+            rows = sql.execute(
+                "SELECT id, key, cursor FROM aggregates WHERE blocked_seq IS NOT NULL"
+            )
+            return [(Run(id, name, (), 0), cursor) for id, name, cursor in rows]
+
+    def record_lookup(self, run: Run[str], result: UploadResult) -> int:
+        """Store the result of a request without events, and return the number of newly synced events."""
+        with self._transaction() as sql:
+            count = self._mark_committed(sql, run, result.committed)
+            sql.execute(
+                "UPDATE aggregates SET cursor = ? WHERE id = ?", (result.cursor, run.aggregate)
+            )
+            sql.execute(
+                "UPDATE aggregates SET blocked_seq = NULL, blocked_code = NULL, blocked_reason = NULL "
+                "WHERE id = ? AND (SELECT state FROM events WHERE client_seq = blocked_seq) = ?",
+                (run.aggregate, SYNCED),
+            )
+            self._count_synced(sql, run.aggregate, count)
+            return count
 
     def take_upload(self, aggregate: int, events_max: int) -> tuple[Run[str], str] | None:
         """Return an aggregate's oldest events and its cursor, and record that they may have been sent."""

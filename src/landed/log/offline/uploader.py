@@ -6,6 +6,7 @@ import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from enum import Enum, auto
+from functools import partial
 from random import Random
 from typing import Final, NamedTuple
 
@@ -93,6 +94,8 @@ class Uploader:
 
     async def run(self) -> None:
         """Send events until all are committed, rejected or deferred, the time is up, or the login fails."""
+        if not self._store.has_checked_rejections:
+            self._store.has_checked_rejections = await self._check_rejections()
         deferred: set[int] = set()
         failed: set[int] = set()
         while waiting := [
@@ -119,6 +122,25 @@ class Uploader:
                         return
                     case _Step.CONTINUE:
                         pass
+
+    async def _check_rejections(self) -> bool:
+        """Look up the rejected events, and return whether that has succeeded.
+
+        The file may be a backup from before such an event was sent again and committed.
+        """
+        for run, stored in await self._in_thread(self._store.list_rejected):
+            cursor = stored
+            while isinstance(result := await self._request(run, cursor), UploadResult):
+                if result.cursor == cursor:
+                    break
+                self.landed += await self._in_thread(
+                    partial(self._store.record_lookup, run, result)
+                )
+                cursor = result.cursor
+            else:
+                self.last_error = result.reason
+                return False
+        return True
 
     async def _send(self, aggregate: int) -> _Step:
         store, most = self._store, min(self._store.limits.run_events_max, EVENTS_MAX)
@@ -176,7 +198,7 @@ class Uploader:
             "device": store.client_id,
             "name": run.key,
             "cursor": cursor,
-            "tried": run.entries[0].is_attempted,
+            "tried": any(one.is_attempted for one in run.entries),
             "events": events,
         }
         left_s = max(self._ends_s - blocking.now_s(), 0.001)
@@ -188,7 +210,7 @@ class Uploader:
             return _Failure(_Step.RETRY_ALL, f"{type(error).__name__}: {error}")
         with suppress(ValueError, RecursionError):
             result = msgspec.json.decode(response.content, type=UploadResult)
-            has_news = result.cursor != cursor or result.deferred is not None
+            has_news = result.cursor != cursor or result.deferred is not None or not events
             if response.status_code == 200 and result.device == store.client_id and has_news:
                 return result
         return _classify(response)

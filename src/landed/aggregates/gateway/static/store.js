@@ -257,21 +257,25 @@ export class Store {
    * `drop` never discards an event that may be committed.
    * @param {string} last The previous name. Names are served round-robin.
    * @param {(name: string) => number} sizeOf The number of events to return for a name, or 0 to skip it.
+   * @param {Set<string>} checked The names whose rejections are known to be current. Any other rejected name gets a run without events.
    * @param {boolean} isFull True if the storage is full, so that nothing can be marked.
    * @returns {Promise<Run | null>}
    */
-  take(last, sizeOf, isFull = false) {
+  take(last, sizeOf, checked, isFull = false) {
     return this.#run(isFull ? "readonly" : "strict", async ({ device, queue, names }) => {
       for await (const name of namesAfter(queue, last)) {
         const most = sizeOf(name);
         const known = most > 0 && (await getNameState(names, name));
-        if (!known || known.rejected) continue;
+        if (!known || (known.rejected && checked.has(name))) continue;
+        const run = { device: await done(device.get("id")), name, cursor: this.#cursorOf(known), tried: isFull || known.tried > 0 };
+        // The storage may be a backup from before the rejected event was sent again and committed.
+        if (known.rejected) return { ...run, events: [] };
         let size = 0;
         const waiting = (await waitingOf(queue, name, RUN_PACKS)).slice(0, most);
         const events = waiting.filter((event, index) => (size += JSON.stringify(event).length) < RUN_CHARACTERS || index === 0);
         const { seq } = events[events.length - 1];
         if (!isFull && seq > known.tried) names.put({ ...known, tried: seq });
-        return { device: await done(device.get("id")), name, cursor: this.#cursorOf(known), tried: isFull || known.tried > 0, events };
+        return { ...run, events };
       }
       return null;
     });
@@ -302,10 +306,11 @@ export class Store {
       await removeCommitted(queue, run, result.committed);
       if (isFull) return known;
       await remember(committed, result.committed);
-      /** The event may have been dropped while a tab with full storage sent it. @param {Rejection | null} held */
+      /** @param {Rejection | null} held */
       const ifQueued = async (held) => (held && (await eventAt(queue, name, held.seq)) ? held : null);
+      const rejected = await ifQueued(run.events.length > 0 ? hold(result.rejected) : known.rejected);
       // No request with an earlier cursor can commit any more, so nothing counts as sent.
-      names.put({ name, cursor: result.cursor, tried: 0, rejected: await ifQueued(hold(result.rejected)), deferred: await ifQueued(hold(result.deferred)) });
+      names.put({ name, cursor: result.cursor, tried: 0, rejected, deferred: await ifQueued(hold(result.deferred)) });
       return known;
     });
     if (before && isFull) this.#unstored.set(name, { stored: before.cursor, cursor: result.cursor });

@@ -32,6 +32,8 @@ export class Sync {
   #inBackoff = new Map();
   /** The number of events per request, for names whose requests have failed. @type {Map<string, number>} */
   #sizes = new Map();
+  /** Names whose rejection the gateway has given or confirmed to this page. @type {Set<string>} */
+  #checked = new Set();
 
   /**
    * @param {import("./store.js").Store} store @param {string} url @param {{user: string, tenant: string | null}} owner @param {typeof globalThis.fetch} fetch
@@ -77,7 +79,7 @@ export class Sync {
     while (!leadership.aborted) {
       const pauses = new Map([...this.#inBackoff].filter(([, { untilMs }]) => untilMs > now()));
       const sizeOf = (/** @type {string} */ name) => (pauses.has(name) ? 0 : (this.#sizes.get(name) ?? RUN_EVENTS));
-      const run = await this.#store.take(last, sizeOf).catch(ifFull(() => this.#store.take(last, sizeOf, true)));
+      const run = await this.#store.take(last, sizeOf, this.#checked).catch(ifFull(() => this.#store.take(last, sizeOf, this.#checked, true)));
       if (run === null) {
         if (pauses.size === 0) this.#callbacks.lastError(null);
         await this.#saved.wait([...pauses.values()].reduce((soonest, { untilMs }) => Math.min(soonest, untilMs), Infinity) - now());
@@ -86,7 +88,7 @@ export class Sync {
       const { name, events } = run;
       last = name;
       let response = await this.#post(run, events);
-      if ("failure" in response) {
+      if ("failure" in response && events.length > 0) {
         // A smaller request may pass a slow network, and it isolates an event that causes an error.
         this.#sizes.set(name, Math.ceil(events.length / 2));
         if (UNREADABLE_STATUSES.includes(response.status)) {
@@ -106,7 +108,9 @@ export class Sync {
       if (response.deferred) this.#backOff(name, 0);
       else this.#inBackoff.delete(name);
       this.#callbacks.lastError(response.deferred?.detail ?? null);
-      await this.#record(run, response);
+      const isCurrent = events.length === 0 && response.cursor === run.cursor;
+      if (isCurrent || response.rejected) this.#checked.add(name);
+      if (!isCurrent) await this.#record(run, response);
     }
   }
 
