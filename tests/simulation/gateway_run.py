@@ -229,7 +229,9 @@ class Life:
             self.restore: 1,
         }
         try:
-            self.restart()
+            # Every backup has every queue, because an id is only recognized by the queue that saved it.
+            for login in reversed(QUEUES):
+                self.client.start(login, self.release)
             for action in self.rng.choices(list(actions), list(actions.values()), k=steps):
                 self.trace.append(action.__name__)
                 action()

@@ -50,11 +50,6 @@ COPY = """async (backup) => {
   const done = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
   const copy = {};
   for (const { name } of await indexedDB.databases()) {
-    if (backup && !backup[name]) {
-      await done(indexedDB.deleteDatabase(name));
-      localStorage.removeItem(name);
-      continue;
-    }
     const db = await done(indexedDB.open(name));
     const tx = db.transaction(db.objectStoreNames, "readwrite");
     copy[name] = {};
@@ -148,13 +143,13 @@ def live(
     return counts
 
 
-@pytest.mark.parametrize("seeds", [1, pytest.param(20, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [range(3, 4), pytest.param(range(20), marks=pytest.mark.long)], ids=["one", "many"])
 def test_each_event_of_a_page_commits_once_with_its_meaning_or_stays_visible(
     seeds, browser, shop, log_url, request
 ):
-    counts = live(range(seeds), browser, shop, log_url)
+    counts = live(seeds, browser, shop, log_url)
     request.node.user_properties.append(("summary", str(dict(counts))))
-    required = COVERED if seeds > 1 else ("accepted", "kills")
+    required = COVERED if len(seeds) > 1 else ("accepted", "kills", "restores")
     assert [one for one in required if not counts[one]] == []
 
 
