@@ -143,7 +143,9 @@ def live(
     return counts
 
 
-@pytest.mark.parametrize("seeds", [range(3, 4), pytest.param(range(20), marks=pytest.mark.long)], ids=["one", "many"])
+@pytest.mark.parametrize(
+    "seeds", [range(3, 4), pytest.param(range(20), marks=pytest.mark.long)], ids=["one", "many"]
+)
 def test_each_event_of_a_page_commits_once_with_its_meaning_or_stays_visible(
     seeds, browser, shop, log_url, request
 ):
