@@ -119,7 +119,7 @@ def compare_backlogs(
 def compare_histories(folder: Path, http: httpx.Client, history: int, per_write: int) -> None:
     """Print the time of a sync of one event, after this device has written a long history or none."""
     with DeviceQueue.open(
-        folder / "history.db", user="anonymous", run_events_max=per_write
+        folder / "history.db", user="anonymous", upload_events_max=per_write
     ) as queue:
         time_sync(queue, http, partial(add_sale, "long"), history)
         if http.get("count", params={"name": "long"}).json() != history:
@@ -160,11 +160,12 @@ def main() -> None:
         "--history", type=int, default=100_000, help="the events of the long history"
     )
     parser.add_argument(
-        "--per-write", type=int, default=10, help="the events of each of its writes"
+        "--per-write", type=int, default=100, help="the events of each of its writes"
     )
     options = parser.parse_args()
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        folder.chmod(0o755)  # PostgreSQL does not run as root
         logs = [f"sqlite:///{folder}/log-{number}.db" for number in (1, 2)]
         if options.log == "postgres":
             cluster = stack.enter_context(postgres.cluster(folder, settings=SETTINGS))

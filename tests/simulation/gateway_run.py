@@ -25,6 +25,7 @@ from landed.aggregates import Event, Store
 
 NAMES = ("a", "b")
 LAST_RELEASE = 2
+FAULTS = (*["none"] * 8, *["request", "response", "late", "race"] * 2, "proxy", "expired")
 FIRST_MS = 1_700_000_000_000
 
 
@@ -207,7 +208,7 @@ class Life:
         self.rng, self.client, self.counts = Random(seed), client, counts
         self.server = Server(log_url)
         self.queue = self.session = QUEUES[0]
-        self.release = 0
+        self.release, self.server.release = seed % 3, seed // 2 % 3
         self.saved: list[Saved] = []
         self.late: list[Callable[[], object]] = []
         self.backup: object = None
@@ -250,7 +251,11 @@ class Life:
 
     def save(self) -> None:
         for _ in range(self.rng.randint(1, 3)):
-            extra = self.rng.choice([None, "note", "tip"]) if self.release == LAST_RELEASE else None
+            extra = (
+                self.rng.choice([None, "note", "note", "tip"])
+                if self.release == LAST_RELEASE
+                else None
+            )
             name, cents = self.rng.choice(NAMES), self.rng.randint(1, 999)
             self.saved.append(Saved(len(self.saved), uuid4(), self.queue, name, cents, extra))
             self.hand_over(self.saved[-1])
@@ -331,10 +336,11 @@ class Life:
 
         def network(body: bytes) -> tuple[int, bytes] | None:
             nonlocal requests_left
-            fault = self.rng.choice(["none"] * 4 + ["request", "response", "late", "race", "proxy"])
+            fault = self.rng.choice(FAULTS)
             self.trace.append(f"({fault})")
             self.counts[f"fault: {fault}"] += 1
-            deliver, response = self.server.prepare(body, self.session), None
+            session = self.session._replace(user=None) if fault == "expired" else self.session
+            deliver, response = self.server.prepare(body, session), None
             if fault == "late":
                 self.late.append(deliver)
             elif fault == "race":

@@ -44,7 +44,7 @@ class Device:
             self.folder / f"{login.user}-{login.tenant}.db",
             user=login.user,
             tenant=login.tenant,
-            run_events_max=3,
+            upload_events_max=3,
             synced_events_max=2,
             backoff_first_s=1e-5,
             backoff_max_s=1e-5,
@@ -129,7 +129,7 @@ def judge_before_the_lookup(patch: pytest.MonkeyPatch) -> None:
     commit = gateway.Gateway._commit
 
     async def deny_first(self, caller, upload):
-        if self._key(caller, upload.name) is None:
+        if upload.events and self._key(caller, upload.name) is None:
             verdict = journal.Verdict(upload.events[0].id, "not_allowed", "")
             return journal.UploadResult(upload.device, uuid4().hex, [], verdict)
         return await commit(self, caller, upload)

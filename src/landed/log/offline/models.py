@@ -10,6 +10,7 @@ from landed._internal.errors import ConfigurationError, LandedError, Outcome
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.limits import MIB
 from landed.log.model import Event
+from landed.log.offline.protocol import EVENTS_MAX
 
 # --- Exceptions specific to the device queue.
 
@@ -94,7 +95,9 @@ class QueueLimits:
     The default is half of the server's limit, so any saved event can be sent.
     """
     run_events_max: int = 256
-    """Maximum number of events per request. They share one disk flush on each side."""
+    """Maximum number of events per request of direct sync. They share one disk flush on each side."""
+    upload_events_max: int = 1_000
+    """Maximum number of events per request to the gateway, from 1 to 1,000."""
     run_bytes_max: int = 1 * MIB
     """Maximum payload bytes per request. A larger event is sent alone."""
     synced_events_max: int = 1_000
@@ -119,6 +122,10 @@ class QueueLimits:
             raise ConfigurationError(
                 "event_bytes_max, run_events_max and run_bytes_max must be at least 1. Got "
                 f"{self.event_bytes_max}, {self.run_events_max} and {self.run_bytes_max}."
+            )
+        if not 1 <= self.upload_events_max <= EVENTS_MAX:
+            raise ConfigurationError(
+                f"upload_events_max must be 1 to {EVENTS_MAX}, not {self.upload_events_max}."
             )
         if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
             raise ConfigurationError(

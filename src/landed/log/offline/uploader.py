@@ -16,7 +16,7 @@ import msgspec
 from landed._internal import blocking
 from landed._internal.instrumentation import EventCallback
 from landed.log.offline.models import Run
-from landed.log.offline.protocol import EVENTS_MAX, UploadResult
+from landed.log.offline.protocol import UploadResult
 from landed.log.offline.sender import InThread
 from landed.log.offline.store import QueueStore
 
@@ -143,7 +143,7 @@ class Uploader:
         return True
 
     async def _send(self, aggregate: int) -> _Step:
-        store, most = self._store, min(self._store.limits.run_events_max, EVENTS_MAX)
+        store, most = self._store, self._store.limits.upload_events_max
         size = self._sizes.get(aggregate, most)
         if (taken := await self._in_thread(lambda: store.take_upload(aggregate, size))) is None:
             return _Step.CONTINUE
