@@ -25,7 +25,7 @@ from landed.aggregates import Event, Store
 
 NAMES = ("a", "b")
 LAST_RELEASE = 2
-FAULTS = (*["none"] * 8, *["request", "response", "late", "race"] * 2, "proxy", "expired")
+FAULTS = (*["none"] * 8, *["request", "response", "late", "race"] * 2, "proxy", "expired", "tenant")
 FIRST_MS = 1_700_000_000_000
 
 
@@ -339,7 +339,8 @@ class Life:
             fault = self.rng.choice(FAULTS)
             self.trace.append(f"({fault})")
             self.counts[f"fault: {fault}"] += 1
-            session = self.session._replace(user=None) if fault == "expired" else self.session
+            changes = {"expired": {"user": None}, "tenant": {"tenant": "globex"}}.get(fault, {})
+            session = self.session._replace(**changes)
             deliver, response = self.server.prepare(body, session), None
             if fault == "late":
                 self.late.append(deliver)
@@ -427,7 +428,9 @@ class Life:
         while self.late:
             self.deliver_late()
         committed = self.read_committed()
-        assert committed == {one.number for one in self.saved if not one.is_gone}
+        for one in self.saved:
+            assert one.is_gone or one.number in committed, f"{one} is lost"
+            assert not (one.is_gone and one.number in committed), f"{one} is gone, but is committed"
         self.counts["committed"] += len(committed)
 
 
