@@ -1,0 +1,270 @@
+"""``Gateway``: its routes for each framework, and the handling of an upload for all of them."""
+
+# Each framework is imported only if it is in use.
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import logging
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
+from typing import Any, Final, TypeVar
+
+import msgspec
+
+from landed._internal import blocking
+from landed._internal.config import log_exception
+from landed._internal.errors import (
+    PROBLEM_TYPE,
+    ConfigurationError,
+    LandedError,
+    Problem,
+    Rejected,
+    TenantError,
+)
+from landed.aggregates.commands import unavailable
+from landed.aggregates.gateway.admission import Admitted, admit, to_verdict
+from landed.aggregates.gateway.journal import Destination, Journal
+from landed.aggregates.gateway.responses import Headers, Reply
+from landed.aggregates.model import Address, Names, Ref
+from landed.aggregates.shared_log import SharedLog, Work
+from landed.aggregates.values import Event
+from landed.idempotency.keys import is_anonymous, name_of
+from landed.idempotency.once import Caller
+from landed.log.offline.protocol import BODY_BYTES_MAX, Upload, UploadResult, Verdict
+
+T = TypeVar("T")
+
+_decode_upload: Final = msgspec.json.Decoder(Upload).decode
+_LOG: Final = logging.getLogger("landed")
+
+
+class Gateway:
+    """The HTTP routes that accept queued events. Create it with ``Store.offline_gateway``.
+
+    Experimental: this may change in any release.
+
+    Below the prefix that you choose, it serves ``POST events``, and the JavaScript client at ``queue.js``.
+    """
+
+    def __init__(
+        self,
+        names: Names,
+        log: SharedLog,
+        locate: Callable[[Ref[Any, Any]], Address],
+        find_tenant: Callable[[], str | None],
+        *,
+        caller: Caller,
+        events: Iterable[type[Event]],
+        key: Callable[[Any, str], Any],
+        check: Callable[[Any, str, Any], Any] | None,
+    ) -> None:
+        self._names = names
+        self._log = log
+        self._locate = locate
+        self._find_tenant = find_tenant
+        self._caller = caller
+        self._events = _check_listed(events)
+        self._key = key
+        self._check = check
+
+    def fastapi_router(self) -> Any:
+        """Return an ``APIRouter``: ``app.include_router(gateway.fastapi_router(), prefix="/offline")``."""
+        from landed.aggregates.gateway.fastapi_routes import build_router
+
+        return build_router(self._caller, self._receive)
+
+    def flask_blueprint(self) -> Any:
+        """Return a ``Blueprint``: ``app.register_blueprint(gateway.flask_blueprint(), url_prefix="/offline")``.
+
+        Raises:
+            ConfigurationError: ``key`` or ``check`` is an ``async def``.
+        """
+        from landed.aggregates.gateway.flask_routes import build_blueprint
+
+        self._reject_async("Flask")
+        return build_blueprint(self._caller, self._receive)
+
+    def django_urls(self) -> list[Any]:
+        """Return URL patterns: ``path("offline/", include(gateway.django_urls()))``.
+
+        Raises:
+            ConfigurationError: ``key`` or ``check`` is an ``async def``.
+        """
+        from landed.aggregates.gateway.django_routes import build_urls
+
+        self._reject_async("Django")
+        return build_urls(self._caller, self._receive)
+
+    def _reject_async(self, framework: str) -> None:
+        for option, function in ("key", self._key), ("check", self._check):
+            if inspect.iscoroutinefunction(function):
+                raise ConfigurationError(
+                    f"In {framework}, the gateway's {option}= must be defined with `def`."
+                )
+
+    async def _receive(
+        self, caller: Any, headers: Headers, read_body: Callable[[], Awaitable[bytes]]
+    ) -> Reply:
+        """Handle an upload. Under WSGI this runs in ``run_blocking``.
+
+        Args:
+            caller: The result of the application's ``caller``.
+            headers: The request's headers.
+            read_body: Returns the body. It may stop reading after ``BODY_BYTES_MAX``.
+        """
+        try:
+            upload = await self._read_upload(caller, headers, read_body)
+            result = await self._commit(caller, upload)
+        except Problem as problem:
+            status = 503 if problem.retryable else problem.status
+            return Reply(
+                problem.document(), status, {"Content-Type": PROBLEM_TYPE, **problem.headers}
+            )
+        return Reply(
+            msgspec.json.encode(result),
+            200,
+            {"Content-Type": "application/json", "Cache-Control": "no-store"},
+        )
+
+    async def _read_upload(
+        self, caller: Any, headers: Headers, read_body: Callable[[], Awaitable[bytes]]
+    ) -> Upload:
+        """Return the request's upload, if its queue belongs to the request's user and tenant."""
+        if is_anonymous(caller):
+            raise Problem("unauthenticated", "Sign in to send the queued events.", status=401)
+        # A browser sends this type to another origin only after a CORS preflight, which prevents CSRF.
+        if headers.get("content-type", "").partition(";")[0].strip().lower() != "application/json":
+            detail = "The Content-Type must be application/json."
+            raise Problem("unsupported_media_type", detail, status=415)
+        if _exceeds_limit(headers) or len(body := await read_body()) > BODY_BYTES_MAX:
+            detail = f"The request body must not exceed {BODY_BYTES_MAX} bytes."
+            raise Problem("too_large", detail, status=413)
+        try:
+            upload = _decode_upload(body)
+        except (ValueError, RecursionError) as error:
+            raise Problem("bad_request", str(error), status=400) from None
+        if upload.user != (user := name_of(caller)):
+            detail = f"You are signed in as {user!r}, but this queue belongs to {upload.user!r}."
+            raise Problem("wrong_user", detail)
+        try:
+            tenant = self._find_tenant()
+        except TenantError:
+            tenant = None  # enough for shared aggregates
+        _check_tenant(upload, tenant)
+        return upload
+
+    async def _commit(self, caller: Any, upload: Upload) -> UploadResult:
+        journal = Journal(self._names, upload)
+        # This comes first, so that no rule of today is applied to an event that is already committed.
+        if (missed := await self._run_on_log(journal.look_up)) is not None:
+            return missed
+        if not upload.events:
+            return UploadResult(upload.device, upload.cursor, [])
+        destination, events = None, list[Admitted]()
+        verdict: Verdict | None
+        try:
+            destination = await self._choose_destination(caller, upload)
+        except Rejected as rejection:
+            verdict = to_verdict(upload.events[0].id, rejection)
+        else:
+            events, verdict = await self._admit(caller, upload, destination.address)
+        return await self._run_on_log(
+            lambda executor: journal.append(executor, destination, events, verdict)
+        )
+
+    async def _run_on_log(self, work: Work[T]) -> T:
+        try:
+            return await self._log.run(work)
+        except (ConfigurationError, Problem):
+            raise
+        except LandedError as error:  # also an event that only a newer release can read
+            log_exception(_LOG, error, "Queued events must be sent again", level=logging.WARNING)
+            raise unavailable(str(error)) from error
+
+    async def _choose_destination(self, caller: Any, upload: Upload) -> Destination:
+        name = upload.name
+        if inspect.iscoroutinefunction(self._key):
+            found = self._key(caller, name)
+        else:
+            found = await _off_loop(partial(self._key, caller, name))
+        if inspect.isawaitable(found) and not blocking.is_blocking():
+            found = await found
+        if found is None or found is False:
+            raise Rejected("not_allowed", f"This user may not access {name!r}.")
+        if not isinstance(found, Ref):
+            raise ConfigurationError(
+                f"The gateway's key= returned {type(found).__name__}. It must return an aggregate "
+                "such as lists[name], or None to deny access."
+            )
+        address = self._locate(found)
+        if address.tenant is not None:  # the key function may have selected another one
+            _check_tenant(upload, address.tenant)
+        return Destination(found, address)
+
+    async def _admit(
+        self, caller: Any, upload: Upload, address: Address
+    ) -> tuple[list[Admitted], Verdict | None]:
+        """Return the events before the first that is not admitted, and the verdict for that one."""
+
+        async def admit_all() -> tuple[list[Admitted], Verdict | None]:
+            admitted: dict[bytes, Admitted] = {}  # a client can choose UUIDs with equal hashes
+            for sent in upload.events:
+                if (id := sent.id.bytes) in admitted:
+                    continue
+                try:
+                    one = admit(sent, address, self._events, upload.user)
+                    await self._run_check(caller, upload.name, one.event)
+                except Rejected as rejection:
+                    return list(admitted.values()), to_verdict(sent.id, rejection)
+                admitted[id] = one
+            return list(admitted.values()), None
+
+        if self._check is None or inspect.iscoroutinefunction(self._check):
+            return await admit_all()
+        return await _off_loop(lambda: blocking.run_blocking(admit_all()))
+
+    async def _run_check(self, caller: Any, name: str, event: Event) -> None:
+        if self._check is None:
+            return
+        result = self._check(caller, name, event)
+        if inspect.iscoroutinefunction(self._check):
+            result = await result
+        # Even True is an error, because a predicate may deny with None.
+        if result is not None:
+            if inspect.iscoroutine(result):
+                result.close()
+            raise ConfigurationError(
+                f"The gateway's check= returned {type(result).__name__}, so the event was not stored. "
+                "Return None to accept an event, and raise Rejected to reject it."
+            )
+
+
+async def _off_loop(function: Callable[[], T]) -> T:
+    """Call the application's ``def``, which may block. Under WSGI, it needs the request's thread."""
+    return function() if blocking.is_blocking() else await asyncio.to_thread(function)
+
+
+def _check_tenant(upload: Upload, tenant: str | None) -> None:
+    if upload.tenant != tenant:
+        detail = f"Your tenant is {tenant!r}, but this queue was opened for {upload.tenant!r}."
+        raise Problem("wrong_tenant", detail)
+
+
+def _exceeds_limit(headers: Headers) -> bool:
+    length = headers.get("content-length", "")
+    return length.isdecimal() and (len(length) > 20 or int(length) > BODY_BYTES_MAX)
+
+
+def _check_listed(events: object) -> frozenset[type[Event]]:
+    listed = list(events) if isinstance(events, Iterable) else []
+    if not listed or not all(
+        isinstance(one, type) and issubclass(one, Event) and one.__landed_name__ for one in listed
+    ):
+        raise ConfigurationError(
+            f"events= must list the event classes that a client may send, not {events!r}. Write "
+            "events=[Added, Bought]."
+        )
+    return frozenset(listed)
