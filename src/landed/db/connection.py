@@ -352,7 +352,6 @@ def configure_sqlite(engine: Engine) -> None:
     Transactions start with ``BEGIN IMMEDIATE``. One that started as a reader would fail at its
     first write, without waiting, if another transaction had committed in between.
     """
-
     server = server_of(engine)
 
     @event.listens_for(engine, "connect")

@@ -1,5 +1,7 @@
 """The application owns its SQLite file's journal mode, and Landed works in the one that it finds."""
 
+import asyncio
+import queue
 import shutil
 import sqlite3
 from contextlib import closing
@@ -184,3 +186,57 @@ def test_once_waits_one_busy_timeout_for_the_uncommitted_write_of_a_dependency(
     assert shop.post("a", "/pay") == 503
     assert statements.count("BEGIN IMMEDIATE") == 1
     assert "commit an earlier write first" in caplog.text
+
+
+def test_once_waits_for_the_lock_as_long_as_the_application_does(tmp_path, monkeypatch):
+    monkeypatch.setattr(connection, "BUSY_TIMEOUT_MS", 50)
+    path = tmp_path / "shop.sqlite"
+    engine = create_engine(f"sqlite:///{path}", connect_args={"timeout": 60})
+    landed, app, tries = Landed("shop", engine, caller="anonymous"), FastAPI(), []
+    app.post("/orders")(landed.once(lambda: None))
+    install(landed, app)
+    importing = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+
+    def end_import_at_third_try(statement: str) -> None:
+        if statement == "BEGIN IMMEDIATE" and importing.in_transaction:
+            tries.append(statement)
+            if len(tries) == 3:
+                importing.rollback()
+
+    event.listen(
+        engine, "connect", lambda conn, _: conn.set_trace_callback(end_import_at_third_try)
+    )
+    with closing(importing), TestClient(app) as client:
+        assert client.post("/orders", headers={"Idempotency-Key": "a"}).status_code == 200
+        importing.execute("BEGIN IMMEDIATE")
+        assert client.post("/orders", headers={"Idempotency-Key": "b"}).status_code == 200
+    engine.dispose()
+
+
+@pytest.mark.slow
+async def test_an_idle_worker_lets_others_read_during_a_long_read_without_wal(new_shop):
+    shop, commits = new_shop("delete"), queue.SimpleQueue()
+    shop.landed.job(name="idle", atomic=False)(lambda: None)
+    event.listen(shop.engine, "connect", lambda conn, _: conn.set_trace_callback(commits.put))
+    shop.engine.dispose()
+
+    def read_beside_blocked_commits() -> None:
+        for _ in range(4):
+            while commits.get(timeout=60) != "COMMIT":
+                pass
+            with closing(sqlite3.connect(shop.path, timeout=4)) as other:
+                other.execute("SELECT * FROM orders").fetchall()
+
+    await shop.landed.start()
+    worker = shop.landed.worker()
+    with closing(sqlite3.connect(shop.path, isolation_level=None)) as export:
+        export.executescript("BEGIN; SELECT * FROM orders;")
+        while not commits.empty():
+            commits.get()
+        running = asyncio.create_task(worker.run())
+        try:
+            await asyncio.to_thread(read_beside_blocked_commits)
+        finally:
+            export.rollback()
+            worker.stop()
+            await running
