@@ -164,9 +164,8 @@ class Attempt:
         pause_s = claim.take(conn, (State.RESPONSE,))
         with self._lock:
             has_ended = self._stage is _Stage.FINISHED
-        if (
-            has_ended and claim.is_owned
-        ):  # the request was cancelled while this waited for a connection
+        # The request may have been cancelled while this waited for a connection.
+        if has_ended and claim.is_owned:
             claim.discard(conn)
             return 0
         # ASGI sends an error response before it is stored, so a prompt retry may arrive in between.
