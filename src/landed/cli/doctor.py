@@ -101,6 +101,7 @@ def _doctor(
         "unknown_requests": requests,
     }
     lines = [f"application {db.context.name}, schema {schema}"]
+    lines += [] if connections is None else connections.describe()
     lines += [f"broken {item.rule}: {item.detail}: {item.subject}" for item in broken]
     lines += [f"setting: {text}" for text in settings]
     lines += [f"tasks are waiting for {name}, which is not registered" for name in stranded]
@@ -114,7 +115,6 @@ def _doctor(
     is_sound = not (broken or stranded or deploy or settings or total or requests)
     for name, contract in contracts.items():
         lines.append(f"contract of {name}: " + "; ".join(f"{k}: {v}" for k, v in contract.items()))
-    lines += [] if connections is None else connections.describe()
     lines += [f"remark: {text}" for text in [*remarks, *format_key_counts(needed)]]
     return CommandResult(found, lines, is_success=is_sound)
 

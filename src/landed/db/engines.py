@@ -300,8 +300,9 @@ def _close_pool(engine: Engine) -> None:
     pool = engine.pool
     with Deadline(engine, _CLOSE_S):  # asyncpg waits until the server has closed its end
         engine.dispose()  # replaces the pool, so the engine stays usable
-        event.listen(pool, "checkin", lambda _, entry: entry.invalidate())
-        pool.dispose()  # connections that were returned in between
+        if not isinstance(pool, ClosingPool):  # which does this itself
+            event.listen(pool, "checkin", lambda _, entry: entry.invalidate())
+            pool.dispose()  # connections that were returned in between
 
 
 def overwrite_erased(engine: Engine) -> bool:

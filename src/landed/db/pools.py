@@ -235,7 +235,7 @@ class ClosingPool(QueuePool):
         return pool  # type: ignore[no-any-return]
 
     def dispose(self) -> None:
-        """Close the idle connections now."""
+        """Close the idle connections now, and the others when they are returned."""
         self._disposed.set()
         super().dispose()
 
@@ -243,23 +243,30 @@ class ClosingPool(QueuePool):
         """Close a connection that was just returned, unless it is needed again in time."""
         if self._pid != os.getpid():  # the connection belongs to the parent process
             return
+        if self._disposed.is_set():
+            entry.invalidate()
+            return
         with self._idle_lock:
             self._entries.add(entry)
             if self._has_thread or is_loading_in_uwsgi():
                 return
             self._has_thread = True
-            self._disposed.clear()
         with suppress(RuntimeError):  # the interpreter is shutting down
             threading.Thread(target=self._keep_closing, name="landed pool", daemon=True).start()
 
     def _keep_closing(self) -> None:
         while True:
-            is_disposed = self._disposed.wait(_CHECK_S)
-            if not is_disposed:
-                with suppress(Exception):  # the event loop of the connections may have ended
+            if self._disposed.is_set():  # a connection was being returned just then
+                time.sleep(_CHECK_S)
+            else:
+                self._disposed.wait(_CHECK_S)
+            if any(entry.dbapi_connection is not None for entry in self._entries.copy()):
+                try:
                     self.run(self._close_idle)
+                except Exception:  # noqa: BLE001  # the event loop of the connections has ended
+                    self._entries.clear()
             with self._idle_lock:
-                if is_disposed or not self._entries:
+                if all(entry.dbapi_connection is None for entry in self._entries):
                     self._has_thread = False
                     return
 

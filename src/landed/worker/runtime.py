@@ -413,6 +413,7 @@ class Runtime:
 
         A connection in use is closed when returned to the pool.
         """
+        self._startup.let_finish()
         self.counters.close()
         if "notifier" in vars(self):
             self.notifier.close()

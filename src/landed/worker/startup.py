@@ -24,11 +24,11 @@ class StartupAttempt:
         self.result: Future[None] = Future()
         self.result.set_running_or_notify_cancel()  # so that no waiter can cancel it for all
         run = contextvars.copy_context().run
-        thread = threading.Thread(
+        self.thread = threading.Thread(
             target=run, args=[self._run, start], name="landed startup", daemon=True
         )
         try:
-            thread.start()
+            self.thread.start()
         except RuntimeError:  # the interpreter is shutting down
             self._run(start)
 
@@ -74,3 +74,13 @@ class Startup:
             if self._attempt is None or self._attempt.result.done():
                 self._attempt = StartupAttempt(start)
             return self._attempt
+
+    def let_finish(self) -> None:
+        """Wait briefly for an attempt in the background, which would otherwise reconnect after a shutdown."""
+        attempt = self._attempt
+        if (
+            attempt
+            and attempt.thread.is_alive()
+            and attempt.thread is not threading.current_thread()
+        ):
+            attempt.thread.join(_PATIENCE_S)

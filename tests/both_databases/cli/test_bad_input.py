@@ -123,7 +123,7 @@ WITH_LOG = [
     "log read",
     "log serve",
 ]
-WITHOUT_CONNECTION = ("retention", "alert-rules")
+WITHOUT_CONNECTION = ("aggregates", "retention", "alert-rules")
 
 
 def sampled(names):

@@ -405,7 +405,6 @@ def test_run_and_later_need_no_second_connection(plan):
 def test_run_and_later_do_not_wait_for_a_pooler_that_they_have_filled(plan):
     with pooled(plan.url().render_as_string(False), servers=1) as pooler:
         enqueue_first_job(pooler.url, connect_args={"prepare_threshold": None})
-        until(lambda: not any(one.name == "landed startup" for one in threading.enumerate()))
     assert count_effects_with_contract(plan) == 1
 
 

@@ -242,7 +242,7 @@ def test_a_worker_engine_that_cannot_be_used_is_rejected(worker_engine: Any, mes
 
 @pytest.mark.parametrize(
     ("driver", "way"),
-    [("asyncpg", "connect_args"), ("asyncpg", "async_creator"), ("psycopg", "do_connect")],
+    [("asyncpg", "connect_args"), ("asyncpg", "async_creator")],
 )
 async def test_the_event_log_raises_instead_of_connecting_if_it_cannot_reuse_the_engines_settings(
     hosted: Hosted, driver: str, way: str

@@ -377,7 +377,7 @@ def test_the_cost_of_an_upload_to_the_gateway_is_linear_in_its_size():
 
 def test_the_cost_of_processing_uuids_with_colliding_hashes_is_linear_in_their_number():
     def repair(ids: list[UUID]) -> None:
-        plan_repair(0, key(1), (), owners=dict(enumerate(ids)), reported=0)
+        plan_repair(0, key(1), (), owners=dict(enumerate(ids)), reported=0, is_whole=True)
 
     def watch(ids: list[UUID]) -> None:
         watches = Watches(SimpleNamespace(position=0, submit=lambda *_: None), loop, Limits())
