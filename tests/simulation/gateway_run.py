@@ -8,7 +8,7 @@ aggregates' histories after every step, and never looks at a cursor or a journal
 from __future__ import annotations
 
 import json
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext
@@ -145,6 +145,8 @@ class Server:
         self.is_strict = False
         self.meanwhile: Callable[[], object] = lambda: None
         """Runs in the middle of a request, after its lookup and before its write."""
+        self.checked: defaultdict[int, set[int]] = defaultdict(set)
+        """The states in which each event was checked, by its number."""
         self._histories: dict[tuple[str, str], list[Any]] = {}
         """Each request clears this cache."""
         self._name = f"shop-{uuid4().hex}"
@@ -156,7 +158,8 @@ class Server:
             self.meanwhile()
             return None if is_barred else tills[name]
 
-        def check(_user: str, _name: str, event: Any) -> None:
+        def check(_user: str, _name: str, event: Any, count: int) -> None:
+            self.checked[event.number].add(count)
             if flask.request.headers["strict"] == "True" and event.number % 3 == 0:
                 raise Rejected("not_today")
 
@@ -393,6 +396,9 @@ class Life:
                     assert event.data == one.as_event(LAST_RELEASE), f"{one} has another meaning"
                     assert event.saved_at == datetime.fromtimestamp(
                         (FIRST_MS + one.number) / 1000, UTC
+                    )
+                    assert event.version - 1 in self.server.checked[one.number], (
+                        f"{one} was checked in another state"
                     )
                     committed.add(one.number)
                     if one.is_in_order:

@@ -491,7 +491,7 @@ class Store:
         *,
         events: Iterable[type[Event]],
         key: Callable[[Any, str], Ref[Any, Any] | Awaitable[Ref[Any, Any] | None] | None],
-        check: Callable[[Any, str, Any], Awaitable[None] | None] | None = None,
+        check: Callable[[Any, str, Any, Any], Awaitable[None] | None] | None = None,
         caller: Caller | None = None,
     ) -> Gateway:
         """Create the HTTP routes through which devices and web pages send the events that they queued.
@@ -504,9 +504,11 @@ class Store:
             events: The event classes that a client may send. Any other event is rejected.
             key: Maps ``(user, name)``, where the client chooses ``name``, to the aggregate that stores
                 the events, such as ``cards[name].existing()``. It returns ``None`` to deny access.
-            check: Validates ``(user, name, event)``, after any upcasts. It returns ``None`` to accept the
-                event, and raises ``Rejected`` to reject it. Any other result is an error, and the event
-                stays queued. It may run several times for an event, so it must have no side effects.
+            check: Validates ``(user, name, event, state)``, after any upcasts. ``state`` is the
+                aggregate's state just before the event, and the event commits only in that state. It
+                returns ``None`` to accept the event, and raises ``Rejected`` to reject it. Any other
+                result is an error, and the event stays queued. It may run several times for an event,
+                so it must have no side effects.
             caller: Overrides the application's ``caller``, for example to accept a device's token.
 
         Raises:

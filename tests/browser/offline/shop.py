@@ -47,7 +47,7 @@ def key(_user: str, name: str) -> Any:
     return None if name in rules["barred"] else lists[name]
 
 
-async def check(_user: str, name: str, event: Added) -> None:
+async def check(_user: str, name: str, event: Added, _count: int) -> None:
     """Reject what the test forbids."""
     if name in rules["busy"]:
         raise Rejected("busy", "the shop is closed", retryable=True)

@@ -191,18 +191,57 @@ def test_an_older_event_passes_through_the_upcasts_before_the_check(open_shop):
     shop = open_shop(check=lambda *given: checked.append(given))
     shop.send(event("tipped", data={"euros": 2}), event("tipped", version=1))
     assert shop.history() == [Tipped(200), Tipped(1)]
-    assert checked == [("ann", "a", Tipped(200)), ("ann", "a", Tipped(1))]
+    assert checked == [("ann", "a", Tipped(200), 0), ("ann", "a", Tipped(1), 200)]
 
 
-def test_the_gateway_obeys_existing_and_new(open_shop):
-    shop = open_shop(key=lambda _user, name: getattr(shop.cards["a"], name)())
+def require_balance(_user, _name, event, cents):
+    if isinstance(event, Redeemed) and event.cents > cents:
+        raise Rejected("insufficient")
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_check_sees_the_earlier_events_of_its_upload(open_shop, is_async):
+    async def check(*given):
+        require_balance(*given)
+
+    shop = open_shop(check=check if is_async else require_balance)
+    result = shop.send(event("tipped", version=1), event(), event(), event("tipped", version=1))
+    assert (verdict(result), shop.history()) == ("insufficient", [Tipped(1), Redeemed(1)])
+
+
+def test_an_event_is_checked_again_if_the_aggregate_changes_before_its_commit(open_shop):
+    def check(user, name, event, cents):
+        balances.append(cents)
+        require_balance(user, name, event, cents)
+        shop.store.execute_sync(shop.cards[name], lambda _: [Redeemed(100)], key=Key.shared("2"))
+
+    shop, balances = open_shop(check=check), []
+    shop.store.execute_sync(shop.cards["a"], issue, key=Key.shared("1"))
+    assert (verdict(shop.send(event())), balances) == ("insufficient", [100, 0])
+    assert shop.history() == [Issued(100), Redeemed(100)]
+
+
+def test_an_event_gets_no_verdict_while_the_aggregate_changes_during_every_check(open_shop):
+    def check(*_):
+        shop.store.execute_sync(shop.cards["a"], issue, key=Key.shared(str(uuid4())))
+
+    shop = open_shop(check=check)
+    assert shop.send(event())["code"] == "temporarily_unavailable"
+    assert Redeemed(1) not in shop.history()
+
+
+@pytest.mark.parametrize("check", [None, lambda *_: None])
+def test_the_gateway_obeys_existing_and_new(open_shop, check):
+    shop = open_shop(check=check, key=lambda _user, name: getattr(shop.cards["a"], name)())
     assert verdict(shop.send(event(), name="existing")) == "not_found"
     assert verdict(shop.send(event(), event(), name="new")) == "already_exists"
     assert verdict(shop.send(event(), name="existing", device=str(uuid4()))) is None
     assert len(shop.history()) == 2
 
 
-def test_an_invalid_id_or_an_erased_aggregate_is_a_rejection(shop):
+@pytest.mark.parametrize("check", [None, lambda *_: None])
+def test_an_invalid_id_or_an_erased_aggregate_is_a_rejection(open_shop, check):
+    shop = open_shop(check=check)
     assert verdict(shop.send(event(), name=" ")) == "invalid_id"
     shop.store.erase_sync(shop.cards["a"])
     assert verdict(shop.send(event())) == "erased"
@@ -380,7 +419,7 @@ def test_a_rejected_or_deferred_event_holds_only_the_later_events_of_its_name(sh
 def test_an_event_that_crashes_the_check_holds_back_no_earlier_event_and_no_other_name(
     open_shop, queue
 ):
-    def check(_user, _name, event):
+    def check(_user, _name, event, _state):
         assert event.cents
 
     shop = open_shop(check=check)

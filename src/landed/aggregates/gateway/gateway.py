@@ -24,19 +24,30 @@ from landed._internal.errors import (
     Rejected,
     TenantError,
 )
-from landed.aggregates.commands import unavailable
+from landed.aggregates.commands import Executor, unavailable
 from landed.aggregates.gateway.admission import Admitted, admit, to_verdict
-from landed.aggregates.gateway.journal import Destination, Journal
+from landed.aggregates.gateway.journal import (
+    Destination,
+    Journal,
+    Plan,
+    StaleCheckError,
+    apply,
+    build_event,
+)
 from landed.aggregates.gateway.responses import Headers, Reply
 from landed.aggregates.model import Address, Names, Ref
 from landed.aggregates.shared_log import SharedLog, Work
+from landed.aggregates.states import Folded, Folder
 from landed.aggregates.values import Event
 from landed.idempotency.keys import is_anonymous, name_of
 from landed.idempotency.once import Caller
-from landed.log.offline.protocol import BODY_BYTES_MAX, Upload, UploadResult, Verdict
+from landed.log.offline.protocol import BODY_BYTES_MAX, Upload, UploadResult
+from landed.log.projections.loop import StateAt
 
 T = TypeVar("T")
 
+_CHECKS_MAX: Final = 10
+"""How often one request checks its events, if other writers keep changing the aggregate."""
 _decode_upload: Final = msgspec.json.Decoder(Upload).decode
 _LOG: Final = logging.getLogger("landed")
 
@@ -59,7 +70,7 @@ class Gateway:
         caller: Caller,
         events: Iterable[type[Event]],
         key: Callable[[Any, str], Any],
-        check: Callable[[Any, str, Any], Any] | None,
+        check: Callable[[Any, str, Any, Any], Any] | None,
     ) -> None:
         self._names = names
         self._log = log
@@ -163,17 +174,20 @@ class Gateway:
             return missed
         if not upload.events:
             return UploadResult(upload.device, upload.cursor, [])
-        destination, events = None, list[Admitted]()
-        verdict: Verdict | None
         try:
             destination = await self._choose_destination(caller, upload)
         except Rejected as rejection:
-            verdict = to_verdict(upload.events[0].id, rejection)
-        else:
-            events, verdict = await self._admit(caller, upload, destination.address)
-        return await self._run_on_log(
-            lambda executor: journal.append(executor, destination, events, verdict)
-        )
+            denial = to_verdict(upload.events[0].id, rejection)
+            return await self._run_on_log(partial(journal.append, plan=Plan(None, [], denial)))
+        admitted = await _off_loop(partial(self._admit, upload, destination))
+        # No lock is held during a check, so that a slow one delays no command.
+        for _ in range(_CHECKS_MAX):
+            plan = await self._check_plan(caller, upload.name, admitted)
+            try:
+                return await self._run_on_log(partial(journal.append, plan=plan))
+            except StaleCheckError:
+                continue
+        raise unavailable("The aggregate is being modified concurrently.")
 
     async def _run_on_log(self, work: Work[T]) -> T:
         try:
@@ -204,32 +218,53 @@ class Gateway:
             _check_tenant(upload, address.tenant)
         return Destination(found, address)
 
-    async def _admit(
-        self, caller: Any, upload: Upload, address: Address
-    ) -> tuple[list[Admitted], Verdict | None]:
+    def _admit(self, upload: Upload, destination: Destination) -> Plan:
         """Return the events before the first that is not admitted, and the verdict for that one."""
+        admitted: dict[bytes, Admitted] = {}  # a client can choose UUIDs with equal hashes
+        verdict = None
+        for sent in upload.events:
+            if (id := sent.id.bytes) in admitted:
+                continue
+            try:
+                admitted[id] = admit(sent, destination.address, self._events, upload.user)
+            except Rejected as rejection:
+                verdict = to_verdict(sent.id, rejection)
+                break
+        return Plan(destination, list(admitted.values()), verdict)
 
-        async def admit_all() -> tuple[list[Admitted], Verdict | None]:
-            admitted: dict[bytes, Admitted] = {}  # a client can choose UUIDs with equal hashes
-            for sent in upload.events:
-                if (id := sent.id.bytes) in admitted:
-                    continue
+    async def _check_plan(self, caller: Any, name: str, plan: Plan) -> Plan:
+        """Return the part of a plan that the application's check accepts in the current state."""
+        destination, events = plan.destination, plan.events
+        if self._check is None or destination is None or not events:
+            return plan
+
+        async def read(executor: Executor) -> tuple[Folder, StateAt[Folded]]:
+            return executor.folder, await executor.read_latest(destination.address.key)
+
+        try:
+            folder, latest = await self._run_on_log(read)
+        except Rejected as rejection:  # the aggregate was erased
+            return Plan(destination, [], to_verdict(events[0].id, rejection))
+
+        async def check_all() -> Plan:
+            state = latest.state
+            for count, one in enumerate(events):
                 try:
-                    one = admit(sent, address, self._events, upload.user)
-                    await self._run_check(caller, upload.name, one.event)
+                    destination.ref._check(state.version)
+                    await self._run_check(caller, name, one.event, state.state)
+                    state = apply(folder, destination, state, build_event(one, None))
                 except Rejected as rejection:
-                    return list(admitted.values()), to_verdict(sent.id, rejection)
-                admitted[id] = one
-            return list(admitted.values()), None
+                    verdict = to_verdict(one.id, rejection)
+                    return Plan(destination, events[:count], verdict, latest.version)
+            return plan._replace(checked_version=latest.version)
 
-        if self._check is None or inspect.iscoroutinefunction(self._check):
-            return await admit_all()
-        return await _off_loop(lambda: blocking.run_blocking(admit_all()))
+        if inspect.iscoroutinefunction(self._check):
+            return await check_all()
+        return await _off_loop(lambda: blocking.run_blocking(check_all()))
 
-    async def _run_check(self, caller: Any, name: str, event: Event) -> None:
-        if self._check is None:
-            return
-        result = self._check(caller, name, event)
+    async def _run_check(self, caller: Any, name: str, event: Event, state: Any) -> None:
+        assert self._check is not None
+        result = self._check(caller, name, event, state)
         if inspect.iscoroutinefunction(self._check):
             result = await result
         # Even True is an error, because a predicate may deny with None.

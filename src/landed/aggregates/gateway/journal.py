@@ -23,7 +23,7 @@ from landed._internal.errors import ConfigurationError, Rejected
 from landed.aggregates.commands import Executor, erased, unavailable
 from landed.aggregates.gateway.admission import Admitted, to_verdict
 from landed.aggregates.model import EVENT, INTERNAL, UPLOAD, Address, Names, Ref
-from landed.aggregates.states import TIMEOUT_S, Folded
+from landed.aggregates.states import TIMEOUT_S, Folded, Folder
 from landed.log.client.base import batches_of
 from landed.log.errors import (
     AggregateClosedError,
@@ -49,6 +49,22 @@ class Destination(NamedTuple):
 
     ref: Ref[Any, Any]
     address: Address
+
+
+class Plan(NamedTuple):
+    """What one upload asks the journal to commit."""
+
+    destination: Destination | None
+    """It may be ``None`` if there are no events."""
+    events: Sequence[Admitted]
+    verdict: Verdict | None
+    """The reason why the event after ``events`` is not among them, if there is one."""
+    checked_version: int | None = None
+    """The aggregate's version in the log that the application's check has seen, if there is a check."""
+
+
+class StaleCheckError(Exception):
+    """Nothing was written, and the events must be checked against the new state."""
 
 
 class Journal:
@@ -93,33 +109,23 @@ class Journal:
                         break
         return entries
 
-    async def append(
-        self,
-        executor: Executor,
-        destination: Destination | None,
-        events: Sequence[Admitted],
-        verdict: Verdict | None,
-    ) -> UploadResult:
+    async def append(self, executor: Executor, plan: Plan) -> UploadResult:
         """Commit events up to the first that the aggregate cannot take. Call ``look_up`` first.
 
-        Args:
-            executor: The open log.
-            destination: The aggregate. It may be ``None`` if there are no events.
-            events: The admitted events.
-            verdict: The reason why the event after them was not admitted, if there is one.
-
         Raises:
+            StaleCheckError: The aggregate has changed since the events were checked.
             LandedError: The outcome is unknown, or the log is busy.
         """
+        destination = plan.destination
         keys = [destination.address.key] if destination else []
         if (held := await executor.locks.acquire(keys, timeout_s=TIMEOUT_S)) is None:
             raise unavailable("Other clients are writing to the aggregate.")
         try:
             for _ in range(_CONFLICTS_MAX):
                 try:
-                    if destination is None or not events:
-                        return await self._record_verdict(executor, verdict)
-                    return await self._write_events(executor, destination, events, verdict)
+                    if destination is None or not plan.events:
+                        return await self._record_verdict(executor, plan.verdict)
+                    return await self._write_events(executor, destination, plan)
                 except VersionConflictError:
                     if (missed := await self.look_up(executor)) is not None:
                         return missed
@@ -128,25 +134,23 @@ class Journal:
         raise unavailable("The aggregate is being modified concurrently.")
 
     async def _write_events(
-        self,
-        executor: Executor,
-        destination: Destination,
-        events: Sequence[Admitted],
-        verdict: Verdict | None,
+        self, executor: Executor, destination: Destination, plan: Plan
     ) -> UploadResult:
+        events, verdict = plan.events, plan.verdict
         key, entry_id = destination.address.key, uuid4()
         try:
             latest = await executor.read_latest(key)
         except Rejected as rejection:  # the aggregate was erased
             return await self._record_verdict(executor, to_verdict(events[0].id, rejection))
+        if plan.checked_version not in (None, latest.version):
+            raise StaleCheckError
         state, appended = latest.state, []
         for one in events:
             # Not the client's id, which it could choose to equal that of another caller's command.
-            event = Event.new(
-                EVENT, one.value, client_seq=0, event_id=entry_id, event_ms=one.saved_ms
-            )
+            event = build_event(one, entry_id)
             try:
-                state = _apply(executor, destination, state, event)
+                destination.ref._check(state.version)
+                state = apply(executor.folder, destination, state, event)
             except Rejected as rejection:
                 verdict = to_verdict(one.id, rejection)
                 break
@@ -190,12 +194,16 @@ def _format_cursor(entry: Batch) -> str:
     return f"{entry.version}.{entry_id.hex}"
 
 
-def _apply(executor: Executor, destination: Destination, state: Folded, event: Event) -> Folded:
+def build_event(admitted: Admitted, id: UUID | None) -> Event:
+    """Return an admitted event as the log stores it."""
+    return Event.new(EVENT, admitted.value, client_seq=0, event_id=id, event_ms=admitted.saved_ms)
+
+
+def apply(folder: Folder, destination: Destination, state: Folded, event: Event) -> Folded:
     """Return the state after a new event. Raise ``Rejected`` if it would make the aggregate unreadable."""
-    ref, address = destination
-    ref._check(state.version)
+    address = destination.address
     try:
-        return executor.folder.fold(state, event, address.key)
+        return folder.fold(state, event, address.key)
     except (ConfigurationError, UndecodableEventError) as error:
         name = address.aggregate.name
         log_exception(_LOG, error, "Rejected a queued event of %s", name, level=logging.WARNING)
