@@ -80,7 +80,10 @@ class Tab:
     def save(self, name: str, event: Event, id: UUID, ms: int) -> None:
         kind, _, data = event.__landed_queued__()
         options = {"id": str(id), "ms": ms}
-        self.page.evaluate("(given) => queue.save(...given)", [name, kind, data, options])
+        error = self.page.evaluate(
+            "(given) => queue.save(...given).then(() => null, String)", [name, kind, data, options]
+        )
+        assert error is None or "different content" in error  # another release has saved it
 
     def sync(self, network: Network) -> None:
         body = self.page.evaluate("nextRequest()")

@@ -366,3 +366,62 @@ def test_a_browser_sends_its_pending_events_after_a_log_restore(shop, device, na
     tab.retry()
     tab.is_sent()
     assert shop.has(name) == ["one", "two"]
+
+
+def test_a_browser_queue_cannot_be_opened_without_a_user(device):
+    errors = (
+        device()
+        .blank()
+        .evaluate(
+            """async () => {
+              const { openQueue } = await import("/landed/offline/queue.js");
+              const all = [undefined, {}, ...[null, "", NaN, {}].map((user) => ({ user }))];
+              return Promise.all(all.map((options) => openQueue(options).then(() => "opened", String)));
+            }"""
+        )
+    )
+    assert [error for error in errors if "user must be" not in error] == []
+
+
+def test_a_browsers_events_go_to_another_url_only_if_the_page_says_that_the_gateway_has_moved(
+    shop, device, name
+):
+    ann = device()
+    ann.context.route("**/old/events", lambda route: route.fulfill(status=404))
+    page = ann.blank()
+    reopen = """async (options) => {
+      await window.queue?.close();
+      const { openQueue } = await import("/landed/offline/queue.js");
+      window.queue = await openQueue({ user: "ann", ...options });
+    }"""
+    save = "([name, what]) => queue.save(name, 'added', { what }).then(() => null, String)"
+    page.evaluate(reopen, {"url": "/old"})
+    assert page.evaluate(save, [name, "milk"]) is None
+
+    page.evaluate(reopen, {})
+    until(lambda: "movedFrom" in (page.evaluate("queue.status()")["lastError"] or ""))
+    assert "movedFrom" in page.evaluate(save, [name, "tea"])
+    assert page.evaluate("queue.status()")["waiting"] == 1
+
+    page.evaluate(reopen, {"storage": "second"})
+    assert page.evaluate(save, [name, "bread"]) is None
+    until(lambda: shop.has(name) == ["bread"])
+
+    page.evaluate(reopen, {"movedFrom": ["/old"]})
+    until(lambda: shop.has(name) == ["bread", "milk"])
+
+
+def test_saving_different_content_under_a_rejected_id_throws_in_the_browser(shop, device, name):
+    shop.ask("/rules", {"forbidden": ["wine"]})
+    tab, id = device().tab(name), str(uuid4())
+    save = (
+        "([name, what, id]) => queue.save(name, 'added', { what }, { id }).then(() => null, String)"
+    )
+    assert tab.page.evaluate(save, [name, "wine", id]) is None
+    (rejected,) = until(lambda: tab.status()["rejected"])
+    assert tab.page.evaluate(save, [name, "wine", id]) is None
+    assert "different content" in tab.page.evaluate(save, [name, "milk", id])
+    assert "different content" in tab.page.evaluate(save, [f"{name}2", "wine", id])
+    assert tab.page.evaluate("(seq) => queue.drop(seq)", rejected["seq"]) is True
+    assert tab.page.evaluate(save, [name, "milk", id]) is None
+    until(lambda: shop.has(name) == ["milk"])

@@ -2,9 +2,11 @@
 // Experimental: this may change in any release.
 // The public API of the browser's offline event queue. store.js persists events, and sync.js sends them.
 
-import { Store } from "./store.js";
+import { NotSavedError, Store } from "./store.js";
 import { Sync } from "./sync.js";
 import { runAsLeader } from "./tabs.js";
+
+export { NotSavedError };
 
 const EVENT_CHARACTERS_MAX = 128 * 1024;
 const STATUS_MS = 100;
@@ -24,35 +26,35 @@ const STATUS_MS = 100;
  * @property {number | null} sinceMs When the oldest of them was saved, as Unix time.
  * @property {string | null} lastError Why the last attempt failed.
  * @property {boolean} isPersistent True if the browser granted persistent storage.
- * @property {number} lost The number of events that were pending when the browser cleared the storage. Their outcome is unknown.
+ * @property {number} lost The number of events that were pending when IndexedDB was cleared. Their outcome is unknown. It is counted in localStorage, so it is 0 if the browser cleared that too, as an eviction usually does.
  * @property {Held[]} rejected Each blocks its name until you call `drop` or `resume`.
- * @property {Held[]} deferred Each is newer than the server, and is sent again until the server accepts it.
+ * @property {Held[]} deferred Each is newer than the server or fails in its code, and is sent again until the server accepts it.
  */
 /** @typedef {{name: string, seq: number, code: string, detail: string, event: Event}} Held */
 /** @typedef {{name: string, type: string, data?: any, id?: string, ms?: number}} New */
 
-/** Nothing was saved, because an event is invalid or the storage is full or unavailable. */
-export class NotSavedError extends Error {}
-
 /**
  * Opens the queue of one user and tenant on this device.
- * @param {object} [options]
- * @param {string | number} [options.user] The name of the server's `caller`, such as `7` for an id or `"User:7"` for an object. Omit it with `caller="anonymous"`.
+ * @param {object} options
+ * @param {string | number} options.user The name of the server's `caller`, such as `7` for an id, `"User:7"` for an object, or `"anonymous"`. A page that starts offline must have stored it.
  * @param {string | number} [options.tenant] The tenant that the page shows, if the application has tenants. The events are sent only while it is the server's current tenant.
  * @param {Record<string, number>} [options.versions] Each event type that this page saves, with the number of upcasts that its class had when the page was written. Without it, a queued event is rejected once its class has an upcast.
- * @param {string} [options.url] The gateway's URL. Defaults to the directory that this module was loaded from.
+ * @param {string} [options.url] The gateway's URL. Defaults to the directory that this module was loaded from. An event is sent only to the URL that it was saved for.
+ * @param {string[]} [options.movedFrom] Earlier URLs of the same gateway. The events that were saved for them are sent to `url`.
+ * @param {string} [options.storage] A name that keeps this queue apart, if pages of one origin use several gateways. Never change it.
  * @param {typeof globalThis.fetch} [options.fetch] A replacement for `fetch`, for example to add a token.
  * @param {(rejection: Held) => "drop" | void | Promise<"drop" | void>} [options.onRejected] Called for a permanent rejection. The name is blocked until you drop the event or call `resume`.
  */
-export async function openQueue({ user = "anonymous", tenant, versions, url = new URL(".", import.meta.url).href, fetch = globalThis.fetch.bind(globalThis), onRejected } = {}) {
+export async function openQueue({ user, tenant, versions, url = new URL(".", import.meta.url).href, movedFrom = [], storage = "", fetch = globalThis.fetch.bind(globalThis), onRejected } = /** @type {any} */ ({})) {
+  if (!(typeof user === "string" ? user : Number.isFinite(user))) throw new NotSavedError(`user must be the caller's name or "anonymous", not "${user}".`);
   if (!globalThis.isSecureContext) throw new NotSavedError("The queue requires a secure context. Serve the page over HTTPS or from localhost.");
   const owner = { user: String(user), tenant: tenant == null ? null : String(tenant) };
-  const directory = new URL(url.replace(/\/?$/, "/"), location.href).href;
-  const queue = new Queue(owner, directory, fetch, versions && { ...versions }, onRejected);
-  await queue.start();
+  const queue = new Queue(storage, owner, toDirectory(url), fetch, versions && { ...versions }, onRejected);
+  await queue.start(movedFrom.map(toDirectory));
   return queue;
 }
 
+const toDirectory = (/** @type {string} */ url) => new URL(url.replace(/\/?$/, "/"), location.href).href;
 const isNatural = (/** @type {any} */ number) => Number.isSafeInteger(number) && number >= 0;
 
 /**
@@ -112,15 +114,15 @@ class Queue {
   #persistRequest = null;
 
   /**
-   * @param {{user: string, tenant: string | null}} owner @param {string} url @param {typeof globalThis.fetch} fetch
+   * @param {string} storage @param {{user: string, tenant: string | null}} owner @param {string} url @param {typeof globalThis.fetch} fetch
    * @param {Record<string, number>} [versions] @param {Function} [onRejected]
    */
-  constructor(owner, url, fetch, versions, onRejected) {
-    this.#title = `landed ${JSON.stringify([url, owner.user, owner.tenant])}`;
-    this.#store = new Store(this.#title);
+  constructor(storage, owner, url, fetch, versions, onRejected) {
+    this.#title = `landed ${JSON.stringify([storage, owner.user, owner.tenant])}`;
+    this.#store = new Store(this.#title, url);
     this.#versions = versions;
     this.#onRejected = onRejected;
-    this.#channel = new BroadcastChannel(this.#title);
+    this.#channel = new BroadcastChannel(`${this.#title} ${url}`); // a tab with another URL cannot send for this one;
     this.#sync = new Sync(this.#store, url, owner, fetch, {
       lastError: (lastError) => lastError !== this.#state.lastError && this.#broadcast({ state: { lastError } }),
       changed: () => this.#broadcast({ changed: true }),
@@ -128,8 +130,9 @@ class Queue {
     });
   }
 
-  async start() {
-    await this.#store.status().catch((error) => {
+  /** @param {string[]} movedFrom */
+  async start(movedFrom) {
+    await this.#store.adopt(movedFrom).catch((error) => {
       throw new NotSavedError(`IndexedDB is not available: ${error.message}`, { cause: error });
     });
     this.#channel.onmessage = ({ data }) => this.#handleMessage(data);
@@ -142,14 +145,14 @@ class Queue {
       await this.#sync.run(leadership);
       this.#isLeader = false;
     };
-    runAsLeader(this.#title, work, signal);
+    runAsLeader(this.#channel.name, work, signal);
     this.#channel.postMessage({ hello: true });
   }
 
   /**
    * Saves an event. It is durable on this device when the promise resolves, and is sent as soon as possible.
    * @param {string} name The name of its aggregate. @param {string} type The event name. @param {any} [data] A JSON value.
-   * @param {{id?: string, ms?: number}} [options] Saving an id again has no effect while it is queued or among the last 10,000 confirmed ids.
+   * @param {{id?: string, ms?: number}} [options] Saving an id again has no effect while it is queued or among the last 10,000 confirmed ids. While it is queued, saving other content under it throws.
    */
   async save(name, type, data, options = {}) {
     const [saved] = await this.saveAll([{ name, type, data, ...options }]);
@@ -160,6 +163,7 @@ class Queue {
   async saveAll(events) {
     const whole = events.map((event) => prepare(event, this.#versions));
     const saved = await this.#store.save(whole).catch((error) => {
+      if (error instanceof NotSavedError) throw error;
       throw new NotSavedError(`The storage failed, so nothing was saved: ${error.message || error.name}`, { cause: error });
     });
     this.#persistRequest ??= navigator.storage.persist(); // some browsers prompt the user, so wait for the first save

@@ -1,7 +1,7 @@
 // @ts-check
 // One user's queue on one device, stored in IndexedDB. Each method is one transaction.
 //
-//   device     the device id and the next sequence
+//   device     the device id, the next sequence, and the URL that the queued events were saved for
 //   queue      local events that are not confirmed yet, by name and sequence, several per row
 //   names      per name: the gateway's cursor, the highest sequence sent with it, and any verdict
 //   committed  the ids of the latest confirmed events, many per row
@@ -95,31 +95,55 @@ async function remember(committed, ids) {
   committed.delete(IDBKeyRange.upperBound(row - ID_ROWS, true));
 }
 
+/** Returns what must be equal when an id is saved again. @param {string} name @param {Omit<Entry, "seq">} event */
+const contentOf = (name, { type, version, data }) => JSON.stringify([name, type, version, data]);
+
 /**
- * Returns the sequences of those ids that were saved before. A confirmed event has the sequence 0.
+ * Returns those ids that were saved before. A confirmed event has the sequence 0 and no content.
  * @param {IDBObjectStore} queue @param {IDBObjectStore} committed @param {string[]} ids
  */
 async function findSaved(queue, committed, ids) {
-  /** @type {Map<string, number>} */
+  /** @type {Map<string, {seq: number, content?: string}>} */
   const found = new Map();
   if (ids.length === 0) return found;
   const confirmed = (await done(committed.getAll())).join(" ");
   const packs = (await done(queue.getAll())).filter(({ text }) => ids.some((id) => text.includes(id)));
-  for (const id of ids) if (confirmed.includes(id)) found.set(id, 0);
-  for (const { id, seq } of eventsOf(packs)) found.set(id, seq);
+  for (const id of ids) if (confirmed.includes(id)) found.set(id, { seq: 0 });
+  for (const pack of packs) {
+    for (const event of eventsOf([pack])) found.set(event.id, { seq: event.seq, content: contentOf(pack.name, event) });
+  }
   return found;
 }
 
+/** Nothing was saved, because an argument is invalid or the storage is full or unavailable. */
+export class NotSavedError extends Error {}
+
 export class Store {
   #title;
+  #url;
   /** @type {Promise<IDBDatabase> | null} */
   #opened = null;
   /** Per name: a cursor that the full storage could not take, and the stored one that it replaces. @type {Map<string, {stored: string, cursor: string}>} */
   #unstored = new Map();
 
-  /** @param {string} title The database name, and the localStorage key that holds the number of pending events. */
-  constructor(title) {
+  /** @param {string} title The database name, and the localStorage key that holds the number of pending events. @param {string} url The gateway's URL. */
+  constructor(title, url) {
     this.#title = title;
+    this.#url = url;
+  }
+
+  /** Takes over the events that were saved for an earlier URL of the gateway. @param {string[]} urls */
+  adopt(urls) {
+    return this.#run(urls.length > 0 ? "readwrite" : "readonly", async ({ device }) => {
+      if (urls.includes(await done(device.get("url")))) device.put(this.#url, "url");
+    });
+  }
+
+  /** Throws if events are queued for another URL, because only the page knows whether that is the same gateway. @param {IDBObjectStore} device @param {IDBObjectStore} queue */
+  async #checkUrl(device, queue) {
+    const url = await done(device.get("url"));
+    if (url === this.#url || (await done(queue.count())) === 0) return;
+    throw new NotSavedError(`Events are queued for ${url}. Pass movedFrom to openQueue if that gateway has moved, or storage if this is another one.`);
   }
 
   #open() {
@@ -232,12 +256,17 @@ export class Store {
   /** @param {New[]} events @param {boolean} isRetry True if the events may already be stored. */
   #add(events, isRetry = false) {
     return this.#run("strict", async ({ device, queue, committed }) => {
+      await this.#checkUrl(device, queue);
+      device.put(this.#url, "url");
       let next = await done(device.get("next"));
       const known = await findSaved(queue, committed, events.filter(({ isGiven }) => isGiven || isRetry).map(({ id }) => id));
       const fresh = [];
       for (const { isGiven: _, ...event } of events) {
-        if (known.has(event.id)) continue;
-        known.set(event.id, next);
+        const content = contentOf(event.name, event);
+        const earlier = known.get(event.id);
+        if (earlier?.content && earlier.content !== content) throw new NotSavedError(`The id ${event.id} is already queued with different content. Use a new id.`);
+        if (earlier) continue;
+        known.set(event.id, { seq: next, content });
         fresh.push({ seq: next++, ...event });
       }
       device.put(next, "next");
@@ -248,7 +277,7 @@ export class Store {
         const some = named.map(({ name: _, ...event }) => event);
         appendEvents(queue, name, isOpen ? [...eventsOf([last]), ...some] : some);
       }
-      return events.map(({ id }) => ({ id, seq: /** @type {number} */ (known.get(id)) }));
+      return events.map(({ id }) => ({ id, seq: /** @type {number} */ (known.get(id)?.seq) }));
     });
   }
 
@@ -263,6 +292,7 @@ export class Store {
    */
   take(last, sizeOf, checked, isFull = false) {
     return this.#run(isFull ? "readonly" : "strict", async ({ device, queue, names }) => {
+      await this.#checkUrl(device, queue);
       for await (const name of namesAfter(queue, last)) {
         const most = sizeOf(name);
         const known = most > 0 && (await getNameState(names, name));
