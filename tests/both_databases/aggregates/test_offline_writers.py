@@ -40,11 +40,11 @@ class Browser:
         ]
 
     async def send(self) -> tuple[int, str | None]:
-        """Return the number of committed events and the code of a rejection, and lose the cursor."""
+        """Return the number of committed events and the code of a deferral, and lose the cursor."""
         transport = httpx.ASGITransport(self.app)
         async with httpx.AsyncClient(transport=transport, base_url="http://tests") as http:
             result = (await http.post("/events", json=self.upload)).raise_for_status().json()
-        return len(result["committed"]), result.get("rejected", {}).get("code")
+        return len(result["committed"]), result.get("deferred", {}).get("code")
 
 
 async def send_from_device(store: Store, path, *encoded) -> None:
@@ -137,7 +137,7 @@ def evolve(shopping: Shopping, event: Added | Removed) -> Shopping:
     return Shopping(tuple(items))
 
 
-async def test_a_browsers_event_is_rejected_if_evolve_raises():
+async def test_a_browsers_event_is_deferred_if_evolve_raises():
     async with started("memory:", caller="anonymous") as shop:
         lists = shop.store.aggregate("list", Shopping(), evolve)
         browser = Browser(shop.store, lists, "added", "removed", "removed", item="milk")

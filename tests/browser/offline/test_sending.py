@@ -78,6 +78,16 @@ def test_a_response_from_a_captive_portal_or_proxy_leaves_the_event_queued(
     assert shop.has(name) == ["milk"]
 
 
+@pytest.mark.parametrize("status", [400, 413])
+def test_a_proxys_refusal_of_a_request_rejects_no_event_of_a_page(shop, device, name, status):
+    ann = device()
+    tab = ann.tab(name)
+    ann.context.route("**/offline/events", lambda route: route.fulfill(status=status), times=1)
+    tab.save("milk")
+    until(lambda: tab.status()["rejected"] or shop.has(name))
+    assert shop.has(name) == ["milk"]
+
+
 def test_a_rejected_event_blocks_only_its_aggregate_until_the_page_drops_the_event(
     shop, device, name
 ):

@@ -9,6 +9,7 @@ from enum import StrEnum
 from typing import Any, Literal
 from uuid import UUID, uuid4
 
+import flask
 import httpx
 import pytest
 from fastapi import FastAPI
@@ -16,7 +17,7 @@ from starlette.testclient import TestClient
 
 from landed import ConfigurationError, Key, Landed, Rejected, Tenants
 from landed.aggregates import Event, Store, Value
-from landed.aggregates.gateway import journal
+from landed.aggregates.gateway import gateway, journal
 from landed.cli.app import run
 from landed.log import AsyncQueue, DeviceQueue
 from landed.log.errors import RequestTooLargeError
@@ -63,7 +64,7 @@ def issue(_cents: int) -> list[Issued]:
 class Shop:
     """An application whose caller, tenant and rules a test can change."""
 
-    def __init__(self, *, has_tenants: bool = False, **options: Any) -> None:
+    def __init__(self, *, has_tenants: bool = False, evolve: Any = evolve, **options: Any) -> None:
         self.user: str | None = "ann"
         self.tenant: str | None = None
         self.barred: set[str] = set()
@@ -147,7 +148,8 @@ def test_the_browser_queues_javascript_is_served_gzipped_under_10_kb_and_support
         (event("issued"), "event_not_allowed"),
         (event("typo", version=None), "event_not_allowed"),
         (event("tipped", version=None), "version_missing"),
-        (event("tipped", data={"cents": 1}), "invalid_event"),
+        (event("tipped", data={"cents": 1}), "event_not_applicable"),
+        (event("tipped", data={"euros": "1"}), "invalid_event"),
         (event(data={"cents": "1"}), "invalid_event"),
         (event(data={}), "invalid_event"),
         (event(data=[]), "invalid_event"),
@@ -174,7 +176,9 @@ def test_an_unlisted_invalid_or_newer_event_stops_an_upload_after_the_events_bef
 ):
     before = event()
     result = shop.send(before, sent, event())
-    held = result["deferred" if code == "newer_than_server" else "rejected"]
+    held = result[
+        "deferred" if code in ("newer_than_server", "event_not_applicable") else "rejected"
+    ]
     assert (result["committed"], held["id"], held["code"]) == ([before["id"]], sent["id"], code)
     assert shop.history() == [Redeemed(1)]
 
@@ -435,12 +439,85 @@ def test_an_event_that_crashes_the_check_holds_back_no_earlier_event_and_no_othe
     assert (synced.landed, synced.left, synced.blocked) == (3, 2, ())
 
 
-def test_an_event_that_is_too_large_for_a_proxy_is_rejected_after_a_lookup(shop, queue):
+@pytest.mark.parametrize(
+    "response",
+    [
+        httpx.Response(400, text="<h1>Bad Request</h1>"),
+        httpx.Response(400, json={"code": "bad_request"}),
+        httpx.Response(413),
+    ],
+)
+def test_a_proxys_refusal_of_a_request_rejects_no_event(shop, queue, response):
+    queue.add("a", Redeemed(1))
+    responses = [None, response]
+    synced = queue.sync(shop.connect(lambda _: responses.pop()))
+    assert (synced.landed, synced.blocked) == (1, ())
+
+
+def test_an_event_that_the_gateway_cannot_read_is_rejected_after_a_lookup(shop, queue, monkeypatch):
+    monkeypatch.setattr(gateway, "BODY_BYTES_MAX", 1_000)
     for note in "", "x" * 2_000, "":
         queue.add("a", Redeemed(1, note))
-    http = shop.connect(lambda sent: httpx.Response(413) if len(sent.content) > 1_000 else None)
-    synced = queue.sync(http)
+    synced = queue.sync(shop.connect())
     assert (synced.landed, [one[1:3] for one in synced.blocked]) == (1, [(2, "too_large")])
+
+
+class Mistyped(Event, name="redeemed", upcasts=[lambda old: {"amount": old["cent"]}]):
+    amount: int
+
+
+def evolve_mistyped(cents: int, event: Mistyped) -> int:
+    return cents - event.amount
+
+
+def evolve_with_a_bug(cents: int, event: Redeemed) -> int:
+    return cents - event.cent
+
+
+@pytest.mark.parametrize("check", [None, lambda *_: None])
+@pytest.mark.parametrize("faulty", [evolve_mistyped, evolve_with_a_bug])
+def test_an_event_that_fails_in_an_upcast_or_in_evolve_waits_and_syncs_after_a_rollback(
+    open_shop, queue, faulty, check, caplog
+):
+    broken = open_shop(evolve=faulty, events=[Redeemed, Mistyped], check=check)
+    queue.add("a", Redeemed(1))
+    synced = queue.sync(broken.connect())
+    assert (synced.blocked, [one.code for one in synced.deferred]) == ((), ["event_not_applicable"])
+    assert "Deferred a queued event" in caplog.text
+    assert queue.sync(open_shop().connect()).landed == 1
+
+
+def test_a_deferred_event_is_sent_again_while_another_name_keeps_failing(open_shop, queue):
+    def route(request: httpx.Request) -> httpx.Response | None:
+        names.append(json.loads(request.content)["name"])
+        if len(names) > 8:
+            return httpx.Response(401)
+        if names[-1] == "gone":
+            return httpx.Response(404)
+        return broken.connect().send(request) if len(names) == 1 else None
+
+    shop, broken, names = open_shop(), open_shop(evolve=evolve_with_a_bug), []
+    queue.add("a", Redeemed(1))
+    queue.add("gone", Redeemed(2))
+    queue.sync(shop.connect(route))
+    assert shop.history() == [Redeemed(1)]
+
+
+@pytest.mark.parametrize("user", ["google:7", "Doe, Jo", "CORP\\ann"])
+def test_a_string_user_syncs_under_its_plain_text(shop, tmp_path, user):
+    with DeviceQueue.open(tmp_path / "till.db", user=user) as queue:
+        queue.add("a", Redeemed(1))
+        shop.user = user
+        assert queue.sync(shop.connect()).landed == 1
+
+
+def test_the_flask_routes_accept_a_variable_in_their_prefix(shop):
+    app = flask.Flask("shop")
+    routes = shop.store.offline_gateway(events=[Redeemed], key=shop.key).flask_blueprint()
+    app.register_blueprint(routes, url_prefix="/<name>/offline")
+    upload = {"user": "ann", "device": str(uuid4()), "name": "a", "events": [event()]}
+    assert app.test_client().get("/acme/offline/queue.js").status_code == 200
+    assert app.test_client().post("/acme/offline/events", json=upload).status_code == 200
 
 
 @pytest.mark.parametrize(

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Sequence
 from typing import Any, Final, NamedTuple
 from uuid import UUID
+
+import msgspec
 
 from landed._internal.config import log_exception
 from landed._internal.errors import Rejected, is_final
 from landed._internal.fingerprint import NotExactError, parse_json
 from landed.aggregates.events import SAVED_MS_MAX
-from landed.aggregates.model import Address, Envelope
+from landed.aggregates.model import Address, Aggregate, Envelope
 from landed.aggregates.values import Event, UnknownMemberError
 from landed.log.errors import UndecodableEventError
-from landed.log.offline.protocol import DATA_BYTES_MAX, NEWER, SentEvent, Verdict
+from landed.log.offline.protocol import DATA_BYTES_MAX, NEWER, NOT_APPLICABLE, SentEvent, Verdict
 
 _DETAIL_CHARS_MAX: Final = 500
 _LOG: Final = logging.getLogger("landed")
@@ -35,8 +37,8 @@ def admit(sent: SentEvent, address: Address, listed: Collection[type], user: str
     """Return an uploaded event as this release stores it.
 
     Raises:
-        Rejected: The event is not listed or is invalid. With the code ``NEWER``, a later release may
-            accept it.
+        Rejected: The event is not listed or is invalid. With one of ``DEFERRED_CODES``, another release
+            may accept it.
     """
     aggregate = address.aggregate
     _check_form(sent)
@@ -54,8 +56,9 @@ def admit(sent: SentEvent, address: Address, listed: Collection[type], user: str
     version = sent.version or 0
     if version > current:
         raise _newer(f"The event {sent.type!r} has version {version}, and the server {current}.")
+    data = _upcast(sent, aggregate, kind.__landed_upcasts__[version:])
     try:
-        event = aggregate._decode(Envelope(sent.type, address.id, sent.data, upcasts=version), 0)
+        event = aggregate._decode(Envelope(sent.type, address.id, data, upcasts=current), 0)
     except UndecodableEventError as error:
         raise _explain(error, sent.type, is_upcast=version < current) from None
     try:
@@ -63,6 +66,23 @@ def admit(sent: SentEvent, address: Address, listed: Collection[type], user: str
     except (ValueError, OverflowError) as error:
         raise Rejected("invalid_event", str(error)) from None
     return Admitted(sent.id, sent.ms, event, value)
+
+
+def _upcast(
+    sent: SentEvent, aggregate: Aggregate[Any, Any], upcasts: Sequence[Callable[[Any], Any]]
+) -> msgspec.Raw:
+    """Return an event's data after the upcasts that its client lacks."""
+    if not upcasts:
+        return sent.data
+    try:
+        data = msgspec.json.decode(sent.data)
+        for upcast in upcasts:
+            data = aggregate._upcast(upcast, data)
+    except Exception as error:  # the mistake may be the application's, so this is no verdict
+        log_exception(_LOG, error, "Deferred a queued event %s, whose upcast failed", sent.type)
+        detail = f"The server cannot convert the event {sent.type!r} from its stated version."
+        raise Rejected(NOT_APPLICABLE, detail) from error
+    return msgspec.Raw(msgspec.json.encode(data))
 
 
 def _check_form(sent: SentEvent) -> None:

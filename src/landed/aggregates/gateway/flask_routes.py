@@ -16,12 +16,12 @@ def build_blueprint(caller: Caller, receive: Receive) -> Any:
     """Return the gateway's routes."""
     blueprint = flask.Blueprint("landed_gateway", __name__)
 
-    def upload() -> Any:
+    def upload(**_prefix: object) -> Any:
         reply = run_blocking(receive(resolve_caller(caller), flask.request.headers, _read_body))
         return flask.current_app.response_class(*reply)
 
-    def script(name: str) -> Any:
-        return flask.current_app.response_class(*serve_file(f"{name}.js", flask.request.headers))
+    def script(script: str, **_prefix: object) -> Any:
+        return flask.current_app.response_class(*serve_file(f"{script}.js", flask.request.headers))
 
     def exempt_from_tokens() -> None:
         """Exempt the upload from Flask-WTF, which may be added later. The gateway prevents CSRF itself."""
@@ -33,7 +33,7 @@ def build_blueprint(caller: Caller, receive: Receive) -> Any:
         state.app.before_request_funcs.setdefault(None, []).insert(0, exempt_from_tokens)
 
     blueprint.add_url_rule("/events", view_func=upload, methods=["POST"])
-    blueprint.add_url_rule("/<name>.js", view_func=script)
+    blueprint.add_url_rule("/<script>.js", view_func=script)
     blueprint.record_once(install)
     return blueprint
 

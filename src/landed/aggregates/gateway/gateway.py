@@ -42,7 +42,6 @@ from landed.aggregates.values import Event
 from landed.idempotency.keys import is_anonymous, name_of
 from landed.idempotency.once import Caller
 from landed.log.offline.protocol import BODY_BYTES_MAX, Upload, UploadResult
-from landed.log.projections.loop import StateAt
 
 T = TypeVar("T")
 
@@ -152,14 +151,17 @@ class Gateway:
             raise Problem("unsupported_media_type", detail, status=415)
         if _exceeds_limit(headers) or len(body := await read_body()) > BODY_BYTES_MAX:
             detail = f"The request body must not exceed {BODY_BYTES_MAX} bytes."
-            raise Problem("too_large", detail, status=413)
+            raise Problem("upload_too_large", detail, status=413)
         try:
             upload = _decode_upload(body)
         except (ValueError, RecursionError) as error:
-            raise Problem("bad_request", str(error), status=400) from None
-        if upload.user != (user := name_of(caller)):
+            raise Problem("upload_unreadable", str(error), status=400) from None
+        # A client states a string as it is, without the escapes of its name.
+        user = str(caller) if isinstance(caller, str) else name_of(caller)
+        if upload.user != user:
             detail = f"You are signed in as {user!r}, but this queue belongs to {upload.user!r}."
             raise Problem("wrong_user", detail)
+        upload.user = name_of(caller)
         try:
             tenant = self._find_tenant()
         except TenantError:
@@ -238,16 +240,17 @@ class Gateway:
         if self._check is None or destination is None or not events:
             return plan
 
-        async def read(executor: Executor) -> tuple[Folder, StateAt[Folded]]:
-            return executor.folder, await executor.read_latest(destination.address.key)
+        async def read(executor: Executor) -> tuple[Folder, Folded, int]:
+            latest = await executor.read_latest(destination.address.key)
+            return executor.folder, latest.state, latest.version
 
         try:
-            folder, latest = await self._run_on_log(read)
+            folder, current, version = await self._run_on_log(read)
         except Rejected as rejection:  # the aggregate was erased
             return Plan(destination, [], to_verdict(events[0].id, rejection))
 
         async def check_all() -> Plan:
-            state = latest.state
+            state = current
             for count, one in enumerate(events):
                 try:
                     destination.ref._check(state.version)
@@ -255,8 +258,8 @@ class Gateway:
                     state = apply(folder, destination, state, build_event(one, None))
                 except Rejected as rejection:
                     verdict = to_verdict(one.id, rejection)
-                    return Plan(destination, events[:count], verdict, latest.version)
-            return plan._replace(checked_version=latest.version)
+                    return Plan(destination, events[:count], verdict, version)
+            return plan._replace(checked_version=version)
 
         if inspect.iscoroutinefunction(self._check):
             return await check_all()

@@ -33,7 +33,13 @@ from landed.log.errors import (
 )
 from landed.log.ids import AggregateKey
 from landed.log.model import Batch, Event, Part, Read, ReadFilters, Write
-from landed.log.offline.protocol import NEWER, Upload, UploadResult, Verdict
+from landed.log.offline.protocol import (
+    DEFERRED_CODES,
+    NOT_APPLICABLE,
+    Upload,
+    UploadResult,
+    Verdict,
+)
 
 LOOKUP_ENTRIES_MAX: Final = 1_000
 LOOKUP_IDS_MAX: Final = 5_000
@@ -169,7 +175,7 @@ class Journal:
     async def _record_verdict(self, executor: Executor, verdict: Verdict | None) -> UploadResult:
         """Move the cursor, so that no earlier request can commit the event after its verdict."""
         assert verdict is not None
-        if verdict.code == NEWER and not self._upload.tried:
+        if verdict.code in DEFERRED_CODES and not self._upload.tried:
             return self._build_result(self._upload.cursor, [], verdict)  # it is asked repeatedly
         entry_id = uuid4()
         write = Write(self._client_id, (self._build_entry(entry_id, []),))
@@ -182,7 +188,7 @@ class Journal:
         return Part(self._key, (entry,), self._version, True, False)
 
     def _build_result(self, cursor: str, ids: list[UUID], verdict: Verdict | None) -> UploadResult:
-        if verdict is not None and verdict.code == NEWER:
+        if verdict is not None and verdict.code in DEFERRED_CODES:
             return UploadResult(self._upload.device, cursor, ids, deferred=verdict)
         return UploadResult(self._upload.device, cursor, ids, rejected=verdict)
 
@@ -206,6 +212,6 @@ def apply(folder: Folder, destination: Destination, state: Folded, event: Event)
         return folder.fold(state, event, address.key)
     except (ConfigurationError, UndecodableEventError) as error:
         name = address.aggregate.name
-        log_exception(_LOG, error, "Rejected a queued event of %s", name, level=logging.WARNING)
+        log_exception(_LOG, error, "Deferred a queued event of %s", name)
         detail = f"The event cannot be applied to the current state of the {name}."
-        raise Rejected("event_not_applicable", detail) from None
+        raise Rejected(NOT_APPLICABLE, detail) from None

@@ -257,7 +257,7 @@ class Status(NamedTuple):
     used_bytes: int
     limit_bytes: int
     deferred: tuple[Blocked, ...] = ()
-    """The aggregates whose oldest event is newer than the server. Each sync tries them again."""
+    """The aggregates whose oldest event is newer than the server, or fails in its code. Each sync retries them."""
 
 
 # --- Planning the repair of a queue that was restored from a backup or copied.

@@ -20,7 +20,10 @@ DATA_BYTES_MAX: Final = MIB // 2
 """The size of one event's data."""
 NAME_CHARS_MAX: Final = 255
 NEWER: Final = "newer_than_server"
-"""The code of an event that is deferred."""
+"""The code of an event that is deferred, because the server does not know it yet."""
+NOT_APPLICABLE: Final = "event_not_applicable"
+"""The code of an event that is deferred, because the application's upcast or ``evolve`` has raised."""
+DEFERRED_CODES: Final = (NEWER, NOT_APPLICABLE)
 
 
 class SentEvent(msgspec.Struct):
@@ -67,4 +70,4 @@ class UploadResult(msgspec.Struct, omit_defaults=True):
     """The ids that were committed between the request's cursor and this one."""
     rejected: Verdict | None = None
     deferred: Verdict | None = None
-    """An event that is newer than the server, and must be sent again later."""
+    """An event that is newer than the server or fails in its code, and must be sent again later."""

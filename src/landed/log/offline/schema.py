@@ -30,7 +30,6 @@ from landed.log.offline.models import (
     QueueLimits,
     Status,
 )
-from landed.log.offline.protocol import NEWER
 from landed.log.storage.sqlite.file import FileLock
 
 # --- The schema of a queue file, and functions that open and validate it.
@@ -75,6 +74,7 @@ _TABLES: Final = (
         blocked_reason TEXT,
         cursor TEXT NOT NULL DEFAULT '',
         deferred_seq INTEGER,
+        deferred_code TEXT,
         deferred_reason TEXT
     )""",
     """CREATE INDEX sendable ON aggregates (id) WHERE queued > 0 AND blocked_seq IS NULL""",
@@ -258,9 +258,8 @@ def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int) -> Status:
         "JOIN events ON client_seq = blocked_seq ORDER BY id"
     ).fetchall()
     deferred = sql.execute(
-        "SELECT key, deferred_seq, ?, deferred_reason, queued FROM aggregates "
-        "JOIN events ON client_seq = deferred_seq WHERE state = 0 ORDER BY id",
-        (NEWER,),
+        "SELECT key, deferred_seq, deferred_code, deferred_reason, queued FROM aggregates "
+        "JOIN events ON client_seq = deferred_seq WHERE state = 0 ORDER BY id"
     ).fetchall()
     (pages,) = sql.execute("PRAGMA page_count").fetchone()
     (free,) = sql.execute("PRAGMA freelist_count").fetchone()

@@ -573,11 +573,12 @@ class QueueStore(QueueFile):
                 )
                 self._set_attempted(sql, run.aggregate, 0)
             count = self._mark_committed(sql, run, result.committed)
-            deferred: tuple[int | None, str | None] = (None, None)
-            if result.deferred is not None:
-                deferred = self._find_queued(sql, result.deferred.id), result.deferred.detail
+            deferred: tuple[int | None, str | None, str | None] = (None, None, None)
+            if (verdict := result.deferred) is not None:
+                deferred = self._find_queued(sql, verdict.id), verdict.code, verdict.detail
             sql.execute(
-                "UPDATE aggregates SET cursor = ?, deferred_seq = ?, deferred_reason = ? WHERE id = ?",
+                "UPDATE aggregates SET cursor = ?, deferred_seq = ?, deferred_code = ?, "
+                "deferred_reason = ? WHERE id = ?",
                 (result.cursor, *deferred, run.aggregate),
             )
             rejected = result.rejected

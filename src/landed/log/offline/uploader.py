@@ -26,6 +26,8 @@ Post = Callable[[bytes, float], Awaitable[httpx.Response]]
 _SESSION_CODES: Final = ("unauthenticated", "wrong_user", "wrong_tenant")
 _PROXY_STATUSES: Final = (502, 503, 504)
 _UNREADABLE_STATUSES: Final = (400, 413)
+_UNREADABLE_CODES: Final = {"upload_unreadable": "invalid_event", "upload_too_large": "too_large"}
+"""The gateway's own codes for a request that it cannot read, and the rejection that each leads to."""
 
 
 class _Step(Enum):
@@ -45,6 +47,7 @@ class _Failure(NamedTuple):
     reason: str
     status: int = 0
     retry_after_s: float = 0.0
+    code: str = ""
 
 
 class _ProblemDocument(msgspec.Struct):
@@ -87,6 +90,8 @@ class Uploader:
         self._retry_after_s = 0.0
         self._sizes: dict[int, int] = {}
         """The number of events per request, for the names whose requests have failed."""
+        self._deferred: set[int] = set()
+        """The names whose events were deferred since the last pause."""
         self.landed = 0
         self.last_error: str | None = None
         self.needs_login = False
@@ -96,7 +101,7 @@ class Uploader:
         """Send events until all are committed, rejected or deferred, the time is up, or the login fails."""
         if not self._store.has_checked_rejections:
             self._store.has_checked_rejections = await self._check_rejections()
-        deferred: set[int] = set()
+        deferred = self._deferred
         failed: set[int] = set()
         while waiting := [
             one for one in await self._in_thread(self._store.list_sendable) if one not in deferred
@@ -152,9 +157,9 @@ class Uploader:
         if isinstance(result, _Failure):
             # A smaller request may pass a slow network, and it isolates an event that causes an error.
             self._sizes[aggregate] = max(1, len(run.entries) // 2)
-            if result.status in _UNREADABLE_STATUSES:
-                if len(run.entries) > 1:
-                    return _Step.CONTINUE
+            if result.status in _UNREADABLE_STATUSES and len(run.entries) > 1:
+                return _Step.CONTINUE
+            if result.code in _UNREADABLE_CODES:
                 result = await self._request_verdict(run, cursor, result)
         else:
             self._sizes[aggregate] = min(most, size * 2)
@@ -172,7 +177,7 @@ class Uploader:
         """Send only the id of an event that no request can carry. It is looked up, and else rejected."""
         result = await self._request(run, cursor, has_content=False)
         if isinstance(result, UploadResult) and result.rejected is not None:
-            result.rejected.code = "too_large" if failure.status == 413 else "invalid_event"
+            result.rejected.code = _UNREADABLE_CODES[failure.code]
             result.rejected.detail = failure.reason
         return result
 
@@ -226,6 +231,7 @@ class Uploader:
 
     async def _pause(self) -> None:
         limits = self._store.limits
+        self._deferred.clear()  # a name that keeps failing would otherwise hold them back forever
         self._failures += 1
         pause_s = limits.backoff_s(self._failures, self._rng.random())
         pause_s = max(pause_s, min(self._retry_after_s, limits.backoff_max_s))
@@ -248,4 +254,4 @@ def _classify(response: httpx.Response) -> _Failure:
         step = _Step.RETRY_ALL
     else:
         step = _Step.RETRY_NAME
-    return _Failure(step, reason, status, retry_after_s)
+    return _Failure(step, reason, status, retry_after_s, problem.code)

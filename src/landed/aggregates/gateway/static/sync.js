@@ -4,7 +4,7 @@
 
 /** @typedef {import("./store.js").Run} Run */
 /** @typedef {import("./store.js").Result} Result */
-/** @typedef {{failure: string, status: number, afterMs: number, isOfName: boolean}} Failure An unknown outcome. `isOfName` is set if other names may succeed. */
+/** @typedef {{failure: string, status: number, code?: any, afterMs: number, isOfName: boolean}} Failure An unknown outcome. `isOfName` is set if other names may succeed. */
 
 import { RUN_EVENTS } from "./store.js";
 import { WakeUp } from "./tabs.js";
@@ -13,6 +13,8 @@ const RESPONSE_TIMEOUT_MS = 30_000;
 const SESSION_CODES = ["wrong_user", "wrong_tenant"];
 const PROXY_STATUSES = [502, 503, 504];
 const UNREADABLE_STATUSES = [400, 413];
+// The gateway's own codes for a request that it cannot read, and the rejection that each leads to.
+const UNREADABLE_CODES = new Map([["upload_unreadable", "invalid_event"], ["upload_too_large", "too_large"]]);
 const PAUSE_FIRST_MS = 500;
 const PAUSE_MAX_MS = 60_000;
 const KEEPALIVE_CHARACTERS = 16 * 1024; // smaller requests continue after the page is closed, up to 64 KiB in all
@@ -91,10 +93,8 @@ export class Sync {
       if ("failure" in response && events.length > 0) {
         // A smaller request may pass a slow network, and it isolates an event that causes an error.
         this.#sizes.set(name, Math.ceil(events.length / 2));
-        if (UNREADABLE_STATUSES.includes(response.status)) {
-          if (events.length > 1) continue;
-          response = await this.#requestVerdict(run, response);
-        }
+        if (UNREADABLE_STATUSES.includes(response.status) && events.length > 1) continue;
+        if (UNREADABLE_CODES.has(response.code)) response = await this.#requestVerdict(run, response);
       } else if (this.#sizes.has(name)) {
         this.#sizes.set(name, Math.min(RUN_EVENTS, 2 * sizeOf(name)));
       }
@@ -132,10 +132,10 @@ export class Sync {
   }
 
   /** Sends only the id of an event that no request can carry. It is looked up, and else rejected. @param {Run} run @param {Failure} failure */
-  async #requestVerdict(run, { status, failure }) {
+  async #requestVerdict(run, { code, failure }) {
     const response = await this.#post(run, [{ id: run.events[0].id }]);
     if ("failure" in response || !response.rejected) return response;
-    return { ...response, rejected: { ...response.rejected, code: status === 413 ? "too_large" : "invalid_event", detail: failure } };
+    return { ...response, rejected: { ...response.rejected, code: UNREADABLE_CODES.get(code) ?? code, detail: failure } };
   }
 
   /**
@@ -165,6 +165,7 @@ export class Sync {
       return {
         failure: typeof body?.detail === "string" ? body.detail : `unexpected response (status ${status})`,
         status,
+        code: body?.code,
         afterMs: Math.min(PAUSE_MAX_MS, 1_000 * (Number(response.headers.get("Retry-After")) || 0)),
         isOfName: !isOfAll,
       };
