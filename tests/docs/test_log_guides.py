@@ -128,7 +128,6 @@ async def test_the_example_of_an_upcast_runs():
 
 async def test_the_two_releases_of_a_rename_read_each_others_events():
     page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
-    await page.run("def cents_to_amount")
     await page.run("not written yet")
     prepared, evolve_prepared = page["Spent"], page["evolve"]
     await page.run("import readable_by_older_code")
@@ -144,6 +143,37 @@ async def test_the_two_releases_of_a_rename_read_each_others_events():
         spent = await store.execute(card, record, event, key=Key.shared(str(count)))
         await release.close()
         assert spent.state == Card(-5 * count)
+
+
+@pytest.mark.parametrize("cents", [None, -9, 1])
+@pytest.mark.parametrize("amount", [None, -9, 2, 999])
+def test_no_fields_of_a_client_bypass_the_check_or_break_the_upcast_of_a_rename(cents, amount):
+    page = Page("docs/log/aggregates.md", **AGGREGATE_IMPORTS, Card=Card)
+    page.names["Rejected"] = landed.Rejected
+    page.run_sync("not written yet")
+    store, app = Store(first := Landed("shop", caller="anonymous"), "sqlite:///log"), FastAPI()
+    card = store.aggregate("card", Card(10), page["evolve"])["gift-1"]
+    gateway = store.offline_gateway(
+        events=[page["Spent"]], key=lambda *_: card, check=page["check"]
+    )
+    app.include_router(gateway.fastapi_router())
+    data = {"cents": cents, "amount": amount}
+    event = {"id": str(CLIENT), "type": "redeemed", "ms": 1, "data": data}
+    upload = {"user": "anonymous", "device": str(CLIENT), "name": "gift-1", "events": [event]}
+    TestClient(app).post("/events", json=upload).raise_for_status()
+    left = 8 if amount == 2 else 9 if (cents, amount) == (1, None) else 10
+    assert store.load_sync(card).state == Card(left)
+    first.close_sync()
+
+    page.run_sync("import readable_by_older_code")
+    renamed = page["Spent"]
+
+    def evolve(card: Card, event: renamed) -> Card:
+        return Card(card.cents - event.amount)
+
+    store = Store(second := Landed("shop"), "sqlite:///log")
+    assert store.load_sync(store.aggregate("card", Card(10), evolve)["gift-1"]).state == Card(left)
+    second.close_sync()
 
 
 def record(_card: Card, event: aggregates.Event) -> list[aggregates.Event]:
