@@ -61,6 +61,10 @@ def issue(_cents: int) -> list[Issued]:
     return [Issued(100)]
 
 
+def spend(_cents: int) -> list[Redeemed]:
+    return [Redeemed(100)]
+
+
 class Shop:
     """An application whose caller, tenant and rules a test can change."""
 
@@ -217,7 +221,7 @@ def test_an_event_is_checked_again_if_the_aggregate_changes_before_its_commit(op
     def check(user, name, event, cents):
         balances.append(cents)
         require_balance(user, name, event, cents)
-        shop.store.execute_sync(shop.cards[name], lambda _: [Redeemed(100)], key=Key.shared("2"))
+        shop.store.execute_sync(shop.cards[name], spend, key=Key.shared("2"))
 
     shop, balances = open_shop(check=check), []
     shop.store.execute_sync(shop.cards["a"], issue, key=Key.shared("1"))
