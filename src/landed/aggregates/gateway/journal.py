@@ -23,7 +23,7 @@ from landed._internal.errors import ConfigurationError, Rejected
 from landed.aggregates.commands import Executor, erased, unavailable
 from landed.aggregates.gateway.admission import Admitted, to_verdict
 from landed.aggregates.model import EVENT, INTERNAL, UPLOAD, Address, Names, Ref
-from landed.aggregates.states import TIMEOUT_S, Folded
+from landed.aggregates.states import TIMEOUT_S, Folded, Folder
 from landed.log.client.base import batches_of
 from landed.log.errors import (
     AggregateClosedError,
@@ -33,7 +33,13 @@ from landed.log.errors import (
 )
 from landed.log.ids import AggregateKey
 from landed.log.model import Batch, Event, Part, Read, ReadFilters, Write
-from landed.log.offline.protocol import NEWER, Upload, UploadResult, Verdict
+from landed.log.offline.protocol import (
+    DEFERRED_CODES,
+    NOT_APPLICABLE,
+    Upload,
+    UploadResult,
+    Verdict,
+)
 
 LOOKUP_ENTRIES_MAX: Final = 1_000
 LOOKUP_IDS_MAX: Final = 5_000
@@ -49,6 +55,22 @@ class Destination(NamedTuple):
 
     ref: Ref[Any, Any]
     address: Address
+
+
+class Plan(NamedTuple):
+    """What one upload asks the journal to commit."""
+
+    destination: Destination | None
+    """It may be ``None`` if there are no events."""
+    events: Sequence[Admitted]
+    verdict: Verdict | None
+    """The reason why the event after ``events`` is not among them, if there is one."""
+    checked_version: int | None = None
+    """The aggregate's version in the log that the application's check has seen, if there is a check."""
+
+
+class StaleCheckError(Exception):
+    """Nothing was written, and the events must be checked against the new state."""
 
 
 class Journal:
@@ -93,33 +115,23 @@ class Journal:
                         break
         return entries
 
-    async def append(
-        self,
-        executor: Executor,
-        destination: Destination | None,
-        events: Sequence[Admitted],
-        verdict: Verdict | None,
-    ) -> UploadResult:
+    async def append(self, executor: Executor, plan: Plan) -> UploadResult:
         """Commit events up to the first that the aggregate cannot take. Call ``look_up`` first.
 
-        Args:
-            executor: The open log.
-            destination: The aggregate. It may be ``None`` if there are no events.
-            events: The admitted events.
-            verdict: The reason why the event after them was not admitted, if there is one.
-
         Raises:
+            StaleCheckError: The aggregate has changed since the events were checked.
             LandedError: The outcome is unknown, or the log is busy.
         """
+        destination = plan.destination
         keys = [destination.address.key] if destination else []
         if (held := await executor.locks.acquire(keys, timeout_s=TIMEOUT_S)) is None:
             raise unavailable("Other clients are writing to the aggregate.")
         try:
             for _ in range(_CONFLICTS_MAX):
                 try:
-                    if destination is None or not events:
-                        return await self._record_verdict(executor, verdict)
-                    return await self._write_events(executor, destination, events, verdict)
+                    if destination is None or not plan.events:
+                        return await self._record_verdict(executor, plan.verdict)
+                    return await self._write_events(executor, destination, plan)
                 except VersionConflictError:
                     if (missed := await self.look_up(executor)) is not None:
                         return missed
@@ -128,25 +140,23 @@ class Journal:
         raise unavailable("The aggregate is being modified concurrently.")
 
     async def _write_events(
-        self,
-        executor: Executor,
-        destination: Destination,
-        events: Sequence[Admitted],
-        verdict: Verdict | None,
+        self, executor: Executor, destination: Destination, plan: Plan
     ) -> UploadResult:
+        events, verdict = plan.events, plan.verdict
         key, entry_id = destination.address.key, uuid4()
         try:
             latest = await executor.read_latest(key)
         except Rejected as rejection:  # the aggregate was erased
             return await self._record_verdict(executor, to_verdict(events[0].id, rejection))
+        if plan.checked_version not in (None, latest.version):
+            raise StaleCheckError
         state, appended = latest.state, []
         for one in events:
             # Not the client's id, which it could choose to equal that of another caller's command.
-            event = Event.new(
-                EVENT, one.value, client_seq=0, event_id=entry_id, event_ms=one.saved_ms
-            )
+            event = build_event(one, entry_id)
             try:
-                state = _apply(executor, destination, state, event)
+                destination.ref._check(state.version)
+                state = apply(executor.folder, destination, state, event)
             except Rejected as rejection:
                 verdict = to_verdict(one.id, rejection)
                 break
@@ -165,7 +175,7 @@ class Journal:
     async def _record_verdict(self, executor: Executor, verdict: Verdict | None) -> UploadResult:
         """Move the cursor, so that no earlier request can commit the event after its verdict."""
         assert verdict is not None
-        if verdict.code == NEWER and not self._upload.tried:
+        if verdict.code in DEFERRED_CODES and not self._upload.tried:
             return self._build_result(self._upload.cursor, [], verdict)  # it is asked repeatedly
         entry_id = uuid4()
         write = Write(self._client_id, (self._build_entry(entry_id, []),))
@@ -178,7 +188,7 @@ class Journal:
         return Part(self._key, (entry,), self._version, True, False)
 
     def _build_result(self, cursor: str, ids: list[UUID], verdict: Verdict | None) -> UploadResult:
-        if verdict is not None and verdict.code == NEWER:
+        if verdict is not None and verdict.code in DEFERRED_CODES:
             return UploadResult(self._upload.device, cursor, ids, deferred=verdict)
         return UploadResult(self._upload.device, cursor, ids, rejected=verdict)
 
@@ -190,14 +200,18 @@ def _format_cursor(entry: Batch) -> str:
     return f"{entry.version}.{entry_id.hex}"
 
 
-def _apply(executor: Executor, destination: Destination, state: Folded, event: Event) -> Folded:
+def build_event(admitted: Admitted, id: UUID | None) -> Event:
+    """Return an admitted event as the log stores it."""
+    return Event.new(EVENT, admitted.value, client_seq=0, event_id=id, event_ms=admitted.saved_ms)
+
+
+def apply(folder: Folder, destination: Destination, state: Folded, event: Event) -> Folded:
     """Return the state after a new event. Raise ``Rejected`` if it would make the aggregate unreadable."""
-    ref, address = destination
-    ref._check(state.version)
+    address = destination.address
     try:
-        return executor.folder.fold(state, event, address.key)
+        return folder.fold(state, event, address.key)
     except (ConfigurationError, UndecodableEventError) as error:
         name = address.aggregate.name
-        log_exception(_LOG, error, "Rejected a queued event of %s", name, level=logging.WARNING)
+        log_exception(_LOG, error, "Deferred a queued event of %s", name)
         detail = f"The event cannot be applied to the current state of the {name}."
-        raise Rejected("event_not_applicable", detail) from None
+        raise Rejected(NOT_APPLICABLE, detail) from None
