@@ -106,9 +106,8 @@ class Landed:
             small marker that detects duplicates. Startup fails if a provider retries deliveries or
             remembers idempotency keys for longer. See docs/operations/data.md.
         pool_size: The most PostgreSQL connections that Landed opens in a process for ``once``,
-            webhooks, waits and the dashboard, from 1 to 50. Defaults to ``LANDED_POOL_SIZE``, or else
-            to 4 with FastAPI and to 2 otherwise. A worker adds its own. Idle connections are
-            closed after 10 seconds.
+            webhooks, waits and the dashboard, from 1 to 50. Defaults to ``LANDED_POOL_SIZE``, or to 2.
+            A worker adds its own. Idle connections are closed after 10 seconds.
         worker_engine: An engine for the same database, from which Landed takes the settings, the
             pool class and the pool size for all of its own connections. It replaces ``pool_size``.
             By default, Landed connects with the settings of the engine in ``database``.

@@ -27,7 +27,7 @@ from landed._internal.errors import ConfigurationError
 from landed.alembic import install_without_plugins
 from landed.db.engines import check_worker_engine, watch_engine
 from landed.db.journal import warn_about_journal
-from landed.db.pools import ASYNC_POOL_SIZE, POOL_SIZE, read_pool_size
+from landed.db.pools import read_pool_size
 from landed.effects import records
 from landed.effects.effect import Effect
 from landed.idempotency.key_store import KeyStore
@@ -231,7 +231,7 @@ class Resources:
         options: dict[str, Any] = {
             "auto_migrate": self.settings.auto_migrate,
             "worker_engine": self.settings.worker_engine,
-            "get_pool_size": self._get_pool_size,
+            "pool_size": self.settings.pool_size,
             "tenants": self.settings.tenants,
         }
         if self.flask_database is not None:
@@ -249,10 +249,6 @@ class Resources:
                 "DJANGO_SETTINGS_MODULE instead."
             )
         return Runtime(name, sessions, **options)
-
-    def _get_pool_size(self) -> int:
-        default = ASYNC_POOL_SIZE if self.web_apps else POOL_SIZE
-        return read_pool_size(self.settings.pool_size, default)
 
     def _declare_settings(self, registry: Registry) -> None:
         retention = self.settings.retention

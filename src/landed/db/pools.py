@@ -30,23 +30,21 @@ from landed._internal.process import is_loading_in_uwsgi
 
 SETTING: Final = "LANDED_POOL_SIZE"
 POOL_SIZE: Final = 2
-"""The default number of connections for the requests of a process, which under WSGI serves a few at once."""
-ASYNC_POOL_SIZE: Final = 4
-"""The default with FastAPI, where one process serves many requests at once. Two slow ``once`` down."""
+"""The default number of connections for the requests of a process."""
 POOL_SIZE_MAX: Final = 50
 NO_LIMIT: Final = 100_000
 """The size of a pool that allowances limit. With SQLAlchemy's 0, a pool would always seem to be full."""
 
 
-def read_pool_size(argument: int | None, default: int = POOL_SIZE) -> int:
-    """Return ``argument``, or else ``LANDED_POOL_SIZE``, or else ``default``.
+def read_pool_size(argument: int | None) -> int:
+    """Return ``argument``, or else ``LANDED_POOL_SIZE``, or else the default.
 
     Raises:
         ConfigurationError: The value is not a whole number from 1 to 50.
     """
     name, value = "pool_size", argument
     if argument is None:
-        text = read_setting(SETTING).strip() or str(default)
+        text = read_setting(SETTING).strip() or str(POOL_SIZE)
         name, value = SETTING, int(text) if text.isdecimal() else text  # type: ignore[assignment]
     if type(value) is not int or not 1 <= value <= POOL_SIZE_MAX:
         raise ConfigurationError(

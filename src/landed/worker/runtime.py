@@ -41,7 +41,7 @@ from landed.db.engines import (
 )
 from landed.db.migrations import migrate, run_at_startup
 from landed.db.notifications import Notifier
-from landed.db.pools import POOL_SIZE, in_greenlet
+from landed.db.pools import in_greenlet, read_pool_size
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import within, write_bind, write_connection
 from landed.worker.attempt_scope import AroundHook
@@ -109,7 +109,7 @@ class Runtime:
         auto_migrate: Whether to create and migrate Landed's tables at startup.
         worker_engine: The engine for Landed's own connections, instead of the engine of
             ``sessions``.
-        get_pool_size: Returns the number of PostgreSQL connections for requests.
+        pool_size: The argument of ``Landed``.
         tenants: The application's tenant hook, if it has tenants.
     """
 
@@ -123,7 +123,7 @@ class Runtime:
         *,
         auto_migrate: bool = True,
         worker_engine: Engine | AsyncEngine | None = None,
-        get_pool_size: Callable[[], int] = lambda: POOL_SIZE,
+        pool_size: int | None = None,
         tenants: Tenants | None = None,
     ) -> None:
         if not 1 <= len(name) <= 200:
@@ -165,7 +165,7 @@ class Runtime:
         """A test's connection, which replaces the pool. See ``borrow``."""
         self.has_secrets = False
         self._worker_engine = worker_engine
-        self._get_pool_size = get_pool_size
+        self._pool_size = pool_size
         self._bind: object = None
         """The application's engine at the time when ``engine`` was derived from it."""
         self._is_open = self._is_prepared = False
@@ -217,7 +217,7 @@ class Runtime:
         watch_errors(sync_engine_of(bind))  # the bind may have been configured late
         self._bind = bind
         if self._worker_engine is None:
-            return derive_engine(bind, pool_size=self._get_pool_size())
+            return derive_engine(bind, pool_size=read_pool_size(self._pool_size))
         check_worker_engine(self._worker_engine, bind)
         return derive_engine(self._worker_engine, is_dedicated=True)
 

@@ -166,8 +166,8 @@ class Shop:
 
 
 @pytest.mark.parametrize("driver", DRIVERS)
-def test_a_web_process_serves_a_burst_with_four_connections(plan, driver):
-    plan.limit_to(4)
+def test_a_web_process_serves_a_burst_with_two_connections(plan, driver):
+    plan.limit_to(2)
     shop = Shop(plan.engine(driver))
     with shop.client:
         assert shop.burst("once", "webhook", "wait", "dashboard") == set()
@@ -217,7 +217,7 @@ def test_idle_connections_are_closed_and_reopened_with_every_driver(postgres_clu
         shops = []
         for driver in DRIVERS:
             plan = stack.enter_context(create_plan(postgres_cluster))
-            plan.limit_to(4 + 3)
+            plan.limit_to(2 + 3)
             shop = Shop(plan.engine(driver), cards=True)
             stack.enter_context(shop.client)
             assert shop.burst("once", "webhook", "wait", "card") == set()
@@ -246,7 +246,7 @@ def test_a_busy_worker_leaves_the_requests_their_connections_and_keeps_three_whe
 
 @sync_and_async
 def test_a_slow_dashboard_delays_neither_requests_nor_webhooks(plan, driver):
-    shop = Shop(plan.engine(driver), pool_size=2)
+    shop = Shop(plan.engine(driver))
     with shop.client, ThreadPoolExecutor(1) as threads:
         assert shop.burst("once", "webhook", numbers=range(1)) == set()
         with plan.holding("LOCK landed.landed_incidents"):
@@ -261,7 +261,7 @@ def test_a_slow_dashboard_delays_neither_requests_nor_webhooks(plan, driver):
 @sync_and_async
 def test_a_full_pool_rejects_a_new_request_and_outlasts_one_that_has_run(plan, driver, monkeypatch):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", "8")
-    shop, may_return = Shop(plan.engine(driver), pool_size=2), threading.Event()
+    shop, may_return = Shop(plan.engine(driver)), threading.Event()
     shop.in_route = lambda n: n or may_return.wait(60)
     with shop.client, ThreadPoolExecutor(2) as threads:
         running = threads.submit(shop.send, "once", 0)
@@ -594,6 +594,6 @@ def test_doctor_prints_the_connections_of_each_process_beside_the_limit(plan, mo
     run(["doctor", "--app", "shop:landed"])
     printed = capsys.readouterr().out
     assert f"the server allows 20 (the limit of the role {plan.role})" in printed
-    assert "web process: at most 12 (4 for Landed, 3 for the event log, 5 in your pool)" in printed
+    assert "web process: at most 10 (2 for Landed, 3 for the event log, 5 in your pool)" in printed
     run(["doctor", "--app", "shop:landed", "--json"])
-    assert json.loads(capsys.readouterr().out)["connections"]["worker"]["landed"] == 19
+    assert json.loads(capsys.readouterr().out)["connections"]["worker"]["landed"] == 17

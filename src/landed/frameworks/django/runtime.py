@@ -35,6 +35,7 @@ from landed.db.commit_guard import CommitGuard
 from landed.db.connection import AppConnection, AppContext, as_retry
 from landed.db.database import Database
 from landed.db.engines import start_in_background
+from landed.db.pools import read_pool_size
 from landed.db.roles import transaction_scoped_settings
 from landed.db.tables import meta
 from landed.frameworks.django.connection import (
@@ -180,7 +181,7 @@ class DjangoRuntime(_ProjectRuntime):
     @cached_property
     def engine(self) -> Engine:
         """The connection pool for the Django database, separate from the ORM's connections."""
-        return create_pool(self.alias, self._get_pool_size())
+        return create_pool(self.alias, read_pool_size(self._pool_size))
 
     # --- Startup ----------------------------------------------------------------------------------
 
