@@ -26,6 +26,7 @@ from landed._internal.rejections import as_subclass, subclass_name
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.commit_guard import CommitGuard, is_guarded
 from landed.db.connection import connecting
+from landed.db.database import restart_as_read_committed
 from landed.db.deadlines import Deadline, deadline_for, end_stuck_sessions
 from landed.db.engines import reject_autocommit
 from landed.db.sessions import write_bind
@@ -34,7 +35,7 @@ from landed.idempotency.key_store import KeyStore, Work, commit_on, reporting_ou
 from landed.idempotency.keys import Key, bind_call, check_key, full_name, mark_decided, request_of
 from landed.idempotency.problems import Code, key_problem
 from landed.idempotency.records import STORED_BYTES_MAX, Outcome, State, StoredResponse
-from landed.idempotency.tables import ensure_tables, remember_tables
+from landed.idempotency.tables import are_tables_known, ensure_tables, remember_tables
 from landed.worker.functions import Codec, Encoded
 from landed.worker.transactions import in_managed_transaction, is_open
 
@@ -334,6 +335,7 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
     try:
         with reporting_outages(), Deadline(bind.engine) as deadline:
             if not session.in_transaction():  # it may have autobegin=False
+                _prepare_first(store, bind)
                 session.begin()
             with connecting(bind.engine):
                 conn = session.connection(bind_arguments={"bind": bind})
@@ -378,7 +380,26 @@ def _reject_begin_block(session: Session, name: str) -> None:
         )
 
 
+def _prepare_first(store: KeyStore, bind: Engine | Connection) -> None:
+    """Create PostgreSQL's tables before a session takes its connection, so that this needs no second one."""
+    if not isinstance(bind, Engine) or bind.dialect.name != "postgresql" or are_tables_known(bind):
+        return
+    with connecting(bind):
+        conn = bind.connect()
+    with conn, conn.begin():
+        _reject_autocommit(conn)
+        restart_as_read_committed(conn)  # to see what another process has just created
+        with store.using(conn):
+            ensure_tables(conn, auto_migrate=store.auto_migrate, is_inline=True)
+    remember_tables(bind)
+
+
 def _prepare(store: KeyStore, bind: Engine | Connection, conn: Connection) -> None:
+    _reject_autocommit(conn)
+    ensure_tables(conn, auto_migrate=store.auto_migrate, is_inline=isinstance(bind, Connection))
+
+
+def _reject_autocommit(conn: Connection) -> None:
     try:
         reject_autocommit(conn)
     except NotInTransactionError:
@@ -386,7 +407,6 @@ def _prepare(store: KeyStore, bind: Engine | Connection, conn: Connection) -> No
             "landed.run needs a transaction, but the session is in autocommit mode. Use an engine "
             "without isolation_level='AUTOCOMMIT', or @landed.once."
         ) from None
-    ensure_tables(conn, auto_migrate=store.auto_migrate, is_inline=isinstance(bind, Connection))
 
 
 def _commit_beside(store: KeyStore, bind: Engine | Connection, work: Work[Any]) -> Any:

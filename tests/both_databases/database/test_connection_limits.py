@@ -423,6 +423,19 @@ async def test_run_and_later_need_no_second_connection_with_an_async_session(pla
     assert count_effects_with_contract(plan) == 1
 
 
+def test_run_creates_its_tables_without_a_second_connection_if_its_session_is_unused(plan):
+    plan.admin.execute("DROP SCHEMA landed CASCADE")
+    plan.limit_to(1)
+    engine = create_engine(plan.url(), isolation_level="REPEATABLE READ")
+    with Session(engine) as db:
+        assert Landed("shop", engine).run_sync(count_users, Key.shared("count"), db) == 1
+    engine.dispose()
+
+
+def count_users(db: Session) -> int:
+    return db.execute(text("SELECT 1")).scalar_one()
+
+
 def test_an_unsafe_release_enqueues_nothing_also_without_a_second_connection(plan):
     engine = plan.engine("psycopg")
 
