@@ -43,7 +43,7 @@ OPEN = """async ([user, tenant, versions]) => {
     return [pending, ...[rejected, deferred].map((held) => held.map(({ event }) => event))];
   };
   const fetch = (_, { body }) => new Promise((resolve, reject) => (request = { body, resolve, reject }));
-  window.queue = await openQueue({ user, tenant, versions, fetch });
+  window.queue = await openQueue({ user, ...(tenant && { tenant }), versions, fetch });
 }"""
 # Returns all rows of all databases. If it is given such a result, it first replaces them.
 COPY = """async (backup) => {

@@ -393,6 +393,28 @@ def test_a_browser_queue_cannot_be_opened_without_a_user(device):
     assert [error for error in errors if "user must be" not in error] == []
 
 
+def test_a_browser_queue_rejects_an_unknown_tenant_and_reports_the_users_other_queues(device, name):
+    ann = device()
+    ann.context.route("**/events", lambda route: route.abort())
+    error, elsewhere = ann.blank().evaluate(
+        """async (name) => {
+          const { openQueue } = await import("/landed/offline/queue.js");
+          for (const user of ["ann", "bob"]) {
+            const earlier = await openQueue({ user, tenant: "acme" });
+            await earlier.save(name, "added", { what: "milk" });
+            await earlier.status();
+            await earlier.close();
+          }
+          const queue = await openQueue({ user: "ann", storage: "orders" });
+          const error = await openQueue({ user: "ann", tenant: undefined }).then(() => "opened", String);
+          return [error, (await queue.status()).elsewhere];
+        }""",
+        name,
+    )
+    assert "tenant must be" in error
+    assert elsewhere == [{"tenant": "acme", "storage": "", "waiting": 1}]
+
+
 def test_a_browsers_events_go_to_another_url_only_if_the_page_says_that_the_gateway_has_moved(
     shop, device, name
 ):

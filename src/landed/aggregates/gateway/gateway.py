@@ -188,7 +188,9 @@ class Gateway:
             try:
                 return await self._run_on_log(partial(journal.append, plan=plan))
             except StaleCheckError:
-                continue
+                # Fewer events take less time to check. The client sends the others next.
+                fewer = admitted.events[: len(admitted.events) // 4 + 1]
+                admitted = admitted if fewer == admitted.events else Plan(destination, fewer, None)
         raise unavailable("The aggregate is being modified concurrently.")
 
     async def _run_on_log(self, work: Work[T]) -> T:

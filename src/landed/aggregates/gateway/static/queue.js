@@ -27,6 +27,7 @@ const STATUS_MS = 100;
  * @property {string | null} lastError Why the last attempt failed.
  * @property {boolean} isPersistent True if the browser granted persistent storage.
  * @property {number} lost The number of events that were pending when IndexedDB was cleared. Their outcome is unknown. It is counted in localStorage, so it is 0 if the browser cleared that too, as an eviction usually does.
+ * @property {{tenant: string | null, storage: string, waiting: number}[]} elsewhere This user's other queues on this device that have pending events. They are sent when that queue is opened.
  * @property {Held[]} rejected Each blocks its name until you call `drop` or `resume`.
  * @property {Held[]} deferred Each is newer than the server or fails in its code, and is sent again until the server accepts it.
  */
@@ -45,8 +46,11 @@ const STATUS_MS = 100;
  * @param {typeof globalThis.fetch} [options.fetch] A replacement for `fetch`, for example to add a token.
  * @param {(rejection: Held) => "drop" | void | Promise<"drop" | void>} [options.onRejected] Called for a permanent rejection. The name is blocked until you drop the event or call `resume`.
  */
-export async function openQueue({ user, tenant, versions, url = new URL(".", import.meta.url).href, movedFrom = [], storage = "", fetch = globalThis.fetch.bind(globalThis), onRejected } = /** @type {any} */ ({})) {
+export async function openQueue(options = /** @type {any} */ ({})) {
+  const { user, tenant, versions, url = new URL(".", import.meta.url).href, movedFrom = [], storage = "", fetch = globalThis.fetch.bind(globalThis), onRejected } = options;
   if (!(typeof user === "string" ? user : Number.isFinite(user))) throw new NotSavedError(`user must be the caller's name or "anonymous", not "${user}".`);
+  // A page that starts offline may not know its tenant. Its events would be saved in a queue that is never opened again.
+  if ("tenant" in options && !(typeof tenant === "string" ? tenant : Number.isFinite(tenant))) throw new NotSavedError(`tenant must be the tenant's name, not "${tenant}". Without tenants, omit it.`);
   if (!globalThis.isSecureContext) throw new NotSavedError("The queue requires a secure context. Serve the page over HTTPS or from localhost.");
   const owner = { user: String(user), tenant: tenant == null ? null : String(tenant) };
   const queue = new Queue(storage, owner, toDirectory(url), fetch, versions && { ...versions }, onRejected);
@@ -94,6 +98,7 @@ function coalesce(work) {
 
 class Queue {
   #title;
+  #user;
   #store;
   #sync;
   #channel;
@@ -119,6 +124,7 @@ class Queue {
    */
   constructor(storage, owner, url, fetch, versions, onRejected) {
     this.#title = `landed ${JSON.stringify([storage, owner.user, owner.tenant])}`;
+    this.#user = owner.user;
     this.#store = new Store(this.#title, url);
     this.#versions = versions;
     this.#onRejected = onRejected;
@@ -187,7 +193,17 @@ class Queue {
   async status() {
     const found = await this.#store.status();
     localStorage.setItem(this.#title, String(found.waiting));
-    return { ...found, ...this.#state, isPersistent: await navigator.storage.persisted() };
+    return { ...found, ...this.#state, elsewhere: this.#findOtherQueues(), isPersistent: await navigator.storage.persisted() };
+  }
+
+  /** Returns this user's other queues that had pending events when they were last open. */
+  #findOtherQueues() {
+    return Object.keys(localStorage).flatMap((title) => {
+      if (title === this.#title || !title.startsWith("landed [")) return [];
+      const [storage, user, tenant] = JSON.parse(title.slice("landed ".length));
+      const waiting = Number(localStorage.getItem(title));
+      return user === this.#user && waiting > 0 ? [{ tenant, storage, waiting }] : [];
+    });
   }
 
   /** Retries immediately, for example after a login. */

@@ -121,6 +121,8 @@ export class NotSavedError extends Error {}
 export class Store {
   #title;
   #url;
+  /** @type {string[]} */
+  #earlierUrls = [];
   /** @type {Promise<IDBDatabase> | null} */
   #opened = null;
   /** Per name: a cursor that the full storage could not take, and the stored one that it replaces. @type {Map<string, {stored: string, cursor: string}>} */
@@ -134,6 +136,7 @@ export class Store {
 
   /** Takes over the events that were saved for an earlier URL of the gateway. @param {string[]} urls */
   adopt(urls) {
+    this.#earlierUrls = urls; // a tab that is still open may save for one of them later
     return this.#run(urls.length > 0 ? "readwrite" : "readonly", async ({ device }) => {
       if (urls.includes(await done(device.get("url")))) device.put(this.#url, "url");
     });
@@ -142,7 +145,7 @@ export class Store {
   /** Throws if events are queued for another URL, because only the page knows whether that is the same gateway. @param {IDBObjectStore} device @param {IDBObjectStore} queue */
   async #checkUrl(device, queue) {
     const url = await done(device.get("url"));
-    if (url === this.#url || (await done(queue.count())) === 0) return;
+    if (url === this.#url || this.#earlierUrls.includes(url) || (await done(queue.count())) === 0) return;
     throw new NotSavedError(`Events are queued for ${url}. Pass movedFrom to openQueue if that gateway has moved, or storage if this is another one.`);
   }
 
