@@ -496,8 +496,6 @@ class Store:
     ) -> Gateway:
         """Create the HTTP routes through which devices and web pages send the events that they queued.
 
-        Experimental: this may change in any release.
-
         No command runs for these events. Clients read through your own routes. See docs/log/offline.md.
 
         Args:

@@ -1,7 +1,6 @@
 """An append-only event log, with a write loop for commands and a queue for offline devices.
 
-Start with :func:`connect`. ``SafeLoop`` is the specification's write loop. ``DeviceQueue``,
-``AsyncQueue`` and ``SequencedWriter`` are experimental, and may change in any release.
+Start with :func:`connect`. ``SafeLoop`` is the specification's write loop.
 """
 
 from typing import TYPE_CHECKING

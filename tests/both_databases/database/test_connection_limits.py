@@ -34,6 +34,8 @@ from tests.both_databases.aggregates.shop import Card, evolve_card, issue
 from tests.support import forked, postgres
 from tests.support.pooler import pooled
 
+pytestmark = pytest.mark.slow
+
 DRIVERS = ["psycopg", "psycopg2", "psycopg_async", "asyncpg"]
 ASYNC_DRIVERS = DRIVERS[2:]
 sync_and_async = pytest.mark.parametrize("driver", ["psycopg2", "asyncpg"])
@@ -211,7 +213,6 @@ def test_an_invalid_pool_size_is_rejected(size):
         Landed("shop", pool_size=size)
 
 
-@pytest.mark.slow
 def test_idle_connections_are_closed_and_reopened_with_every_driver(postgres_cluster):
     with ExitStack() as stack:
         shops = []
@@ -227,7 +228,6 @@ def test_idle_connections_are_closed_and_reopened_with_every_driver(postgres_clu
             assert shop.burst("once", "webhook", "card", numbers=range(8, 16)) == set()
 
 
-@pytest.mark.slow
 def test_a_busy_worker_leaves_the_requests_their_connections_and_keeps_three_when_idle(plan):
     shop, may_finish, running = Shop(plan.engine("psycopg"), worker=True), threading.Event(), []
     shop.in_job = lambda: (running.append(1), may_finish.wait(60))
@@ -257,7 +257,6 @@ def test_a_slow_dashboard_delays_neither_requests_nor_webhooks(plan, driver):
         assert failures.result() == set()
 
 
-@pytest.mark.slow
 @sync_and_async
 def test_a_full_pool_rejects_a_new_request_and_outlasts_one_that_has_run(plan, driver, monkeypatch):
     monkeypatch.setenv("LANDED_DATABASE_TIMEOUT", "8")
@@ -401,7 +400,6 @@ def test_run_and_later_need_no_second_connection(plan):
     assert count_effects_with_contract(plan) == 1
 
 
-@pytest.mark.slow
 def test_run_and_later_do_not_wait_for_a_pooler_that_they_have_filled(plan):
     with pooled(plan.url().render_as_string(False), servers=1) as pooler:
         enqueue_first_job(pooler.url, connect_args={"prepare_threshold": None})

@@ -54,8 +54,6 @@ _LOG: Final = logging.getLogger("landed")
 class Gateway:
     """The HTTP routes that accept queued events. Create it with ``Store.offline_gateway``.
 
-    Experimental: this may change in any release.
-
     Below the prefix that you choose, it serves ``POST events``, and the JavaScript client at ``queue.js``.
     """
 

@@ -43,8 +43,6 @@ _JSON: Final = {"Content-Type": "application/json"}
 class AsyncQueue:
     """A durable local queue that holds events until they can be sent, for asyncio.
 
-    Experimental: this may change in any release.
-
     The queue is a SQLite file, accessed in a dedicated thread. One task can save events while
     another sends them. Only one ``save`` and one ``sync`` run at a time.
     """
@@ -272,8 +270,6 @@ class AsyncQueue:
 
 class DeviceQueue:
     """A durable local queue that holds events until they can be sent.
-
-    Experimental: this may change in any release.
 
     This class is thread-safe and meant for synchronous code. In async code, use ``AsyncQueue``.
     """

@@ -1,5 +1,4 @@
 // @ts-check
-// Experimental: this may change in any release.
 // The public API of the browser's offline event queue. store.js persists events, and sync.js sends them.
 
 import { NotSavedError, Store } from "./store.js";
@@ -27,7 +26,7 @@ const STATUS_MS = 100;
  * @property {string | null} lastError Why the last attempt failed.
  * @property {boolean} isPersistent True if the browser granted persistent storage.
  * @property {number} lost The number of events that were pending when IndexedDB was cleared. Their outcome is unknown. It is counted in localStorage, so it is 0 if the browser cleared that too, as an eviction usually does.
- * @property {{tenant: string | null, storage: string, waiting: number}[]} elsewhere This user's other queues on this device that have pending events. They are sent when that queue is opened.
+ * @property {{tenant?: string, storage: string, waiting: number}[]} elsewhere This user's other queues on this device that have pending events. They are sent when that queue is opened.
  * @property {Held[]} rejected Each blocks its name until you call `drop` or `resume`.
  * @property {Held[]} deferred Each is newer than the server or fails in its code, and is sent again until the server accepts it.
  */
@@ -202,7 +201,7 @@ class Queue {
       if (title === this.#title || !title.startsWith("landed [")) return [];
       const [storage, user, tenant] = JSON.parse(title.slice("landed ".length));
       const waiting = Number(localStorage.getItem(title));
-      return user === this.#user && waiting > 0 ? [{ tenant, storage, waiting }] : [];
+      return user === this.#user && waiting > 0 ? [{ ...(tenant !== null && { tenant }), storage, waiting }] : [];
     });
   }
 
