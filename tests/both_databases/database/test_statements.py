@@ -395,6 +395,15 @@ def walks(db, rows, *, level="2"):
         later = replace(order, version=10**7 + 1)
         effects.request(app_context.on(conn), worker_lives.intent("t", order=later))
 
+    def disable_autovacuum(conn):
+        # With statistics that show a table of one page, the planner rightly scans it.
+        for table in (
+            conn.exec_driver_sql("SELECT relname FROM pg_stat_user_tables").scalars().all()
+        ):
+            conn.exec_driver_sql(f"ALTER TABLE landed.{table} SET (autovacuum_enabled = off)")
+
+    if db.is_postgres:
+        db.transact(disable_autovacuum)
     db.transact(some)
     fill(db, rows, level=level)
     return {
