@@ -36,8 +36,7 @@ GUNICORN_UVICORN = Server(
 UWSGI = Server(
     "uwsgi prefork",
     "pyuwsgi --module {app} --http-socket {socket} --processes {processes}"
-    " --master --enable-threads --die-on-term --need-app --disable-logging"
-    " --socket-timeout 60",  # after the default of 4 s, it drops a client on a busy machine
+    " --master --enable-threads --die-on-term --need-app --disable-logging",
     recycle_signal=signal.SIGHUP,
     enqueues_at_startup=True,
 )

@@ -53,9 +53,13 @@ class Traffic:
         self._routes = ["run", "once", "webhook", "pay"] + ["card"] * deployment.row.has_aggregates
         is_django = deployment.row.framework == "django"
         self._dashboard = "/admin/landed/incident/0" if is_django else "/landed"
-        limits = httpx.Limits(max_keepalive_connections=0)  # so that every process gets requests
-        transport = httpx.HTTPTransport(uds=str(deployment.socket), limits=limits, verify=False)
-        client = httpx.Client(transport=transport, base_url="http://shop", timeout=PATIENCE_S)
+        # So that every process gets requests. With only a limit on idle connections, another thread can
+        # still reuse one that uWSGI has closed without saying so.
+        headers = {"connection": "close"}
+        transport = httpx.HTTPTransport(uds=str(deployment.socket), verify=False)
+        client = httpx.Client(
+            transport=transport, base_url="http://shop", headers=headers, timeout=PATIENCE_S
+        )
         self._http = deployment.machine.stack.enter_context(client)
 
     def send_first_requests(self) -> None:
