@@ -31,7 +31,6 @@ from sqlalchemy import (
     Engine,
     Pool,
     QueuePool,
-    SingletonThreadPool,
     StaticPool,
     create_engine,
     event,
@@ -39,7 +38,7 @@ from sqlalchemy import (
 from sqlalchemy.engine import ExceptionContext
 from sqlalchemy.exc import ArgumentError, DisconnectionError, MissingGreenlet
 from sqlalchemy.ext.asyncio import AsyncEngine
-from sqlalchemy.pool import ConnectionPoolEntry
+from sqlalchemy.pool import ConnectionPoolEntry, SingletonThreadPool
 from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal import blocking
