@@ -15,6 +15,7 @@ import contextvars
 import inspect
 import os
 import sqlite3
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Hashable
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -43,7 +44,7 @@ from sqlalchemy.util import await_only, greenlet_spawn
 
 from landed._internal import blocking
 from landed._internal.config import INVALID_URL, redacted
-from landed._internal.errors import ConfigurationError, StorageError, import_optional, install_hint
+from landed._internal.errors import ConfigurationError, StorageError, install_hint
 from landed._internal.process import notice_fork, running_loop
 from landed._internal.task_errors import NotInTransactionError
 from landed.db.connection import (
@@ -620,8 +621,9 @@ def _private_loop() -> Loop:
 
 @cache
 def _start_loop(_pid: int) -> Loop:
-    # Each transaction wakes this loop from another thread, which costs uvloop much less.
-    uvloop = import_optional("uvloop")
+    # Each transaction wakes this loop from another thread, which costs uvloop much less. It is not
+    # imported here, because importing an old version patches `inspect`. Either loop behaves the same.
+    uvloop = sys.modules.get("uvloop")
     loop: Loop = asyncio.SelectorEventLoop() if uvloop is None else uvloop.new_event_loop()
     threading.Thread(target=loop.run_forever, name=_LOOP_THREAD, daemon=True).start()
     return loop
