@@ -273,7 +273,8 @@ class Database:
             raise unreachable(e.__cause__ if isinstance(e.__cause__, DBAPIError) else e) from e
 
     def _run_sync(self, work: Work[T], **options: Any) -> T:
-        # The allowance may be held by work that needs the event loop which this call blocks.
+        # With custom connect code, other transactions run on the application's event loop. A call that
+        # blocks that loop must not wait for their connections.
         blocks_loop = self.engine.dialect.is_async and running_loop() is not None
         database = self.for_functions() if blocks_loop else self
         return run_sync(self.engine, partial(database._run, work, **options))

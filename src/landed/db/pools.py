@@ -74,9 +74,8 @@ def create_waiter(future: Future[None]) -> Callable[[float], bool]:
     In a transaction that runs on an event loop, the function does not block that loop.
     """
     on_loop = asyncio.wrap_future(future) if in_greenlet() else None
-    if (
-        on_loop is not None
-    ):  # otherwise asyncio would log an error that the caller reads from `future`
+    if on_loop is not None:
+        # Otherwise asyncio would log an error that the caller reads from `future`.
         on_loop.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
 
     def wait(timeout_s: float) -> bool:
