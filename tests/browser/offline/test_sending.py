@@ -167,8 +167,9 @@ def test_events_for_a_busy_aggregate_stay_queued_while_other_aggregates_sync(sho
     tab.save("x", name=f"{name}2")
     until(lambda: tab.status()["lastError"])
     tab.save("milk", "bread")
-    until(lambda: shop.has(name) == ["milk", "bread"])
-    assert tab.status()["waiting"] == 1
+    until(lambda: tab.status()["waiting"] == 1)  # the page learns of a commit after the log has it
+    assert shop.has(name) == ["milk", "bread"]
+    assert shop.has(f"{name}2") == []
     shop.ask("/rules", {"busy": []})
     tab.retry()
     tab.is_sent()
