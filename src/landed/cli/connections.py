@@ -5,12 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
+from sqlalchemy import QueuePool
+
 from landed.db.engines import allowance_of, pool_limit, sync_engine_of
 from landed.ops.worker import count_worker_connections
 from landed.resources import engine_of
+from landed.worker.failures import HandlingSettings
+from landed.worker.slots import Slots
+from landed.worker.transactions import AsyncHandler
 
 if TYPE_CHECKING:
+    from landed.app import Landed
     from landed.cli.database import OpenedDatabase
+    from landed.worker.registry import Registry
 
 # A superuser ignores the limits of roles and databases, and may use the reserved connections.
 _LIMITS: Final = """
@@ -91,3 +98,25 @@ def count_connections(db: OpenedDatabase) -> Connections:
         web=ProcessConnections(web, log, application),
         worker=ProcessConnections(worker, log, application),
     )
+
+
+def advise_on_pool_size(app: Landed, registry: Registry) -> list[str]:
+    """Return a remark if the application's pool keeps fewer connections than its async functions use."""
+    engine = engine_of(app._resources.keys.sessions)
+    # Any other pool, or one of size 0, keeps either no connections or all of them on purpose.
+    if engine is None or not isinstance(engine.pool, QueuePool) or not engine.pool.size():
+        return []
+    handlers = registry.all_handlers()
+    slots = Slots(handlers, HandlingSettings().concurrency, is_serial=False)
+    needed = slots.count_for(
+        handler for handler in handlers if isinstance(handler.function, AsyncHandler)
+    )
+    kept = engine.pool.size()
+    if kept >= needed:
+        return []
+    remark = (
+        f"A worker runs up to {needed} async functions at once, on connections from your engine's pool, "
+        f"which keeps {kept}. A busy worker therefore reconnects or waits for a connection. To avoid "
+        f"that, write create_async_engine(url, pool_size={needed})."
+    )
+    return [remark]

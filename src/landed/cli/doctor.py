@@ -47,14 +47,14 @@ def _doctor(
 
     With --app, it also reports whether deploying that code would repeat or strand work. On PostgreSQL, it
     prints the most connections that each kind of process opens, beside the server's limit. It also reports
-    long-running transactions and old snapshots, which block vacuum, and what `@landed.once` needs
-    from PgBouncer. On SQLite, it reports a file that is not in WAL mode.
+    long-running transactions and old snapshots, which block vacuum, a pool that is too small for async
+    functions, and what `@landed.once` needs from PgBouncer. On SQLite, it reports a file that is not in WAL mode.
 
     Example: landed doctor --database sqlite:///app.db
     """
     from landed._internal.keys import get_encryption_keys
     from landed.cli.admin import format_key_counts, keys_needed
-    from landed.cli.connections import count_connections
+    from landed.cli.connections import advise_on_pool_size, count_connections
     from landed.db import migrations
     from landed.db.journal import advise_on_journal
     from landed.ops import invariants, unknown_requests
@@ -77,6 +77,8 @@ def _doctor(
             for effect in effects_of(registry).definitions.values()
         }
         remarks += registry.warnings
+        if db.is_postgres:
+            remarks += advise_on_pool_size(db.app, registry)
         if db.app._resources.has_once and db.read_sync(lambda tx: _is_behind_pooler(tx.conn)):
             remarks += _advise_on_pooler(db.app)
         stranded = db.read_sync(lambda tx: releases.find_stranded(tx.conn, registry))

@@ -369,11 +369,16 @@ _WATCHDOG: Final = _Watchdog()
 on_fork(_WATCHDOG.reset)
 
 
-@contextmanager
-def _socket_of(connection: Any) -> Iterator[socket.socket]:
+def descriptor_of(connection: Any) -> int:
+    """Return the file descriptor of an open DBAPI connection to PostgreSQL."""
     driver = getattr(connection, "driver_connection", connection)
     holder = driver if hasattr(driver, "fileno") else driver._transport.get_extra_info("socket")
-    sock = socket.socket(fileno=holder.fileno())
+    return int(holder.fileno())
+
+
+@contextmanager
+def _socket_of(connection: Any) -> Iterator[socket.socket]:
+    sock = socket.socket(fileno=descriptor_of(connection))
     try:
         yield sock
     finally:

@@ -64,6 +64,7 @@ from landed.db.pools import (
     AsyncClosingPool,
     ClosingPool,
     in_greenlet,
+    replace_if_closed,
 )
 from landed.db.types import use_main_schema
 
@@ -275,6 +276,7 @@ def adopt(engine: Engine) -> Engine:
         discard_read_only_connections(engine)
         reconnect_after_fork(engine)
         restart_at_each_statement(engine)
+        event.listen(engine, "checkout", replace_if_closed, insert=True)
     else:
         use_main_schema(engine.dialect)
         configure_sqlite(engine)  # last, so that no listener makes a commit less durable

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import enum
 import os
+import selectors
 import threading
 import time
 from collections import deque
@@ -19,7 +20,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final, NamedTuple, Self
 
 from sqlalchemy import AsyncAdaptedQueuePool, QueuePool, event
-from sqlalchemy.exc import MissingGreenlet
+from sqlalchemy.exc import DisconnectionError, MissingGreenlet
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 from sqlalchemy.pool import ConnectionPoolEntry, PoolProxiedConnection
 from sqlalchemy.util import await_only
@@ -27,6 +28,7 @@ from sqlalchemy.util import await_only
 from landed._internal.config import IDLE_CONNECTION_S, read_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.process import is_loading_in_uwsgi
+from landed.db.deadlines import descriptor_of
 
 SETTING: Final = "LANDED_POOL_SIZE"
 POOL_SIZE: Final = 2
@@ -184,6 +186,27 @@ class _AllowanceState:
         self._free -= 1
         self._free_for_background -= is_background
         return True
+
+
+# --- Connections that the server has closed
+
+
+def replace_if_closed(connection: Any, *_: object) -> None:
+    """Make a pool replace a PostgreSQL connection that the server or a proxy closed while it was idle.
+
+    This is a listener for ``checkout``. Unlike a ping, it needs no round trip: a connection that has ended
+    has input, and an idle one has none.
+    """
+    driver = getattr(connection, "driver_connection", connection)
+    is_asyncpg = hasattr(driver, "is_closed")
+    if driver.is_closed() if is_asyncpg else getattr(driver, "closed", False):
+        raise DisconnectionError
+    # One system call, where the default selector makes four. Windows has no `poll`.
+    create_selector = getattr(selectors, "PollSelector", selectors.DefaultSelector)
+    with suppress(AttributeError), create_selector() as selector:  # a driver may hide its socket
+        selector.register(descriptor_of(connection), selectors.EVENT_READ)
+        if selector.select(0):
+            raise DisconnectionError
 
 
 # --- Closing idle connections

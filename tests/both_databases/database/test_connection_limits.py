@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import re
 import sys
 import threading
 import time
@@ -71,9 +72,9 @@ class Plan:
     def limit_to(self, connections: int) -> None:
         self.admin.execute(f"ALTER ROLE {self.role} CONNECTION LIMIT {connections}")
 
-    def disconnect(self) -> None:
+    def disconnect(self, condition: str = "true") -> None:
         query = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = %s"
-        self.admin.execute(query, [self.role])
+        self.admin.execute(f"{query} AND {condition}", [self.role])
 
     @contextmanager
     def holding(self, statement: str) -> Iterator[None]:
@@ -239,6 +240,70 @@ def test_a_busy_worker_leaves_the_requests_their_connections_and_keeps_three_whe
         finally:
             may_finish.set()
         until(lambda: len(running) == 12 and plan.count() <= 3)
+
+
+# --- Kept connections
+
+
+def test_a_busy_worker_keeps_the_connections_of_its_functions(plan):
+    engine, logins, handled = plan.engine("psycopg"), [], []
+    event.listen(engine, "do_connect", lambda *_: logins.append(1))
+    shop, all_running = Shop(engine, worker=True), threading.Barrier(8)
+    shop.in_job = lambda: handled.append(all_running.wait(60))
+    with shop.client:
+        for first in range(0, 80, 8):
+            assert shop.burst("webhook", numbers=range(first, first + 8)) == set()
+            until(lambda first=first: len(handled) == first + 8)
+    assert len(logins) <= 25
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_a_kept_connection_that_the_server_has_closed_fails_no_request(plan, driver):
+    shop = Shop(plan.engine(driver))
+    with shop.client:
+        for kind in ("once", "webhook", "wait", "dashboard"):
+            assert shop.burst(kind) == set()
+            plan.disconnect("state = 'idle'")
+            assert shop.send(kind, 8).is_success, kind
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+async def test_a_kept_connection_that_the_server_has_closed_costs_a_job_no_attempt(plan, driver):
+    """An async job runs on a connection of the application's pool, which does not ping here."""
+    is_async = driver in ASYNC_DRIVERS
+    engine = plan.engine(driver, poolclass=None)
+    landed, attempts = Landed("shop", engine), []
+
+    def ship(db: Session, order: int) -> None: ...
+
+    async def ship_async(db: AsyncSession, order: int) -> None: ...
+
+    job = landed.job(key="{order}", retries=0)(ship_async if is_async else ship)
+
+    @landed.around
+    @contextmanager
+    def record(attempt):
+        attempts.append(attempt.number)
+        yield
+
+    async def enqueue(orders: range) -> None:
+        if is_async:
+            async with AsyncSession(engine) as db, db.begin():
+                await job.later_many(db, [(order,) for order in orders])
+        else:
+            with Session(engine) as db, db.begin():
+                job.later_many(db, [(order,) for order in orders])
+
+    await landed.start()
+    await enqueue(range(8))
+    await landed.worker().run_until_idle()
+    await enqueue(range(8, 16))
+    plan.disconnect()
+    unfinished = "SELECT FROM landed.landed_tasks"
+    async with landed.lifespan():
+        await asyncio.to_thread(until, lambda: not plan.admin.execute(unfinished).rowcount)
+    await engine.dispose() if is_async else engine.dispose()
+    assert set(attempts) == {1}
 
 
 # --- A full pool
@@ -608,3 +673,32 @@ def test_doctor_prints_the_connections_of_each_process_beside_the_limit(plan, mo
     assert "web process: at most 10 (2 for Landed, 3 for the event log, 5 in your pool)" in printed
     run(["doctor", "--app", "shop:landed", "--json"])
     assert json.loads(capsys.readouterr().out)["connections"]["worker"]["landed"] == 17
+
+
+@pytest.mark.parametrize(
+    ("driver", "options", "advice"),
+    [
+        ("asyncpg", {}, "pool_size=11"),
+        ("asyncpg", {"pool_size": 11}, None),
+        ("asyncpg", {"pool_size": 0}, None),
+        ("asyncpg", {"poolclass": NullPool}, None),
+        ("psycopg", {}, None),
+    ],
+)
+def test_doctor_advises_a_pool_size_if_async_functions_would_reconnect(
+    plan, monkeypatch, capsys, driver, options, advice
+):
+    landed = Landed("shop", plan.engine(driver, **{"poolclass": None, **options}))
+
+    def ship(db: Session) -> None: ...
+
+    async def ship_async(db: AsyncSession) -> None: ...
+
+    function = ship_async if driver in ASYNC_DRIVERS else ship
+    landed.job(name="shared")(function)
+    landed.job(name="limited", concurrency=3)(function)
+    asyncio.run(landed.start())
+    monkeypatch.setitem(sys.modules, "shop", SimpleNamespace(landed=landed))
+    capsys.readouterr()
+    assert run(["doctor", "--app", "shop:landed"]) == 0
+    assert re.findall(r"pool_size=\d+", capsys.readouterr().out) == ([advice] if advice else [])

@@ -231,6 +231,32 @@ async def test_many_concurrent_calls_keep_their_connections(app):
     assert len(connections) == at_once
 
 
+@pytest.mark.parametrize("last_words", [b"", status(408)], ids=["silently", "with a 408"])
+@pytest.mark.parametrize(
+    ("http", "is_async"), [("httpx", False), ("httpx", True), ("aiohttp", True)]
+)
+async def test_a_kept_connection_that_the_provider_has_closed_costs_no_attempt(
+    app, http, is_async, last_words
+):
+    connections = []
+
+    async def respond_once(reader, writer):
+        connections.append(writer)
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(status(200))
+
+    async with await asyncio.start_server(respond_once, "127.0.0.1", 0) as server:
+        url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        api = Api("bank", url, idempotency_ttl=DAY, trust_env=False, http=http)
+        effect = register(app, api, lambda api, _: api.post("/"), is_async=is_async)
+        async with app:
+            for order in range(2):
+                assert await run(app, effect, order) == ["confirmed"]
+                connections[order].write(last_words)
+                connections[order].close()
+                await connections[order].wait_closed()
+
+
 CUT = b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n{"
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import functools
 import logging
-import selectors
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -202,7 +201,7 @@ def create_pool(alias: str, pool_size: int) -> Engine:
             raise wrapper.Database.OperationalError(str(e)) from e
 
     engine = _create_engine(url, creator=connect, **options)
-    event.listen(engine, "checkout", _replace_if_closed)
+    event.listen(engine, "checkout", _replace_if_closed_by_application)
     return allow_for_requests(adopt(engine), pool_size)
 
 
@@ -288,16 +287,9 @@ def _set_autocommit(wrapper: Wrapper, autocommit: bool) -> None:
         wrapper.connection.autocommit = autocommit
 
 
-def _replace_if_closed(connection: _Owned, *_: object) -> None:
-    is_replaced = connection.wrapper.connection is not connection.real  # application code closed it
-    if is_replaced or getattr(connection.real, "closed", False):
+def _replace_if_closed_by_application(connection: _Owned, *_: object) -> None:
+    if connection.wrapper.connection is not connection.real:
         raise DisconnectionError
-    if connection.wrapper.vendor == "postgresql":
-        # An idle connection has input once the server has ended it. Checking needs no round trip.
-        with selectors.DefaultSelector() as selector:
-            selector.register(connection.real.fileno(), selectors.EVENT_READ)
-            if selector.select(0):
-                raise DisconnectionError
 
 
 class _Proxy:
