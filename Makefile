@@ -18,7 +18,7 @@ export PYTHONDONTWRITEBYTECODE :=
 WORKERS ?= 4
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test test-slow test-deployment test-ordinary test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench clean pins
+.PHONY: help setup demo test test-slow test-deployment test-ordinary test-hosting test-brokers test-debian-postgres dist test-dist test-versions test-release long explore conform check bench sizing clean pins
 
 help: ## Print this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## (.*)/  make \1\t\2/' | expand -t 30
@@ -133,8 +133,11 @@ $(VENV)/.measures: $(VENV)/.ready
 	$(INSTALL) --group bench
 	@touch $@
 
-bench: $(VENV)/.measures ## Compare with other job queues and hand-written code; options: ARGS=--help
+bench: $(VENV)/.measures ## Compare with other job queues and hand-written code; needs redis-server; options: ARGS=--help
 	$(BIN)/python -m benchmarks $(ARGS)
+
+sizing: setup ## Measure the tables of docs/operations/sizing.md; options: ARGS=--help
+	$(BIN)/python -m benchmarks.sizing $(ARGS)
 
 clean: ## Remove what the targets made
 	rm -rf $(VENV) .landed-demo build dist

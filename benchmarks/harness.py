@@ -5,11 +5,14 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import platform
 import re
 import select
+import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -22,11 +25,17 @@ import psutil
 import psycopg
 from benchmarks.report import Sample
 
+import landed
+from tests.support import postgres
 from tests.support.postgres import Cluster
 
 T = TypeVar("T")
 R = TypeVar("R")
 HERE = Path(__file__).parent
+SRC = Path(landed.__file__).resolve().parents[1]
+# PostgreSQL's defaults, where the test cluster changes them, and room for twelve workers. fsync and
+# synchronous_commit are on.
+SETTINGS = {"shared_buffers": "128MB", "autovacuum_naptime": "1min", "max_connections": "300"}
 TIMEOUT_S = 120
 WEBHOOK_SECRET = "whsec_" + "0123456789abcdef" * 2
 UNFINISHED = {
@@ -34,6 +43,8 @@ UNFINISHED = {
     "pgqueuer": "SELECT FROM pgqueuer",
     "procrastinate": "SELECT FROM procrastinate_jobs WHERE status IN ('todo', 'doing')",
     "DBOS": "SELECT FROM dbos.workflow_status WHERE status IN ('ENQUEUED', 'PENDING')",
+    "Celery": "SELECT WHERE false",  # it acknowledges a task before it runs it
+    "django-tasks": "SELECT FROM django_tasks_database_dbtaskresult WHERE status = 'RUNNING'",
     "hand-written": "SELECT FROM outbox WHERE due IS NOT NULL",
 }
 """For each library, a query that returns rows until the completion of every task is stored."""
@@ -47,23 +58,27 @@ class Request(NamedTuple):
 
 @dataclass
 class Bench:
-    """The context of one scenario. Closing ``cleanup`` removes everything that it deployed."""
+    """The context of the scenarios. Closing ``cleanup`` removes everything that they have deployed."""
 
     cluster: Cluster
     folder: Path
     is_quick: bool
     rounds: int
-    progress: Callable[[str], None]
     src: Path
     """The folder from which the applications import Landed."""
+    conditions: dict[str, Any]
     cleanup: ExitStack = field(default_factory=ExitStack)
+    started: float = field(default_factory=time.monotonic)
+
+    def progress(self, step: str) -> None:
+        print(f"[{time.monotonic() - self.started:4.0f} s] {step}", file=sys.stderr)
 
     def size(self, full: int) -> int:
         return full // 10 if self.is_quick else full
 
-    def deploy(self, library: str) -> Deployment:
-        """Create an empty database."""
-        return Deployment(self, library)
+    def deploy(self, library: str, **environment: str) -> Deployment:
+        """Create an empty database. All processes that use it get these environment variables."""
+        return Deployment(self, library, environment)
 
     def interleave(self, sides: Mapping[str, T], measure: Callable[[T], R]) -> dict[str, list[R]]:
         """Measure each side once per round. Every other round runs in reverse order."""
@@ -75,10 +90,46 @@ class Bench:
         return samples
 
 
+@contextmanager
+def open_bench(*, is_quick: bool, rounds: int, src: Path = SRC) -> Iterator[Bench]:
+    """Run PostgreSQL in a temporary folder. The bench's ``conditions`` are complete after the block."""
+    if sys.platform != "linux":
+        sys.exit("The benchmarks read the CPU clocks of other processes, which needs Linux.")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as after Ctrl-C
+    describe = ["git", "describe", "--always", "--dirty"]
+    commit = subprocess.run(describe, cwd=src, capture_output=True, text=True, check=False).stdout
+    versions = {"Python": platform.python_version()}
+    conditions = {
+        "commit": commit.strip() or "unknown",
+        "cores": os.cpu_count(),
+        "rounds": rounds,
+        "is_quick": is_quick,
+        "versions": versions,
+    }
+    cpu_before = other_cpu_s()
+    with tempfile.TemporaryDirectory(prefix="landed-bench-") as temporary:
+        folder = Path(temporary)
+        folder.chmod(0o755)  # under root, PostgreSQL runs as another user
+        with postgres.cluster(folder, settings=SETTINGS) as cluster:
+            with psycopg.connect(cluster.conninfo()) as db:
+                versions["PostgreSQL"] = db.info.parameter_status("server_version").split()[0]
+            bench = Bench(cluster, folder, is_quick, rounds, src, conditions)
+            with bench.cleanup:
+                yield bench
+    capacity_s = (time.monotonic() - bench.started) * conditions["cores"]
+    conditions["other_cpu"] = round(max(0, other_cpu_s() - cpu_before) / capacity_s, 2)
+
+
+def other_cpu_s() -> float:
+    """Return the machine's CPU time, less that of this process and its exited children."""
+    machine = psutil.cpu_times()
+    return machine.user + machine.nice + machine.system - sum(os.times()[:4])
+
+
 class Deployment:
     """One side of a comparison: a database and the processes that use it."""
 
-    def __init__(self, bench: Bench, library: str) -> None:
+    def __init__(self, bench: Bench, library: str, environment: Mapping[str, str]) -> None:
         self.library, self._cleanup, cluster = library, bench.cleanup, bench.cluster
         name = cluster.create()
         self._cleanup.callback(cluster.drop, name)
@@ -87,53 +138,63 @@ class Deployment:
         )
         self.db.execute((HERE / "apps/schema.sql").read_bytes())
         self._postgres = psutil.Process(self.db.info.backend_pid).parent()
-        folder = bench.folder / name
+        self._folder = folder = bench.folder / name
         folder.mkdir()
         self._marks_file = self._cleanup.enter_context((folder / "marks").open("w+"))
         self._marks: dict[str, dict[int, float]] = defaultdict(dict)
         self._partial_line = ""
         self._next_key = 1
-        self._measured: list[int] = []
+        self._measured: list[psutil.Process] = []
         self._environment = {
             **{key: value for key, value in os.environ.items() if "proxy" not in key.lower()},
-            "PYTHONPATH": str(bench.src),
+            "PYTHONPATH": os.pathsep.join([str(bench.src), str(HERE.parent)]),
             "BENCH_DATABASE_URL": f"postgresql://postgres@/{name}?host={cluster.sockets}",
             "BENCH_PROVIDER_URL": f"http://127.0.0.1:{free_port()}",
             "BENCH_MARKS": str(folder / "marks"),
             "STRIPE_WEBHOOK_SECRET": WEBHOOK_SECRET,
+            **environment,
         }
 
     def start_app(self, target: str, *, is_measured: bool = True, **environment: str) -> App:
         """Run a class such as ``"queues:LandedJobs"`` from ``benchmarks.apps`` in a process."""
-        arguments = ["benchmarks.apps.driver", f"benchmarks.apps.{target}"]
-        app = App(self, self._spawn(arguments, environment, is_measured=is_measured))
+        command = [sys.executable, "-m", "benchmarks.apps.driver", f"benchmarks.apps.{target}"]
+        app = App(self, self._spawn(command, environment, is_measured=is_measured))
         app.wait_for_reply()
         return app
 
-    def start_provider(self) -> None:
-        self.start_app("provider:Provider", is_measured=False)
+    def start_provider(self, latency_s: float = 0) -> None:
+        self.start_app("provider:Provider", is_measured=False, BENCH_LATENCY_S=str(latency_s))
 
     def start_server(self, factory: str) -> Server:
         """Serve an application factory such as ``"orders:with_landed"`` with uvicorn."""
+        command = [sys.executable, "-m", "uvicorn", f"benchmarks.apps.{factory}", "--factory"]
+        return Server(self, self._listen([*command, "--log-level", "error", "--no-access-log"]))
+
+    def start_redis(self) -> None:
+        """Start Redis with its default persistence, which does not flush each write."""
+        command = ["redis-server", "--bind", "127.0.0.1", "--dir", str(self._folder)]
+        port = self._listen([*command, "--loglevel", "warning"])
+        self._environment["BENCH_REDIS_URL"] = f"redis://127.0.0.1:{port}"
+
+    def _listen(self, command: list[str]) -> int:
+        """Start a server that takes ``--port``, and return that port once it accepts connections."""
         port = free_port()
-        options = f"--factory --port {port} --log-level error --no-access-log"
-        process = self._spawn(["uvicorn", f"benchmarks.apps.{factory}", *options.split()], {})
+        process = self._spawn([*command, "--port", str(port)], {})
 
         def is_listening() -> bool:
             if process.poll() is not None:
-                raise RuntimeError(f"{factory} exited at startup. Its error is shown above.")
+                raise RuntimeError(f"{command} exited at startup. {process.stdout.read()}")
             with socket.socket() as probe:
                 return probe.connect_ex(("127.0.0.1", port)) == 0
 
-        wait_until(is_listening, f"{factory} to start", interval_s=0.1)
-        return Server(self, port)
+        wait_until(is_listening, f"{command} to start", interval_s=0.1)
+        return port
 
     def _spawn(
-        self, arguments: list[str], environment: dict[str, str], *, is_measured: bool = True
+        self, command: list[str], environment: dict[str, str], *, is_measured: bool = True
     ) -> subprocess.Popen[str]:
         process = subprocess.Popen(
-            [sys.executable, "-m", *arguments],
-            cwd=HERE.parent,
+            command,
             env=self._environment | environment,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -142,8 +203,39 @@ class Deployment:
         self._cleanup.enter_context(process)
         self._cleanup.callback(process.kill)
         if is_measured:
-            self._measured.append(process.pid)
+            self._measured.append(psutil.Process(process.pid))
         return process
+
+    @contextmanager
+    def running(self, arguments: list[str], **environment: str) -> Iterator[psutil.Process]:
+        """Run ``python -m`` during the block, and then send it SIGTERM. Its output goes to a file."""
+        with tempfile.TemporaryFile("w+", dir=self._folder) as log:
+            process = psutil.Popen(
+                [sys.executable, "-m", *arguments],
+                env=self._environment | environment,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+            self._measured.append(process)
+            try:
+                yield process
+                process.terminate()
+                process.wait(TIMEOUT_S)
+            except BaseException as e:
+                with suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+                process.wait()
+                log.seek(0)
+                e.add_note(f"The last output of {' '.join(arguments)}:\n{log.read()[-3000:]}")
+                raise
+            finally:
+                self._measured.remove(process)
+
+    def count_logins(self) -> int:
+        """Return the number of connections that have been opened to the database so far."""
+        query = "SELECT sessions FROM pg_stat_database WHERE datname = current_database()"
+        return self.db.execute(query).fetchone()[0]
 
     def new_keys(self, count: int) -> range:
         self._next_key += count
@@ -172,14 +264,21 @@ class Deployment:
     @contextmanager
     def meter(self, count: int) -> Iterator[Meter]:
         """Measure the time and the CPU that a block takes for ``count`` tasks."""
-        cpu_s = self._cpu_s()
+        application_s = self._application_cpu_s()
+        database_s = self._database_cpu_s()
         meter = Meter(count, started=time.monotonic())
         yield meter
         meter.ended = meter.ended or time.monotonic()
-        meter.cpu_s = self._cpu_s() - cpu_s
+        meter.application_cpu_s = self._application_cpu_s() - application_s
+        meter.database_cpu_s = self._database_cpu_s() - database_s
 
-    def _cpu_s(self) -> float:
-        """Return the CPU time of the application and of PostgreSQL, without our own session."""
+    def _application_cpu_s(self) -> float:
+        """Return the CPU time of the measured processes and their children, such as Celery's pool."""
+        children = [child for process in self._measured for child in process.children()]
+        return sum(cpu_time(process.pid) for process in [*self._measured, *children])
+
+    def _database_cpu_s(self) -> float:
+        """Return the CPU time of PostgreSQL, without our own session."""
         while True:
             backends, times = self._postgres.children(), self._postgres.cpu_times()
             pids = [process.pid for process in [self._postgres, *backends]]
@@ -189,7 +288,7 @@ class Deployment:
                 if set(self._postgres.children()) == set(backends):
                     break
         exited = times.children_user + times.children_system
-        return running + exited + sum(map(cpu_time, self._measured))
+        return running + exited
 
 
 @dataclass
@@ -199,10 +298,17 @@ class Meter:
     count: int
     started: float
     ended: float = 0.0
-    cpu_s: float = 0.0
+    application_cpu_s: float = 0.0
+    database_cpu_s: float = 0.0
+
+    @property
+    def database_cpu_ms(self) -> float:
+        """PostgreSQL's CPU time per task."""
+        return 1000 * self.database_cpu_s / self.count
 
     def sample(self) -> Sample:
-        return Sample(self.count / (self.ended - self.started), 1000 * self.cpu_s / self.count)
+        cpu_ms = 1000 * self.application_cpu_s / self.count + self.database_cpu_ms
+        return Sample(self.count / (self.ended - self.started), cpu_ms)
 
 
 @dataclass
@@ -223,9 +329,9 @@ class App:
         if not replies.readline():
             raise RuntimeError(f"{self.deployment.library} exited. Its error is shown above.")
 
-    def enqueue(self, count: int) -> range:
+    def enqueue(self, count: int, **arguments: Any) -> range:
         keys = self.deployment.new_keys(count)
-        self.call("enqueue", first=keys[0], count=count)
+        self.call("enqueue", first=keys[0], count=count, **arguments)
         return keys
 
     @contextmanager
@@ -244,21 +350,27 @@ class Server:
     deployment: Deployment
     port: int
 
-    def post(self, requests: Iterable[Request], *, clients: int) -> None:
-        """Send the requests over ``clients`` connections. Any status but 2xx is an error."""
+    def post(self, requests: Iterable[Request], *, clients: int) -> list[float]:
+        """Send the requests over ``clients`` connections, and return the seconds that each took.
+
+        Any status but 2xx is an error.
+        """
         remaining = iter(requests)
+        durations_s: list[float] = []
 
         async def send_all() -> None:
-            await asyncio.gather(*(self._client(remaining) for _ in range(clients)))
+            await asyncio.gather(*(self._client(remaining, durations_s) for _ in range(clients)))
 
         asyncio.run(asyncio.wait_for(send_all(), TIMEOUT_S))
+        return durations_s
 
-    async def _client(self, requests: Iterator[Request]) -> None:
+    async def _client(self, requests: Iterator[Request], durations_s: list[float]) -> None:
         # httpx would take as much CPU as the server that it measures.
         reader, writer = await asyncio.open_connection("127.0.0.1", self.port)
         for path, headers, body in requests:
             fields = {"host": "shop", "content-type": "application/json", **headers}
             head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
+            started = time.monotonic()
             writer.write(
                 f"POST {path} HTTP/1.1\r\n{head}content-length: {len(body)}\r\n\r\n".encode() + body
             )
@@ -267,6 +379,7 @@ class Server:
                 response += await reader.readexactly(int(length[1]))
             if not response.startswith(b"HTTP/1.1 2"):
                 raise RuntimeError(f"POST {path} failed: {response.decode()}")
+            durations_s.append(time.monotonic() - started)
         writer.close()
 
 

@@ -20,7 +20,7 @@ from typing import Any
 from uuid import uuid4
 
 import httpx
-from benchmarks.__main__ import SETTINGS
+from benchmarks.harness import SETTINGS
 from fastapi import FastAPI
 
 from landed import Landed

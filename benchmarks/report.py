@@ -13,18 +13,20 @@ from typing import Any, NamedTuple
 
 HERE = Path(__file__).parent
 PUBLISHED = HERE / "published.json"
-HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio", "Target")
+HEADINGS = ("Measure", "Landed", "Compared with", "Ratio", "CPU ratio")
 SUMMARY = (
-    "Jobs with `batch=50`, as a loop",
-    "Jobs without `batch=`",
-    "HTTP effects with httpx, 8 at once",
-    "Broker messages without `batch=`",
+    "`def` jobs",
+    "Django jobs",
+    "Django jobs with `batch=50`",
+    "`def` effects that take 300 ms, 8 at once (the default)",
+    "Async effects that take 300 ms, 200 at once",
+    "Webhook intake, 32 senders",
+    "An aggregate's commands, 10 threads",
     "Requests with `landed.run`",
     "Requests with `@landed.once`",
-    "Checkouts, from the webhook to the email",
 )
 """The measures in the project's README, each with its first comparison."""
-GENERATED = re.compile(r"(?<=<!-- generated -->\n).*(?=<!-- end generated -->)", re.DOTALL)
+GENERATED = re.compile(r"(?<=<!-- generated -->\n).*?(?=<!-- end generated -->)", re.DOTALL)
 
 
 class Sample(NamedTuple):
@@ -39,7 +41,8 @@ class Sample(NamedTuple):
 class Row:
     """Landed's samples, and those of the side ``against`` in the same rounds.
 
-    More is better if ``unit`` is ``"per s"``; otherwise less is better. The targets are for ratios.
+    More is better if ``unit`` is ``"per s"``; otherwise less is better. ``other`` is empty if
+    that side was skipped.
     """
 
     title: str
@@ -47,8 +50,6 @@ class Row:
     against: str
     other: list[Sample]
     unit: str = "per s"
-    rate_at_least: float | None = None
-    cpu_at_most: float | None = None
 
     def __post_init__(self) -> None:
         self.own = [Sample(*one) for one in self.own]
@@ -64,16 +65,6 @@ class Row:
         """How many times better Landed is; below 1 if it is worse."""
         return median(self.ratios("value")) ** (1 if self.unit == "per s" else -1)
 
-    def target(self) -> str:
-        targets = {}
-        if (least := self.rate_at_least) is not None:
-            targets[f"rate ≥ {least:g}"] = median(self.ratios("value")) >= least
-        if (most := self.cpu_at_most) is not None:
-            targets[f"CPU ≤ {most:g}"] = median(self.ratios("cpu_ms")) <= most
-        return "; ".join(
-            f"{target}: {'met' if is_met else '**missed**'}" for target, is_met in targets.items()
-        )
-
     def cells(self) -> tuple[str, ...]:
         return (
             self.title,
@@ -81,7 +72,6 @@ class Row:
             f"{self.against}: {self._format_side(self.other)}",
             format_ratios(self.ratios("value")),
             format_ratios(self.ratios("cpu_ms")),
-            self.target(),
         )
 
     def summary_cells(self) -> tuple[str, ...]:
@@ -102,6 +92,10 @@ class Results:
 
     conditions: dict[str, Any]
     rows: list[Row] = field(default_factory=list)
+
+    @property
+    def skipped(self) -> list[Row]:
+        return [row for row in self.rows if not row.other]
 
     @classmethod
     def load(cls, path: Path) -> Results:
@@ -141,25 +135,32 @@ class Results:
     def text(self) -> str:
         lines = [
             [re.sub(r"[*`]", "", cell) for cell in cells]
-            for cells in (HEADINGS, *(row.cells() for row in self.rows))
+            for cells in (HEADINGS, *(row.cells() for row in self.rows if row.other))
         ]
         widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
         lines.insert(1, ["-" * width for width in widths])
         table = "\n".join("  ".join(map(str.ljust, cells, widths)).rstrip() for cells in lines)
-        return f"{table}\n\n{self.caption()}"
+        text = f"{table}\n\n{self.caption()}"
+        if self.skipped:
+            text += "\n\nSkipped, because Celery needs Redis (apt-get install redis-server):"
+            text += "".join(f"\n  {row.title}, beside {row.against}" for row in self.skipped)
+        return text
 
     def publish(self) -> None:
         """Replace the stored results, the chart and the tables in both READMEs."""
         self.save(PUBLISHED)
         (HERE / "chart.svg").write_text(self.chart(), encoding="utf-8")
-        for folder, table in ((HERE, self.markdown()), (HERE.parent, self.summary())):
-            before, after = GENERATED.split((folder / "README.md").read_text(encoding="utf-8"))
-            (folder / "README.md").write_text(before + table + after, encoding="utf-8")
+        replace_generated(HERE / "README.md", [self.markdown()])
+        replace_generated(HERE.parent / "README.md", [self.summary()])
 
     def chart(self) -> str:
         """Draw each comparison of rates or delays with other code as a bar, in SVG."""
-        rows = [row for row in self.rows if not row.against.startswith("Landed")]
-        width, top, step, middle, reach = 940, 52, 24, 740, 140
+        rows = [
+            row
+            for row in self.rows
+            if row.unit in ("per s", "ms") and not row.against.startswith("Landed")
+        ]
+        width, top, step, middle, reach = 1020, 52, 24, 820, 140
         height = top + step * len(rows) + 12
         scale = reach / max([math.log(4), *(abs(math.log(row.advantage)) for row in rows)])
 
@@ -182,7 +183,7 @@ class Results:
             is_better = length >= 0
             factor = f"{number(max(row.advantage, 1 / row.advantage))}\N{MULTIPLICATION SIGN}"
             parts += [
-                label(310, y + 13, row.against, color="#59636e"),
+                label(390, y + 13, row.against, color="#59636e"),
                 (
                     f'<rect x="{middle + min(length, 0):.1f}" y="{y}" width="{abs(length):.1f}"'
                     f' height="16" fill="{"#0969da" if is_better else "#bc4c00"}"/>'
@@ -199,6 +200,13 @@ class Results:
         )
 
 
+def replace_generated(page: Path, parts: list[str]) -> None:
+    """Replace the generated parts of a page, in order."""
+    first, *following = GENERATED.split(page.read_text(encoding="utf-8"))
+    rest = "".join(part + text for part, text in zip(parts, following, strict=True))
+    page.write_text(first + rest, encoding="utf-8")
+
+
 def format_table(headings: tuple[str, ...], rows: list[tuple[str, ...]]) -> str:
     lines = [headings, ("---",) * len(headings), *rows]
     return "".join(f"| {' | '.join(cells)} |\n" for cells in lines)
@@ -211,6 +219,6 @@ def format_ratios(ratios: list[float]) -> str:
 
 def number(value: float) -> str:
     """Format a value with two or three significant digits."""
-    if value >= 10:
+    if value >= 10 or isinstance(value, int):
         return f"{value:,.0f}"
     return f"{value:.2f}" if value >= 0.1 else f"{value:.2g}"

@@ -8,15 +8,20 @@ library also needs an entry in ``UNFINISHED``. The function's docstring appears 
 import asyncio
 import random
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from functools import partial
-from statistics import median
+from statistics import median, quantiles
+from typing import TypeVar
 from uuid import uuid4
 
+from benchmarks import services
+from benchmarks.apps.stripe_events import sign_checkout
 from benchmarks.bulk import FINISHED_KEY, WAITING_KEY, copy_job
 from benchmarks.harness import WEBHOOK_SECRET, App, Bench, Request, Server, wait_until
 from benchmarks.report import Row, Sample
+from benchmarks.services import Service, Setup
 
 from landed.providers import Stripe
 from tests.support.broker_peers import cloudevent, peer_of
@@ -24,7 +29,10 @@ from tests.support.brokers import Broker, running
 
 Scenario = Callable[[Bench], Iterator[Row]]
 SCENARIOS: dict[str, Scenario] = {}
-PEERS = ("pgqueuer", "procrastinate", "DBOS")
+R = TypeVar("R")
+Figures = Mapping[str, list[Sample]]
+"""The samples of one side, by what they measure, such as ``rate`` or ``logins``."""
+LATENCY_S = 0.3
 
 
 def scenario(function: Scenario) -> Scenario:
@@ -33,13 +41,166 @@ def scenario(function: Scenario) -> Scenario:
 
 
 def compare(
-    bench: Bench, sides: Mapping[str, tuple[Callable[[int], Sample], int]]
-) -> dict[str, list[Sample]]:
+    bench: Bench, sides: Mapping[str, tuple[Callable[[int], R], int]]
+) -> dict[str, list[R]]:
     """Warm up and measure each side, which is a function that runs tasks and their number."""
     for name, (run, count) in sides.items():
         bench.progress(f"warming up {name}")
         run(bench.size(count) // 4)  # opens the connections and prepares their statements
     return bench.interleave(sides, lambda side: side[0](bench.size(side[1])))
+
+
+def group_figures(rounds: list[dict[str, Sample]]) -> Figures:
+    """Return the samples of each figure. A side that was skipped has none."""
+    figures = defaultdict(list)
+    for samples in rounds:
+        for name, sample in samples.items():
+            figures[name].append(sample)
+    return figures
+
+
+# --- With default pools
+
+
+def drain_services(bench: Bench, kind: str, sides: dict[str, tuple[Setup, int]]) -> list[Figures]:
+    """Return the figures of each side, which is a setup and a number of tasks."""
+    runs = {}
+    for name, (setup, count) in sides.items():
+        if setup.is_available:
+            bench.progress(f"starting {name}")
+            service = Service(bench, setup, latency_s=LATENCY_S)
+            runs[name] = partial(service.drain, kind, count)
+    rounds = bench.interleave(runs, lambda run: run())
+    return [group_figures(rounds.get(name, [])) for name in sides]
+
+
+@scenario
+def sync_jobs(bench: Bench) -> Iterator[Row]:
+    """Synchronous jobs that each insert a row with SQLAlchemy."""
+    count = bench.size(1500)
+    sides = {
+        "Celery": (services.CELERY, 2 * count),
+        "Landed": (services.LANDED, count),
+        "procrastinate": (services.PROCRASTINATE, count),
+    }
+    celery, own, procrastinate = drain_services(bench, "job", sides)
+    yield Row("`def` jobs", own["rate"], "Celery", celery["rate"])
+    yield Row("`def` jobs", own["rate"], "procrastinate", procrastinate["rate"])
+    title = f"Logins for {count:,} `def` jobs"
+    yield Row(title, own["logins"], "procrastinate", procrastinate["logins"], unit="logins")
+    title = "An idle worker's memory"
+    yield Row(title, own["memory"], "procrastinate", procrastinate["memory"], unit="MB")
+
+
+@scenario
+def django_jobs(bench: Bench) -> Iterator[Row]:
+    """Jobs that each insert a row with Django's ORM."""
+    sides = {
+        "Landed in batches": (services.DJANGO_LANDED.using(BENCH_BATCHES="1"), bench.size(8000)),
+        "Celery": (services.DJANGO_CELERY, bench.size(3000)),
+        "Landed": (services.DJANGO_LANDED, bench.size(1500)),
+        "django-tasks": (services.DJANGO_TASKS, bench.size(600)),
+    }
+    batches, celery, own, django_tasks = drain_services(bench, "job", sides)
+    yield Row("Django jobs", own["rate"], "Celery", celery["rate"])
+    yield Row("Django jobs", own["rate"], "django-tasks", django_tasks["rate"])
+    yield Row("Django jobs with `batch=50`", batches["rate"], "Celery", celery["rate"])
+    title = "An idle Django worker's memory"
+    yield Row(title, own["memory"], "django-tasks", django_tasks["memory"], unit="MB")
+
+
+@scenario
+def slow_effects(bench: Bench) -> Iterator[Row]:
+    """Effects at a provider that takes 300 ms."""
+
+    def measure(at_once: int, count: int, *setups: Setup) -> list[Figures]:
+        celery = services.CELERY.using(f"--pool threads --concurrency {at_once}")
+        names = ("Celery", "Landed", "Landed with async calls")
+        sides = {
+            f"{name}, {at_once} at once": (setup, max(bench.size(count), 3 * at_once))
+            for name, setup in zip(names, (celery, *setups), strict=False)
+        }
+        return drain_services(bench, "effect", sides)
+
+    celery, own = measure(8, 80, services.LANDED)
+    title = "`def` effects that take 300 ms, 8 at once (the default)"
+    yield Row(title, own["rate"], "Celery with 8 threads", celery["rate"])
+
+    setup = services.LANDED.using(BENCH_CONCURRENCY="200")
+    celery, own, own_async = measure(200, 2000, setup, setup.using(BENCH_ASYNC_CALLS="1"))
+    against = "Celery with 200 threads"
+    yield Row("`def` effects that take 300 ms, 200 at once", own["rate"], against, celery["rate"])
+    title = "Async effects that take 300 ms, 200 at once"
+    yield Row(title, own_async["rate"], against, celery["rate"])
+
+    celery, own = measure(50, 400, services.LANDED.using(BENCH_CONCURRENCY="50"))
+    title = f"Connections for {max(bench.size(400), 150)} effects, 50 at once"
+    against = "Celery with 50 threads"
+    yield Row(title, own["connections"], against, celery["connections"], unit="connections")
+
+
+@scenario
+def intake(bench: Bench) -> Iterator[Row]:
+    """Webhooks that are verified, stored and acknowledged."""
+    sides = {}
+    factories = {"Landed": "intake_with_landed", "hand-written": "hand_written_intake"}
+    for library, factory in factories.items():
+        server = bench.deploy(library, BENCH_POOL="default").start_server(f"checkout:{factory}")
+        sides[library] = partial(send_webhooks, server), 3000
+    own, by_hand = map(group_figures, compare(bench, sides).values())
+    yield Row("Webhook intake, 32 senders", own["rate"], "hand-written", by_hand["rate"])
+    yield Row("Webhook intake, p99", own["p99"], "hand-written", by_hand["p99"], unit="ms")
+
+
+def sign_webhooks(orders: range) -> list[Request]:
+    stripe = Stripe(secret=WEBHOOK_SECRET)
+    return [Request("/landed/stripe", *sign_checkout(stripe, order)) for order in orders]
+
+
+def send_webhooks(server: Server, count: int) -> dict[str, Sample]:
+    webhooks = sign_webhooks(server.deployment.new_keys(count))
+    with server.deployment.meter(count) as meter:
+        durations_s = server.post(webhooks, clients=32)
+    return {"rate": meter.sample(), "p99": Sample(1000 * quantiles(durations_s, n=100)[-1])}
+
+
+@scenario
+def aggregates(bench: Bench) -> Iterator[Row]:
+    """Commands that each append one event to an aggregate."""
+
+    def run_commands(app: App, callers: int, count: int) -> Sample:
+        with app.deployment.meter(count) as meter:
+            app.call("run", count=count, callers=callers)
+        return meter.sample()
+
+    def measure(callers: int, *names: str) -> list[list[Sample]]:
+        apps = {name: bench.deploy(name).start_app(f"cards:{name}Cards") for name in names}
+        sides = {name: (partial(run_commands, app, callers), 2000) for name, app in apps.items()}
+        return list(compare(bench, sides).values())
+
+    own, other = measure(1, "Landed", "Eventsourcing")
+    yield Row("An aggregate's commands, 1 thread", own, "eventsourcing", other)
+    own, other, own_async = measure(10, "Landed", "Eventsourcing", "LandedAsync")
+    yield Row("An aggregate's commands, 10 threads", own, "eventsourcing", other)
+    title = "An aggregate's commands, 10 async tasks"
+    yield Row(title, own_async, "eventsourcing with 10 threads", other)
+
+
+@scenario
+def long_task(bench: Bench) -> Iterator[Row]:
+    """Jobs beside one long task with atomic=False."""
+    earlier = bench.size(60_000)
+
+    def measure(long_job: str | None) -> list[Sample]:
+        with bench.cleanup:
+            meters = services.measure_beside_long_job(bench, long_job, earlier)
+        return [Sample(meter.database_cpu_ms) for meter in meters]
+
+    title = f"PostgreSQL's CPU time per job, after {earlier:,} beside a long `atomic=False` task"
+    yield Row(title, measure("long_non_atomic"), "Landed without it", measure(None), unit="ms")
+
+
+# --- Async functions, with pools that keep 15 connections
 
 
 def start_queue(bench: Bench, library: str, name: str) -> App:
@@ -75,7 +236,7 @@ def drain_queues(bench: Bench, *sides: tuple[str, str, int]) -> list[list[Sample
 
 @scenario
 def jobs(bench: Bench) -> Iterator[Row]:
-    """Jobs that each insert a row."""
+    """Async jobs that each insert a row."""
     loop, statement, pgqueuer, single, procrastinate, dbos = drain_queues(
         bench,
         ("Landed", "LandedBatchLoop", 4000),
@@ -85,11 +246,32 @@ def jobs(bench: Bench) -> Iterator[Row]:
         ("procrastinate", "ProcrastinateJobs", 600),
         ("DBOS", "DbosJobs", 300),
     )
-    title = "Jobs with `batch=50`, as a loop"
-    yield Row(title, loop, "pgqueuer", pgqueuer, rate_at_least=1.5, cpu_at_most=0.7)
-    yield Row("Jobs with `batch=50`, as one statement", statement, "pgqueuer", pgqueuer)
-    for name, other in zip(PEERS, (pgqueuer, procrastinate, dbos), strict=True):
-        yield Row("Jobs without `batch=`", single, name, other)
+    title = "Async jobs with `batch=50`, as a loop"
+    yield Row(title, loop, "pgqueuer", pgqueuer)
+    yield Row("Async jobs with `batch=50`, as one statement", statement, "pgqueuer", pgqueuer)
+    yield Row("Async jobs without `batch=`", single, "pgqueuer", pgqueuer)
+    yield Row("Async jobs without `batch=`", single, "procrastinate", procrastinate)
+    yield Row("Async jobs without `batch=`", single, "DBOS", dbos)
+
+
+@scenario
+def async_pools(bench: Bench) -> Iterator[Row]:
+    """Async jobs with SQLAlchemy's default pool, and with the size that landed doctor advises."""
+
+    def drain_and_count_logins(app: App, count: int) -> dict[str, Sample]:
+        logins_before = app.deployment.count_logins()
+        rate = drain(app, count)
+        return {"rate": rate, "logins": Sample(app.deployment.count_logins() - logins_before)}
+
+    sides = {}
+    for pool in ("default", "advised"):
+        app = bench.deploy("Landed", BENCH_POOL=pool).start_app("queues:LandedJobs")
+        sides[f"the {pool} pool"] = partial(drain_and_count_logins, app), 1500
+    default, advised = map(group_figures, compare(bench, sides).values())
+    against = "Landed with `pool_size=8`"
+    yield Row("Async jobs with the default pool", default["rate"], against, advised["rate"])
+    title = f"Logins for {bench.size(1500):,} async jobs with the default pool"
+    yield Row(title, default["logins"], against, advised["logins"], unit="logins")
 
 
 @scenario
@@ -117,7 +299,7 @@ def messages(bench: Bench) -> Iterator[Row]:
     samples = compare(bench, {side[1]: start(*side) for side in sides})
     batches, by_hand, batches_by_hand, single = samples.values()
     title, each = "Broker messages with `batch=50`", "hand-written, one transaction each"
-    yield Row(title, batches, each, by_hand, rate_at_least=0.75, cpu_at_most=1.3)
+    yield Row(title, batches, each, by_hand)
     yield Row(title, batches, "hand-written, in batches", batches_by_hand)
     yield Row("Broker messages without `batch=`", single, each, by_hand)
 
@@ -143,7 +325,7 @@ def relay(broker: Broker, subject: str, app: App, count: int) -> Sample:
 
 @scenario
 def effects(bench: Bench) -> Iterator[Row]:
-    """Effects that each make an HTTP call."""
+    """Async effects at a provider that responds at once."""
     aiohttp, pgqueuer, pgqueuer_aiohttp, httpx = drain_queues(
         bench,
         ("Landed", "LandedAiohttpCalls", 1500),
@@ -151,10 +333,10 @@ def effects(bench: Bench) -> Iterator[Row]:
         ("pgqueuer", "PgqueuerAiohttpCalls", 3000),
         ("Landed", "LandedCalls", 800),
     )
-    title, other = "HTTP effects with aiohttp, 32 at once", "pgqueuer with httpx, 8 at once"
-    yield Row(title, aiohttp, other, pgqueuer, cpu_at_most=1)
+    title = "Instant effects with aiohttp, 32 at once"
     yield Row(title, aiohttp, "pgqueuer with aiohttp, 32 at once", pgqueuer_aiohttp)
-    yield Row("HTTP effects with httpx, 8 at once", httpx, other, pgqueuer)
+    title = "Instant effects with httpx, 8 at once"
+    yield Row(title, httpx, "pgqueuer with httpx, 8 at once", pgqueuer)
 
 
 @scenario
@@ -170,17 +352,12 @@ def checkouts(bench: Bench) -> Iterator[Row]:
 
 
 def check_out(server: Server, count: int) -> Sample:
-    deployment, stripe = server.deployment, Stripe(secret=WEBHOOK_SECRET)
+    deployment = server.deployment
     orders = deployment.new_keys(count)
     deployment.db.execute(
         "INSERT INTO orders SELECT unnest(%s::int[]), 'ann@example.org', 'new'", [list(orders)]
     )
-    webhooks = []
-    for order in orders:
-        padding = {f"field_{n}": uuid4().hex[:20] for n in range(60)}  # 2 kB, as Stripe's
-        checkout = {"client_reference_id": str(order), **padding}
-        headers, body = stripe.sign("checkout.session.completed", checkout, f"evt_{order}")
-        webhooks.append(Request("/landed/stripe", headers, body))
+    webhooks = sign_webhooks(orders)
     with deployment.meter(count) as meter:
         server.post(webhooks, clients=16)
         deployment.wait_until_finished("email", orders)
@@ -199,8 +376,8 @@ def requests(bench: Bench) -> Iterator[Row]:
         for factory, library in libraries.items()
     }
     run, by_hand, once = compare(bench, sides).values()
-    yield Row("Requests with `landed.run`", run, "hand-written", by_hand, cpu_at_most=1.3)
-    yield Row("Requests with `@landed.once`", once, "hand-written", by_hand, cpu_at_most=1.4)
+    yield Row("Requests with `landed.run`", run, "hand-written", by_hand)
+    yield Row("Requests with `@landed.once`", once, "hand-written", by_hand)
 
 
 def place_orders(server: Server, count: int) -> Sample:
@@ -250,8 +427,8 @@ def growth(bench: Bench) -> Iterator[Row]:
         "small": (partial(work_for, start_with_jobs(bench, 0, 0)), 4000),
     }
     large, small = compare(bench, sides).values()
-    title = f"Jobs with `batch=50`, beside {finished:,} finished and {waiting:,} waiting"
-    yield Row(title, large, "Landed with small tables", small, cpu_at_most=1.5)
+    title = f"Async jobs with `batch=50`, beside {finished:,} finished and {waiting:,} waiting"
+    yield Row(title, large, "Landed with small tables", small)
 
 
 def start_with_jobs(bench: Bench, finished: int, waiting: int) -> App:

@@ -4,17 +4,11 @@ The run starts its own PostgreSQL. CPU time includes the database. The figures a
 """
 
 import argparse
-import signal
-import tempfile
 from functools import partial
-from pathlib import Path
 from statistics import median
 
-from benchmarks.__main__ import SETTINGS, SRC
-from benchmarks.harness import App, Bench
+from benchmarks.harness import App, Bench, open_bench
 from benchmarks.report import Sample
-
-from tests.support import postgres
 
 
 def measure(app: App, *, count: int, per_object: int) -> dict[str, Sample]:
@@ -52,21 +46,8 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=2000, help="the size of a backlog")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as after Ctrl-C
-    with tempfile.TemporaryDirectory(prefix="landed-bench-") as temporary:
-        folder = Path(temporary)
-        folder.chmod(0o755)  # under root, PostgreSQL runs as another user
-        with postgres.cluster(folder, settings=SETTINGS) as cluster:
-            bench = Bench(
-                cluster,
-                folder,
-                is_quick=False,
-                rounds=options.rounds,
-                progress=lambda _: None,
-                src=SRC,
-            )
-            with bench.cleanup:
-                compare(bench, options.events)
+    with open_bench(is_quick=False, rounds=options.rounds) as bench:
+        compare(bench, options.events)
 
 
 if __name__ == "__main__":

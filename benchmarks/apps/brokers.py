@@ -9,7 +9,8 @@ from contextlib import suppress
 from typing import Any
 
 import nats
-from benchmarks.apps.common import BATCH, mark, sessions
+from benchmarks.apps.common import BATCH, mark
+from benchmarks.apps.database import sessions
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 

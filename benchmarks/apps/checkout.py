@@ -10,7 +10,8 @@ from contextlib import asynccontextmanager, suppress
 from datetime import timedelta
 
 import httpx
-from benchmarks.apps.common import PROVIDER_URL, mark, sessions
+from benchmarks.apps.common import PROVIDER_URL, mark
+from benchmarks.apps.database import sessions
 from benchmarks.apps.orders import Order
 from fastapi import FastAPI, HTTPException, Request, Response
 from sqlalchemy import text
@@ -25,7 +26,7 @@ def send_email(order: int, _to: str) -> None:
     mark("email", order)
 
 
-def with_landed() -> FastAPI:
+def with_landed(*, worker: bool = True) -> FastAPI:
     landed = Landed("shop", sessions)
     stripe = landed.webhooks(Stripe())
 
@@ -51,8 +52,13 @@ def with_landed() -> FastAPI:
         send_email(order, to)
 
     app = FastAPI()
-    install(landed, app)
+    install(landed, app, worker=worker)
     return app
+
+
+def intake_with_landed() -> FastAPI:
+    """Stores each webhook and the task of its handler, for a worker in another process."""
+    return with_landed(worker=False)
 
 
 STORE_EVENT = text("INSERT INTO events VALUES (:id, :body) ON CONFLICT DO NOTHING RETURNING 1")
@@ -67,9 +73,34 @@ LEASE = text(
 )
 
 
+async def read_verified(request: Request) -> bytes:
+    body = await request.body()
+    secret = os.environ["STRIPE_WEBHOOK_SECRET"].encode()
+    signed = dict(part.split("=") for part in request.headers["stripe-signature"].split(","))
+    expected = hmac.new(secret, f"{signed['t']}.".encode() + body, "sha256").hexdigest()
+    age_s = abs(time.time() - int(signed["t"]))
+    if not hmac.compare_digest(expected, signed["v1"]) or age_s > 300:
+        raise HTTPException(401)
+    return body
+
+
+def hand_written_intake() -> FastAPI:
+    """Stores each webhook with one statement."""
+    app = FastAPI()
+
+    @app.post("/landed/stripe")
+    async def webhook(request: Request) -> Response:
+        body = await read_verified(request)
+        async with sessions.begin() as db:
+            await db.execute(STORE_EVENT, {"id": json.loads(body)["id"], "body": body})
+        return Response()
+
+    return app
+
+
 def hand_written() -> FastAPI:
     """Handles the event inside the request. Records no attempts, and resends after a crash."""
-    secret, wakeup = os.environ["STRIPE_WEBHOOK_SECRET"].encode(), asyncio.Event()
+    wakeup = asyncio.Event()
     http = httpx.AsyncClient(base_url=PROVIDER_URL, timeout=30)
 
     async def send(id: int, kind: str, order_id: int, email: str) -> None:
@@ -105,12 +136,7 @@ def hand_written() -> FastAPI:
 
     @app.post("/landed/stripe")
     async def webhook(request: Request) -> Response:
-        body = await request.body()
-        signed = dict(part.split("=") for part in request.headers["stripe-signature"].split(","))
-        expected = hmac.new(secret, f"{signed['t']}.".encode() + body, "sha256").hexdigest()
-        age_s = abs(time.time() - int(signed["t"]))
-        if not hmac.compare_digest(expected, signed["v1"]) or age_s > 300:
-            raise HTTPException(401)
+        body = await read_verified(request)
         event = json.loads(body)
         async with sessions.begin() as db:
             if await db.scalar(STORE_EVENT, {"id": event["id"], "body": body}):

@@ -11,7 +11,8 @@ from datetime import timedelta
 from typing import Any
 
 import httpx
-from benchmarks.apps.common import BATCH, DATABASE_URL, POOL, PROVIDER_URL, mark, sessions
+from benchmarks.apps.common import BATCH, DATABASE_URL, PROVIDER_URL, mark
+from benchmarks.apps.database import POOL, sessions
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import AsyncSession
 
