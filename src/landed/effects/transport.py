@@ -11,6 +11,7 @@ import re
 import socket
 import ssl
 import threading
+import time
 import urllib.request
 import zlib
 from collections import Counter
@@ -125,8 +126,9 @@ def proves_unsent(error: BaseException, library: Any = httpx) -> bool:
 
 # A request on a connection that the server is closing looks like a lost response. Common servers
 # close idle connections after five seconds.
+_KEEPALIVE_S: Final = 2.0
 _REUSED: Final = httpx.Limits(
-    max_connections=None, max_keepalive_connections=32, keepalive_expiry=2
+    max_connections=None, max_keepalive_connections=32, keepalive_expiry=_KEEPALIVE_S
 )
 _REQUESTS_PER_POOL: Final = 8
 """httpcore scans all of a pool's connections for each request, and keeps none once there are too many."""
@@ -211,6 +213,8 @@ class ConnectionPools:
         self._lock = threading.Lock()
         self._pools: dict[_PoolKey, Any] = {}
         self._in_progress: Counter[_PoolKey] = Counter()
+        self._unused_since_s: dict[_PoolKey, float] = {}
+        """The monotonic times since which the pools that only bursts need have had no request."""
 
     def proxy_for(self, url: httpx.URL) -> str | httpx.Proxy | None:
         """Return the proxy for a URL, from the options or from the environment."""
@@ -250,11 +254,31 @@ class ConnectionPools:
                 )
             pool = self._pools[key]
             self._in_progress[key] += 1
+            self._unused_since_s.pop(key, None)
         try:
             yield pool
         finally:
             with self._lock:
                 self._in_progress -= Counter([key])
+                if key.number and key not in self._in_progress and key in self._pools:
+                    self._unused_since_s[key] = time.monotonic()
+
+    def pop_expired(self, *, is_async: bool) -> Any:
+        """Remove a pool whose connections have all expired, for the caller to close. Return ``None`` if none has.
+
+        httpcore closes expired connections only when their pool is used. After a burst, only the first is.
+        """
+        owner = asyncio.get_running_loop() if is_async else os.getpid()
+        oldest_s = time.monotonic() - _KEEPALIVE_S
+        with self._lock:
+            for key, since_s in self._unused_since_s.items():
+                if key.owner == owner and since_s < oldest_s:
+                    return self._remove(key)
+        return None
+
+    def _remove(self, key: _PoolKey) -> Any:
+        self._unused_since_s.pop(key, None)
+        return self._pools.pop(key)
 
     def _create_pool(
         self, proxy: str | httpx.Proxy | None, *, is_async: bool, is_aiohttp: bool, reuse: bool
@@ -270,11 +294,9 @@ class ConnectionPools:
         return AiohttpTransport(verify, cast("str | None", proxy), keepalive_s, pool)
 
     def _forget_closed_loops(self) -> None:
-        self._pools = {
-            key: pool
-            for key, pool in self._pools.items()
-            if isinstance(key.owner, int) or not key.owner.is_closed()
-        }
+        for key in list(self._pools):
+            if not isinstance(key.owner, int) and key.owner.is_closed():
+                self._remove(key)
 
     async def aclose(self) -> None:
         """Close the HTTP connections that belong to this process and the running event loop.
@@ -283,7 +305,7 @@ class ConnectionPools:
         """
         owners = (os.getpid(), running_loop())
         with self._lock:
-            pools = [self._pools.pop(key) for key in list(self._pools) if key.owner in owners]
+            pools = [self._remove(key) for key in list(self._pools) if key.owner in owners]
         for pool in pools:
             if isinstance(pool, httpx.HTTPTransport):
                 pool.close()
@@ -442,6 +464,8 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         """Send the request and return the buffered response."""
+        while expired := self._pools.pop_expired(is_async=False):
+            expired.close()
         sent = self._pin(request) if self._is_pinned else request
         body = bytearray()
         with (
@@ -458,6 +482,8 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
 
     async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
         """Send the request and return the buffered response."""
+        while expired := self._pools.pop_expired(is_async=True):
+            await expired.aclose()
         url = request.url
         if self._is_pinned:
             pin = functools.partial(self._pin, request)

@@ -231,6 +231,36 @@ async def test_many_concurrent_calls_keep_their_connections(app):
     assert len(connections) == at_once
 
 
+@SYNC_AND_ASYNC
+async def test_the_connections_of_a_burst_are_closed_once_they_have_expired(
+    app, monkeypatch, is_async
+):
+    at_once, ended = 24, asyncio.Queue()
+    all_arrived = asyncio.Barrier(at_once)
+
+    async def respond(reader, writer):
+        with suppress(asyncio.IncompleteReadError), closing(writer):
+            while head := await reader.readuntil(b"\r\n\r\n"):
+                if b"/burst" in head:
+                    await all_arrived.wait()
+                writer.write(status(200))
+        ended.put_nowait(writer)
+
+    def send(api, order):
+        return api.post("/burst" if order < at_once else "/single")
+
+    async with await asyncio.start_server(respond, "127.0.0.1", 0) as server:
+        url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        api = Api("bank", url, idempotency_ttl=DAY, trust_env=False, concurrency=at_once)
+        effect = register(app, api, send, is_async=is_async)
+        async with app, asyncio.timeout(60):
+            assert await run(app, effect, *range(at_once)) == ["confirmed"] * at_once
+            monkeypatch.setattr("landed.effects.transport._KEEPALIVE_S", 0)
+            assert await run(app, effect, at_once) == ["confirmed"]
+            for _ in range(at_once - 8):
+                await ended.get()
+
+
 @pytest.mark.parametrize("last_words", [b"", status(408)], ids=["silently", "with a 408"])
 @pytest.mark.parametrize(
     ("http", "is_async"), [("httpx", False), ("httpx", True), ("aiohttp", True)]
