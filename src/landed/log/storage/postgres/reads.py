@@ -441,13 +441,15 @@ class Readers:
     def _read(self, request: Sequence[ReadRequest]) -> list[LogResponse]:
         """Run read requests in one round trip to PostgreSQL, and return their responses in order.
 
-        The queries are retried once if the connection was lost.
+        The queries are retried once if the connection was lost, and once if a pooler has lost their
+        prepared statements.
         """
         budget, within_s = self._limits.max_response_size, 4 * self._limits.commit_wait_s
         calls = [_call(each, budget) for each in request]
         if needs_epoch := any(map(_needs_epoch, request)):
             calls.append(BoundStatement(_HIGHEST))
-        for is_last in (False, True):
+        has_reconnected = False
+        for _ in range(3):
             exchange = self._borrow()
             self._busy.add(exchange)
             try:
@@ -457,11 +459,13 @@ class Readers:
                 if isinstance(error, LOST_STATEMENT):
                     self._sessions.stop_preparing()
                 elif (
-                    is_last
+                    has_reconnected
                     or classify_error(error, TransactionPhase.WORKING).kind
                     is not FailureKind.NOT_SENT
                 ):
                     raise storage_error(error, TransactionPhase.WORKING, doing="reading") from error
+                else:
+                    has_reconnected = True
                 self._close_idle()
             else:
                 self._idle.append((exchange, time.monotonic()))
