@@ -4,7 +4,6 @@ import asyncio
 import json
 import os
 from collections import defaultdict
-from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -52,15 +51,13 @@ class LandedBatches(LandedSingle):
     def register(self, orders: Any) -> None:
         @orders.on("order.placed", batch=BATCH)
         async def reserve(events: Batch[ReceivedEvent], db: AsyncSession) -> None:
-            def messages() -> Iterator[tuple[str, object, str]]:
-                for event in events:
-                    with events.cause(event):
-                        yield "stock.changed", event.data, event.data["sku"]
-
+            messages = []
             for event in events:
                 await db.execute(WRITE_ROW, {"n": event.data["n"]})
+                message = {"type": "stock.changed", "data": event.data, "key": event.data["sku"]}
+                messages.append({**message, "cause": events.cause(event)})
                 mark("end", event.data["n"])
-            await self.stock.publish_many(db, messages())
+            await self.stock.publish_many(db, messages)
 
 
 STORE_ID = text("INSERT INTO events VALUES (:id, :body) ON CONFLICT DO NOTHING RETURNING 1")

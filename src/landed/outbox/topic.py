@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
-from contextlib import closing, nullcontext
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
-from typing import Any, Final, Literal, NamedTuple, Unpack, cast, overload
+from typing import Any, Literal, NamedTuple, Unpack, cast, overload
 from uuid import UUID
 
 import msgspec
@@ -18,10 +18,12 @@ from sqlalchemy.orm import Session
 from landed._internal.config import ENVIRON, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, NotExactError, canonical_json
+from landed._internal.instrumentation import current_traceparent
 from landed._internal.json_values import dump_model, is_model
 from landed._internal.signing_keys import SigningKey
 from landed._internal.task_errors import InvalidOptionError
 from landed._internal.tenants import scoped_order_key
+from landed.db.types import storable
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import (
     AsyncSink,
@@ -33,18 +35,16 @@ from landed.outbox.sinks import (
     Sink,
 )
 from landed.worker import tasks
+from landed.worker.batches import ItemCause
 from landed.worker.functions import LimitOptions, Limits, calling_module
 from landed.worker.registry import Destination, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import resolve_tenant
-from landed.worker.transactions import LIVE, Tx, with_item_cause
+from landed.worker.transactions import LIVE, Tx, reject_generator, with_item_cause
 
 Messages = Iterable[
     tuple[str, object] | tuple[str, object, str | int | UUID | None] | dict[str, Any]
 ]
-
-_PAGE: Final = 1000
-"""The messages that one statement stores."""
 
 
 class OutboxOptions(LimitOptions, total=False):
@@ -75,6 +75,7 @@ class _Message(NamedTuple):
     body: bytes
     key: str | None
     tenant: str | None
+    traceparent: str | None
 
 
 class Topic:
@@ -169,27 +170,30 @@ class Topic:
     def publish_many(self, /, *args: Any) -> Any:
         """Store messages like a loop over :meth:`publish`, and return their ids in order.
 
-        With an ``AsyncSession``, await the call. It writes 1,000 messages per statement, except in a
-        replay. In a function with ``batch=``, pass a generator that yields each message inside
-        ``with batch.cause(item):``.
+        With an ``AsyncSession``, await the call. It writes up to 1,000 messages per statement, except in
+        a replay.
 
         Args:
-            args: Your session (omit it with Django), then the messages. Each has the arguments of
-                ``publish``, as a tuple such as ``(type, data, key)`` or as a dict.
+            args: Your session (omit it with Django), then a list of messages. Each has the arguments of
+                ``publish``, as a tuple such as ``(type, data, key)`` or as a dict. In a function with
+                ``batch=``, give each dict ``"cause": batch.cause(item)``.
 
         Raises:
-            TypeError: A message is invalid. The error names its index, and no message is stored.
+            TypeError: A message is invalid, or the messages are a generator. The error names the
+                message's index, and no message is stored.
         """
         name = f"{self.name}.publish_many"
         db, args = self._runtime.split_session(name, args)
         if len(args) != 1 or not isinstance(args[0], Iterable):
-            raise TypeError(f"{name} takes one iterable of messages, such as [(type, data, key)].")
+            raise TypeError(f"{name} takes one list of messages, such as [(type, data, key)].")
+        reject_generator(name, args[0])
         pending: list[tasks.NewTask] = []
         writes: list[Callable[[Tx], UUID]] = []
-        # A generator that stays suspended would keep its item's cause active.
-        with closing(args[0]) if isinstance(args[0], Generator) else nullcontext():
-            for index, given in enumerate(args[0]):
-                message = self._encode_given(f"{name}, message {index}", db, given)
+        for index, given in enumerate(args[0]):
+            subject = f"{name}, message {index}"
+            arguments = _name_arguments(subject, given)
+            with arguments.pop("cause", nullcontext()):
+                message = self._encode(subject, db, **arguments)
                 writes.append(with_item_cause(partial(self._store, message, pending)))
 
         def store_all(tx: Tx) -> list[UUID]:
@@ -198,15 +202,6 @@ class Topic:
             return ids
 
         return self._runtime.within_transaction(db, store_all)
-
-    def _encode_given(self, subject: str, db: Any, given: Any) -> _Message:
-        if type(given) not in (tuple, dict):
-            raise TypeError(f"{subject}: pass a tuple such as (type, data, key), or a dict.")
-        args, kwargs = (given, {}) if type(given) is tuple else ((), given)
-        names = {*("type", "data", "key", "a fourth item")[: len(args)], *kwargs}
-        if not {"type", "data"} <= names <= {"type", "data", "key"}:
-            raise TypeError(f"{subject}: pass type and data, and optionally key.")
-        return self._encode(subject, db, *args, **kwargs)
 
     def _encode(
         self, subject: str, db: Any, /, type: str, data: object, key: object = None
@@ -220,14 +215,15 @@ class Topic:
             raise TypeError(
                 f"{subject}: key must be a string, an integer or a UUID. Got {key.__class__.__name__}."
             )
+        if storable(text := f"{type}{key}") != text:
+            raise TypeError(f"{subject}: type and key cannot contain a NUL or a lone surrogate.")
         try:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
         except NotExactError as e:
             raise TypeError(f"{subject}: data cannot be stored as JSON ({e}).") from None
         tenant = resolve_tenant(self._runtime.tenants, subject, db)
-        return _Message(
-            type, body, None if key is None else scoped_order_key(str(key), tenant), tenant
-        )
+        order_key = None if key is None else scoped_order_key(str(key), tenant)
+        return _Message(type, body, order_key, tenant, current_traceparent())
 
     def _store(self, message: _Message, pending: list[tasks.NewTask] | None, tx: Tx) -> UUID:
         """Store a message, or append it to ``pending`` for the caller to store, and return its id."""
@@ -258,6 +254,7 @@ class Topic:
                 order_seq=order_seq,
                 origin=tx.cause.origin,
                 tenant=message.tenant,
+                traceparent=message.traceparent,
             )
             # Only a handler that runs again needs to know whether each of its messages is new.
             if pending is not None and (ids is None or tx.cause.origin == LIVE):
@@ -369,10 +366,25 @@ class _CurrentSink:
             await self._topic.sink.close()
 
 
+def _name_arguments(subject: str, given: Any) -> dict[str, Any]:
+    """Return one message of ``publish_many`` as a new dict."""
+    names = ("type", "data", "key")
+    if type(given) is tuple and len(given) <= len(names):
+        arguments = dict(zip(names, given, strict=False))
+    elif type(given) is dict:
+        arguments = dict(given)
+    else:
+        raise TypeError(f"{subject}: pass a tuple such as (type, data, key), or a dict.")
+    if not {"type", "data"} <= arguments.keys() <= {*names, "cause"}:
+        raise TypeError(f"{subject}: pass type and data, and optionally key and cause.")
+    if "cause" in arguments and not isinstance(arguments["cause"], ItemCause):
+        raise TypeError(f"{subject}: cause must be the result of batch.cause(item).")
+    return arguments
+
+
 def _insert_pending(tx: Tx, pending: list[tasks.NewTask]) -> None:
     """Store the messages in their order, and empty the list."""
-    for start in range(0, len(pending), _PAGE):
-        tasks.add_each_once(tx.db, pending[start : start + _PAGE])
+    tasks.add_each_once(tx.db, pending)
     pending.clear()
 
 

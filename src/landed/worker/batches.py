@@ -5,12 +5,34 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
+from types import TracebackType
 from typing import Any, TypeVar, overload
 
 T_co = TypeVar("T_co", covariant=True)
 
 EnterCause = Callable[[], AbstractContextManager[object]]
 """Makes one task the cause of the work that a block enqueues."""
+
+
+class ItemCause(AbstractContextManager[None]):
+    """The result of ``Batch.cause``. It can be entered again, so several messages can share it."""
+
+    def __init__(self, enter: EnterCause) -> None:
+        self._enter = enter
+        self._entered: list[AbstractContextManager[object]] = []
+
+    def __enter__(self) -> None:
+        block = self._enter()
+        block.__enter__()
+        self._entered.append(block)
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self._entered.pop().__exit__(kind, error, traceback)
 
 
 class Batch(Sequence[T_co]):
@@ -35,6 +57,8 @@ class Batch(Sequence[T_co]):
         block. The cause keeps a replay from enqueuing the same work again, lets an erasure find
         that work, and continues the item's trace. Equal items take turns as the cause.
 
+        The result can also be the ``cause`` of a message of ``publish_many``.
+
         Raises:
             ValueError: The item is not in this batch.
         """
@@ -47,7 +71,7 @@ class Batch(Sequence[T_co]):
             )
         turn = self._uses[places[0]] % len(places)
         self._uses[places[0]] += 1
-        return self._causes[places[turn]]()
+        return ItemCause(self._causes[places[turn]])
 
     @overload
     def __getitem__(self, index: int) -> T_co: ...

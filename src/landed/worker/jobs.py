@@ -55,7 +55,7 @@ from landed.worker.queue import WORKER_DIED, Claim, is_running, lock_held
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import resolve_tenant
-from landed.worker.transactions import Tx
+from landed.worker.transactions import Tx, reject_generator
 
 P = ParamSpec("P")
 S = TypeVar("S")
@@ -71,7 +71,6 @@ _STATES: Final[dict[str, JobState]] = {
     "parked": "parked",
 }
 _ID_PREFIX: Final = "job_"
-_PAGE: Final = 1000
 _MICROSECOND: Final = timedelta(microseconds=1)
 _SAME_TIME_US: Final = 60_000_000
 _TICK: Final = (Parameter("tick", Parameter.POSITIONAL_OR_KEYWORD, annotation=datetime),)
@@ -403,25 +402,28 @@ class Job(Task[JobStatus], Generic[P]):
     def later_many(self, /, *args: Any) -> Any:
         """Enqueue one job per call, like a loop over :meth:`later`, and return the handles in order.
 
-        With an ``AsyncSession``, await the call. It writes 1,000 new jobs per statement. Jobs with
+        With an ``AsyncSession``, await the call. It writes up to 1,000 new jobs per statement. Jobs with
         ``debounce=True``, and those that an event's handler enqueues, are written one by one.
 
         Args:
-            args: Your session (omit it with Django), then the calls. Each is a tuple of positional
+            args: Your session (omit it with Django), then a list of calls. Each is a tuple of positional
                 arguments or a dict of keyword arguments.
 
         Raises:
-            TypeError: The function does not accept one of the calls. Nothing is enqueued.
+            TypeError: The function does not accept one of the calls, or they are a generator. Nothing is
+                enqueued.
             KeyEndedError: The jobs of some keys were cancelled. All other calls are enqueued.
             PayloadMismatchError: A key was already enqueued with other arguments or for another time.
                 Some of the other calls may be in the transaction, so roll it back.
         """
         db, args = self._runtime.split_session(f"{self.name}.later_many", args)
-        calls: list[Any] = list(args[0]) if len(args) == 1 else [None]
+        given = args[0] if len(args) == 1 else [None]
+        reject_generator(f"{self.name}.later_many", given)
+        calls: list[Any] = list(given)
         # A subclass, such as a named tuple, could also be meant as the only argument.
         if not all(type(call) in (tuple, dict) for call in calls):
             raise TypeError(
-                f"{self.name}.later_many takes one iterable, with a tuple or a dict of arguments for "
+                f"{self.name}.later_many takes one list, with a tuple or a dict of arguments for "
                 "each job, such as [(id,) for id in ids]."
             )
         encoded = [
@@ -434,14 +436,12 @@ class Job(Task[JobStatus], Generic[P]):
         def enqueue(tx: Tx) -> list[Enqueued]:
             # By key, so that concurrent transactions lock their keys in one order.
             order = sorted(range(len(encoded)), key=lambda at: encoded[at][0])
-            handles: list[Enqueued] = []
+            jobs = [
+                (encoded[at][0], _NewJob(tx, self.name, encoded[at][1], after_us, tenant))
+                for at in order
+            ]
             ended: dict[str, str] = {}
-            for start in range(0, len(order), _PAGE):
-                page = [
-                    (encoded[at][0], _NewJob(tx, self.name, encoded[at][1], after_us, tenant))
-                    for at in order[start : start + _PAGE]
-                ]
-                handles += tx.run(partial(self._add_all, tx, page, ended))
+            handles = tx.run(partial(self._add_all, tx, jobs, ended))
             if ended:
                 raise KeyEndedError.of_keys(self.name, ended)
             return [handle for _, handle in sorted(zip(order, handles, strict=True))]
@@ -477,7 +477,8 @@ class Job(Task[JobStatus], Generic[P]):
             stored = tasks.add_each_once(db, new)
         else:
             calls = [(_ID_PREFIX + db.new_id().hex, job) for _, job in calls]
-            tasks.add(db, [job.build(key, None) for key, job in calls])
+            for page in tasks.split_pages([job.build(key, None) for key, job in calls]):
+                tasks.add(db, page)
             stored = [True] * len(calls)
         handles = []
         for (key, job), is_stored in zip(calls, stored, strict=True):

@@ -6,7 +6,7 @@ in ``finished_tasks``. ``queue.py`` assigns the unfinished rows to workers.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any, Final
@@ -57,6 +57,9 @@ from landed.db.tables import KEPT_TASK_COLUMNS, finished_tasks, order_heads, tas
 from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, hashed, storable
 
 _PAGE: Final = 500
+_INSERT_ROWS: Final = 1000
+_INSERT_BYTES: Final = 1_000_000
+"""PostgreSQL needs about twelve times the size of a statement's payloads in memory."""
 TASK: Final = "task"
 """The subject kind of a task, in incidents and in the audit log."""
 HANDLE_QUEUE: Final = "handle"
@@ -147,7 +150,7 @@ def add(db: AppConnection, new: Sequence[NewTask], *others: Step) -> list[UUID]:
 
     ``others`` are further writes to execute with them, all in one statement on PostgreSQL.
     """
-    rows = [_values_of(db.new_id(), task) for task in new]
+    rows = _build_rows(db, new)
     needs_numbers = any(task.order_domain == FIRST_ATTEMPTS for task in new)
     run_steps(db, *others, Step(_ADD_NUMBERED if needs_numbers else _ADD, rows))
     return [row["task_id"] for row in rows]
@@ -160,14 +163,37 @@ def add_once(db: AppConnection, task: NewTask) -> bool:
 
 
 def add_each_once(db: AppConnection, new: Sequence[NewTask]) -> list[bool]:
-    """Do what ``add_once`` does for several tasks, in one statement."""
-    rows = [
-        _values_of(db.new_id(), task)
-        | {"marker": _marker_digest(db, task.kind, task.function, task.key)}
-        for task in new
-    ]
-    stored = {row.task_id for row in _ADD_ONCE.returned(db, rows)}
-    return [row["task_id"] in stored for row in rows]
+    """Do what ``add_once`` does for several tasks, with one statement for each page."""
+    is_stored = []
+    for page in split_pages(new):
+        rows = [
+            row | {"marker": _marker_digest(db, row["kind"], row["function"], row["key"])}
+            for row in _build_rows(db, page)
+        ]
+        stored = {row.task_id for row in _ADD_ONCE.returned(db, rows)}
+        is_stored += [row["task_id"] in stored for row in rows]
+    return is_stored
+
+
+def split_pages(new: Sequence[NewTask]) -> Iterator[list[NewTask]]:
+    """Yield the tasks in order, in groups that are small enough for one statement."""
+    page: list[NewTask] = []
+    page_bytes = 0
+    for task in new:
+        page.append(task)
+        page_bytes += len(task.body or b"")
+        if len(page) == _INSERT_ROWS or page_bytes >= _INSERT_BYTES:
+            yield page
+            page = []
+            page_bytes = 0
+    if page:
+        yield page
+
+
+def _build_rows(db: AppConnection, new: Sequence[NewTask]) -> list[dict[str, Any]]:
+    # A worker starts the tasks of one claim in the order of their ids, which is random within a millisecond.
+    ids = sorted(db.new_id() for _ in new)
+    return [_values_of(task_id, task) for task_id, task in zip(ids, new, strict=True)]
 
 
 def _values_of(task_id: UUID, task: NewTask) -> dict[str, Any]:

@@ -182,7 +182,8 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
     if (cause := running.task) is not None and cause.kind == BATCH and is_open():
         raise MisuseError(
             f"{cause.id} handles a batch, so Landed cannot tell which item this call belongs to. Write "
-            "`with batch.cause(item):` around it, where `batch` is the function's parameter."
+            "`with batch.cause(item):` around it, where `batch` is the function's parameter. With "
+            'publish_many, pass each message as a dict with `"cause": batch.cause(item)`.'
         )
     if cause is None or not running.is_item:
         return work
@@ -193,6 +194,19 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
         return work(tx)
 
     return caused
+
+
+def reject_generator(call: str, items: object) -> None:
+    """Raise ``TypeError`` if ``later_many`` or ``publish_many`` gets a generator.
+
+    They store nothing until they have read every item. An item that is yielded inside a savepoint or
+    before a commit would look like a part of that transaction, and would not be one.
+    """
+    if inspect.isgenerator(items):
+        raise TypeError(
+            f"{call} takes a list, not a generator, because it stores all items together at the end. "
+            "Write [… for … in …]."
+        )
 
 
 def running_non_atomic(cause: Cause) -> AbstractContextManager[None]:

@@ -4,12 +4,12 @@ import random
 
 import pytest
 from sqlalchemy import select
+from sqlalchemy.event import listens_for
 from sqlalchemy.orm import Session
 
 from landed import Batch, ReceivedEvent
 from landed.db.tables import tasks
-from landed.outbox import topic
-from tests.both_databases.conftest import on_sqlite
+from tests.both_databases.conftest import on_postgres, on_sqlite
 from tests.both_databases.effects.test_publisher import Bus
 from tests.both_databases.sample_app import SampleApp
 
@@ -25,7 +25,7 @@ def sent_by_key(bus: Bus) -> dict[object, list[object]]:
 async def test_messages_are_sent_as_those_of_a_loop_are_and_their_ids_are_returned(
     app_db, monkeypatch
 ):
-    monkeypatch.setattr(topic, "_PAGE", 7)
+    monkeypatch.setattr("landed.worker.tasks._INSERT_ROWS", 7)
     app, rng, buses = SampleApp(app_db), random.Random(1), (Bus(), Bus())
     loop, many = app.landed.outbox("loop", buses[0]), app.landed.outbox("many", buses[1])
     messages = [(f"type{n}", {"n": n}, rng.choice(["a", 2, None])) for n in range(24)]
@@ -48,14 +48,12 @@ async def test_each_message_of_a_batch_has_its_own_cause_and_a_replay_adds_none(
 
     @app.stripe.on("paid", batch=10)
     def paid(events: Batch[ReceivedEvent], db: Session) -> None:
-        def messages():
-            for event in events:
-                with events.cause(event):
-                    causes.setdefault(event.id, []).append(event.receipt_id)
-                    yield event.id, {"part": 1}, "key"
-                    yield event.id, {"part": 2}, "key"
-
-        stock.publish_many(db, messages())
+        messages = []
+        for event in events:
+            causes.setdefault(event.id, []).append(event.receipt_id)
+            message = {"type": event.id, "key": "key", "cause": events.cause(event)}
+            messages += [{**message, "data": {"part": part}} for part in (1, 2)]
+        stock.publish_many(db, messages)
 
     async with app:
         for id in "ab":
@@ -82,6 +80,9 @@ async def test_each_message_of_a_batch_has_its_own_cause_and_a_replay_adds_none(
         (("placed", object()), "data cannot be stored as JSON"),
         (("placed", {}, 1.5), "key must be a string"),
         (("placed",), "pass type and data"),
+        (("placed", {}, "\ud800"), "type and key cannot contain"),
+        (("pla\0ced", {}), "type and key cannot contain"),
+        ({"type": "placed", "data": {}, "cause": 7}, "cause must be the result of batch.cause"),
         ("placed", "pass a tuple"),
     ],
 )
@@ -93,3 +94,43 @@ async def test_an_invalid_message_is_named_and_no_message_is_stored(app_db, inva
             stock.publish_many(db, [("placed", {}), invalid])
         await app.work()
     assert bus.reached == []
+
+
+@on_sqlite
+@pytest.mark.parametrize("method", ["publish_many", "later_many"])
+async def test_a_generator_is_rejected_before_it_can_commit_a_row_without_its_work(app_db, method):
+    app, started = SampleApp(app_db), []
+    store_all = register_bulk_call(app, method)
+
+    def items():
+        started.append(True)
+        yield "placed", "7"
+
+    async with app:
+        with app.sessions.begin() as db, pytest.raises(TypeError, match="not a generator"):
+            store_all(db, items())
+    assert started == []
+
+
+@on_postgres
+@pytest.mark.parametrize("method", ["publish_many", "later_many"])
+async def test_large_payloads_are_spread_over_several_statements(app_db, method):
+    app, sizes = SampleApp(app_db), []
+    store_all = register_bulk_call(app, method)
+    async with app:
+        with app.sessions.begin() as db:
+
+            @listens_for(db.connection(), "before_cursor_execute", named=True)
+            def measure(parameters, **_):
+                sizes.append(len(str(parameters)))
+
+            store_all(db, [("placed", "x" * 50_000)] * 60)
+        assert len(app_db.rows(select(tasks.c.task_id))) == 60
+    assert max(sizes) < 3_000_000 < sum(sizes)
+
+
+def register_bulk_call(app: SampleApp, method: str):
+    @app.landed.job
+    def export(db: Session, type: str, data: str) -> None: ...
+
+    return getattr(export if method == "later_many" else app.landed.outbox("stock", Bus()), method)

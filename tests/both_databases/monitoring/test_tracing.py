@@ -15,6 +15,7 @@ from sqlalchemy.orm import Session
 
 from landed import Batch
 from tests.both_databases.conftest import AppDb, on_postgres
+from tests.both_databases.effects.test_publisher import Bus
 from tests.both_databases.monitoring.shop import Shop
 from tests.both_databases.monitoring.test_metrics import sessions_for
 from tests.both_databases.sample_app import SampleApp
@@ -49,6 +50,7 @@ async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_t
     app_db: AppDb, spans: InMemorySpanExporter
 ) -> None:
     app, tracer = SampleApp(app_db), trace.get_tracer("application")
+    stock = app.landed.outbox("stock", Bus())
 
     @app.landed.job
     def pack(db: Session, order: int) -> None: ...
@@ -57,6 +59,7 @@ async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_t
     def reserve(orders: Batch[int], db: Session) -> None:
         with orders.cause(2):
             pack.later(db, 2)
+        stock.publish_many(db, [{"type": "reserved", "data": {}, "cause": orders.cause(1)}])
 
     async with app:
         for order in (1, 2):
@@ -68,6 +71,8 @@ async def test_a_batch_links_to_the_trace_of_each_task_and_its_cause_continues_t
     assert linked == {by_name[name].context.span_id for name in ("order1", "order2")}
     assert ancestries(spans)[1:] == [
         "order1",
+        "order1 > handle",
+        "order1 > handle > publish",
         "order2",
         "order2 > handle",
         "order2 > handle > handle",

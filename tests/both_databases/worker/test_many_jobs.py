@@ -15,7 +15,6 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, PayloadMismatchError
-from landed.worker import jobs
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.sample_app import until
 from tests.both_databases.worker.test_dispatcher import App
@@ -35,7 +34,7 @@ async def result_of(value: Any) -> Any:
 async def test_bulk_enqueuing_jobs_with_later_many_has_the_same_result_as_enqueuing_them_one_by_one(
     app_db: AppDb, driver: str, monkeypatch
 ):
-    monkeypatch.setattr(jobs, "_PAGE", 4)
+    monkeypatch.setattr("landed.worker.tasks._INSERT_ROWS", 4)
     app, rng, ran = App(app_db.url, driver), random.Random(1), Counter[Any]()
 
     def declare(name: str, **options: Any) -> Any:
