@@ -349,6 +349,12 @@ class FailureRecorder:
         entry = FailureLogEntry(f"a batch of {len(batch)}, whose tasks now run alone", text, error)
         self._on_event("handling.failed", {"handler": batch[0].handler.name, "error": entry})
 
+    def report_outage(self, task: LoadedTask, error: BaseException) -> None:
+        """Log that the database was unavailable for a task, which is no failure of its function."""
+        first_line = prepare_error(str(error)).partition("\n")[0]
+        detail = f"{task.handler.name} is retried later: {first_line}"[:500]
+        self._on_event("worker.storage_failed", {"queue": task.claim.queue, "detail": detail})
+
     async def defer(self, task: LoadedTask, error: str) -> str:
         """Retry a task without counting an attempt, because the handler did not cause the failure."""
 
@@ -364,10 +370,7 @@ class FailureRecorder:
 
         Only the lease is written, since other changes would wait for a transaction that was cut off.
         """
-        detail = f"{task.handler.name} is retried later: {prepare_error(str(error))}".partition(
-            "\n"
-        )[0][:500]
-        self._on_event("worker.storage_failed", {"queue": task.claim.queue, "detail": detail})
+        self.report_outage(task, error)
         tries = task.claim.claims - task.row.attempts
         delay_us = min(self._backoff_us(tries - 1), _OUTAGE_DELAY_MAX_US)
         await self._store(task, lambda db: queue.requeue(db, task.claim, delay_us=delay_us))

@@ -375,7 +375,10 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                     return batch
             except Exception as e:  # noqa: BLE001  # each task's own run shows whose failure it is
                 error = e.cause if isinstance(e, HandlerError) else e
-                scope.report(partial(self._failures.report_batch, marked, error))
+                if attempt.has_started or not is_outage(error):
+                    scope.report(partial(self._failures.report_batch, marked, error))
+                else:  # such as a connection of the application's pool that the server has closed
+                    self._failures.report_outage(batch[0], error)
                 with suppress(StorageError):  # above READ COMMITTED, a lock has replaced the leases
                     await super().renew()
                 # The function may have changed its items, and used up their derived ids.
