@@ -380,24 +380,31 @@ def write_if_absent(conn: Connection, name: str, value: str) -> str:
     return stands
 
 
-def check_database(db: AppConnection) -> None:
+def check_database(db: AppConnection, *, may_write: bool = True) -> None:
     """Check that the database is durable, and that it fits this process. See ``check_application``."""
     if not environment_flag("LANDED_ACCEPT_DATA_LOSS"):
         check_durability(db.conn)
-    check_application(db)
+    check_application(db, may_write=may_write)
 
 
-def check_application(db: AppConnection) -> None:
-    """Check that the stored schema version, application name and hashing secret match this process."""
+def check_application(db: AppConnection, *, may_write: bool = True) -> None:
+    """Check that the stored schema version, application name and hashing secret match this process.
+
+    The first call with ``may_write`` stores the name and a checksum of the secret, and locks their rows.
+    """
+
+    def read_or_store(name: str, own: str) -> str:
+        return write_if_absent(db.conn, name, own) if may_write else read(db.conn, name) or own
+
     check_version(db.conn)
-    name = write_if_absent(db.conn, APP_NAME, db.context.name)
+    name = read_or_store(APP_NAME, db.context.name)
     if name != db.context.name:
         raise ConfigurationError(
             f"This database belongs to the application {name!r}, not {db.context.name!r}. "
             "Restore the name, or give this application its own database."
         )
     check = _digest_key_check(db)
-    if not hmac.compare_digest(write_if_absent(db.conn, DIGEST_KEY_CHECK, check), check):
+    if not hmac.compare_digest(read_or_store(DIGEST_KEY_CHECK, check), check):
         raise ConfigurationError(
             "The digest key differs from the one that this database was created with, so "
             "duplicates would not be detected. Restore the original key (LANDED_DIGEST_KEY, "

@@ -581,6 +581,9 @@ contracts: Final = Table(
     PREFIX + "contracts",
     metadata,
     Column("digest", LargeBinary, primary_key=True),
+    # A contract may be stored twice. With a unique digest, the transactions of the application that store
+    # it during a slow startup would wait for each other.
+    uuid("registration_id", primary_key=True),
     string("api"),
     blob("declaration"),
     time("registered_at"),

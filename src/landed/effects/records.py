@@ -733,20 +733,19 @@ def _cause_step(effect_id: UUID, cause: Cause) -> Step:
 # --- Stored contracts
 
 
-def register(db: AppConnection, api: str, contract: Contract) -> bytes:
-    """Store an API's contract if it is new, and return its digest."""
+def register(db: AppConnection, api: str, contract: Contract) -> None:
+    """Store an API's contract unless this transaction can see it. This never waits for a lock."""
     digest = contract.digest()
-    db.conn.execute(
-        insert_into(db.conn, contracts)
-        .values(
-            digest=digest,
-            api=api,
-            declaration=contract.declaration(),
-            registered_at=db.now,
+    if db.conn.scalar(select(contracts.c.api).where(contracts.c.digest == digest)) is None:
+        db.conn.execute(
+            contracts.insert().values(
+                digest=digest,
+                registration_id=db.new_id(),
+                api=api,
+                declaration=contract.declaration(),
+                registered_at=db.now,
+            )
         )
-        .on_conflict_do_nothing()
-    )
-    return digest
 
 
 def load(conn: Connection, digest: bytes) -> Contract | None:

@@ -380,8 +380,8 @@ class Runtime:
         """Start up on PostgreSQL, for a caller that may hold the last connection of a pooler or a role.
 
         If the startup gets no connection soon, it continues in the background. What enqueuing needs is
-        then done in the caller's transaction, which ``connect`` returns. That is not the first choice,
-        because a new contract stays locked until that transaction ends.
+        then done in the caller's transaction, which ``connect`` returns. It locks nothing there that
+        another transaction could wait for.
         """
         if is_loading_in_uwsgi():
             self._prepare_on_own_connection()
@@ -404,7 +404,7 @@ class Runtime:
         if "app_context" not in vars(self):
             key = load_digest_key(None) or migrations.read_digest_key(conn)
             self.app_context = AppContext(self.name, key, self.clock)
-        migrations.check_database(self.app_context.on(conn))
+        migrations.check_database(self.app_context.on(conn), may_write=False)
         for group in callbacks:
             self._run_callbacks(group, conn)
 

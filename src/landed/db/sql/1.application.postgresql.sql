@@ -586,10 +586,11 @@ CREATE INDEX landed_reconciliations_effect ON landed.landed_reconciliations (eff
 
 CREATE TABLE landed.landed_contracts (
     digest BYTEA NOT NULL,
+    registration_id UUID NOT NULL,
     api TEXT NOT NULL,
     declaration BYTEA NOT NULL,
     registered_at BIGINT NOT NULL,
-    PRIMARY KEY (digest)
+    PRIMARY KEY (digest, registration_id)
 );
 
 CREATE TABLE landed.landed_functions (

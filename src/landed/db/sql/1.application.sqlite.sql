@@ -328,10 +328,11 @@ CREATE INDEX main.landed_reconciliations_effect ON landed_reconciliations (effec
 
 CREATE TABLE main.landed_contracts (
     digest BLOB NOT NULL,
+    registration_id CHAR(32) NOT NULL,
     api TEXT NOT NULL,
     declaration BLOB NOT NULL,
     registered_at BIGINT NOT NULL,
-    PRIMARY KEY (digest)
+    PRIMARY KEY (digest, registration_id)
 );
 
 CREATE TABLE main.landed_functions (
