@@ -111,12 +111,16 @@ def advise_on_pool_size(app: Landed, registry: Registry) -> list[str]:
     needed = slots.count_for(
         handler for handler in handlers if isinstance(handler.function, AsyncHandler)
     )
+    # The advice never raises the most connections of a process, which may be all that the server allows.
+    limit = pool_limit(sync_engine_of(engine))
+    advised = min(needed, limit or needed)
+    overflow = -1 if limit is None else limit - advised
     kept = engine.pool.size()
-    if kept >= needed:
+    if kept >= advised:
         return []
     remark = (
-        f"A worker runs up to {needed} async functions at once, on connections from your engine's pool, "
-        f"which keeps {kept}. A busy worker therefore reconnects or waits for a connection. To avoid "
-        f"that, write create_async_engine(url, pool_size={needed})."
+        f"Without --concurrency, a worker runs up to {needed} async functions at once, on connections from "
+        f"your engine's pool, which keeps {kept}. If your workers are often that busy, save them the "
+        f"reconnecting with create_async_engine(url, pool_size={advised}, max_overflow={overflow})."
     )
     return [remark]

@@ -26,7 +26,7 @@ from sqlalchemy import URL, NullPool, StaticPool, create_engine, event, make_url
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session
 
-from landed import Api, ConfigurationError, Key, Landed, Operator
+from landed import Api, Batch, ConfigurationError, Key, Landed, Operator
 from landed.aggregates import Store
 from landed.cli.app import run
 from landed.fastapi import install
@@ -267,18 +267,21 @@ def test_a_kept_connection_that_the_server_has_closed_fails_no_request(plan, dri
             assert shop.send(kind, 8).is_success, kind
 
 
+@pytest.mark.parametrize("batch", [1, 8])
 @pytest.mark.parametrize("driver", DRIVERS)
-async def test_a_kept_connection_that_the_server_has_closed_costs_a_job_no_attempt(plan, driver):
+async def test_a_kept_connection_that_the_server_has_closed_costs_a_job_no_attempt(
+    plan, caplog, driver, batch
+):
     """An async job runs on a connection of the application's pool, which does not ping here."""
     is_async = driver in ASYNC_DRIVERS
     engine = plan.engine(driver, poolclass=None)
     landed, attempts = Landed("shop", engine), []
 
-    def ship(db: Session, order: int) -> None: ...
+    def ship(db: Session, order: Batch[int]) -> None: ...
 
-    async def ship_async(db: AsyncSession, order: int) -> None: ...
+    async def ship_async(db: AsyncSession, order: Batch[int]) -> None: ...
 
-    job = landed.job(key="{order}", retries=0)(ship_async if is_async else ship)
+    job = landed.job(key="{order}", retries=0, batch=batch)(ship_async if is_async else ship)
 
     @landed.around
     @contextmanager
@@ -304,6 +307,7 @@ async def test_a_kept_connection_that_the_server_has_closed_costs_a_job_no_attem
         await asyncio.to_thread(until, lambda: not plan.admin.execute(unfinished).rowcount)
     await engine.dispose() if is_async else engine.dispose()
     assert set(attempts) == {1}
+    assert [line.message for line in caplog.records if line.levelname == "ERROR"] == []
 
 
 # --- A full pool
@@ -455,7 +459,7 @@ def enqueue_first_job(url: URL, **options: Any) -> None:
 
 
 def count_effects_with_contract(plan: Plan) -> int:
-    query = "SELECT count(*) FROM landed.landed_effects JOIN landed.landed_contracts ON digest = contract_digest"
+    query = "SELECT count(*) FROM landed.landed_effects WHERE contract_digest IN (SELECT digest FROM landed.landed_contracts)"
     return plan.admin.execute(query).fetchone()[0]
 
 
@@ -468,6 +472,21 @@ def test_run_and_later_need_no_second_connection(plan):
 def test_run_and_later_do_not_wait_for_a_pooler_that_they_have_filled(plan):
     with pooled(plan.url().render_as_string(False), servers=1) as pooler:
         enqueue_first_job(pooler.url, connect_args={"prepare_threshold": None})
+    assert count_effects_with_contract(plan) == 1
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
+def test_requests_that_enqueue_during_a_slow_startup_do_not_wait_for_each_other(plan, level):
+    plan.limit_to(2)
+    engine = plan.engine("psycopg", isolation_level=level)
+    shop = Shop(engine)
+    with Session(engine) as first, Session(engine) as second:
+        for db in (first, second):
+            db.execute(text("SET LOCAL lock_timeout = '1s'"))
+        shop.charge.later(first, 1)
+        shop.charge.later(second, 2)
+        second.commit()
+    shop.landed.close_sync()
     assert count_effects_with_contract(plan) == 1
 
 
@@ -678,7 +697,9 @@ def test_doctor_prints_the_connections_of_each_process_beside_the_limit(plan, mo
 @pytest.mark.parametrize(
     ("driver", "options", "advice"),
     [
-        ("asyncpg", {}, "pool_size=11"),
+        ("asyncpg", {}, "pool_size=11, max_overflow=4"),
+        ("asyncpg", {"pool_size": 2, "max_overflow": 1}, "pool_size=3, max_overflow=0"),
+        ("asyncpg", {"pool_size": 3, "max_overflow": 0}, None),
         ("asyncpg", {"pool_size": 11}, None),
         ("asyncpg", {"pool_size": 0}, None),
         ("asyncpg", {"poolclass": NullPool}, None),
@@ -701,4 +722,5 @@ def test_doctor_advises_a_pool_size_if_async_functions_would_reconnect(
     monkeypatch.setitem(sys.modules, "shop", SimpleNamespace(landed=landed))
     capsys.readouterr()
     assert run(["doctor", "--app", "shop:landed"]) == 0
-    assert re.findall(r"pool_size=\d+", capsys.readouterr().out) == ([advice] if advice else [])
+    printed = re.findall(r"pool_size=\d+, max_overflow=\d+", capsys.readouterr().out)
+    assert printed == ([advice] if advice else [])
