@@ -80,7 +80,9 @@ class Row:
         return (self.title, rate, self.against, *ratios)
 
     def _format_side(self, samples: list[Sample]) -> str:
-        text = f"{number(median(one.value for one in samples))} {self.unit}"
+        value = median(one.value for one in samples)
+        is_count = isinstance(samples[0].value, int)
+        text = f"{round(value) if is_count else number(value)} {self.unit}"
         if samples[0].cpu_ms is None:
             return text
         return f"{text}, {number(median(one.cpu_ms for one in samples))} ms CPU"
@@ -219,6 +221,6 @@ def format_ratios(ratios: list[float]) -> str:
 
 def number(value: float) -> str:
     """Format a value with two or three significant digits."""
-    if value >= 10 or isinstance(value, int):
+    if value >= 10:
         return f"{value:,.0f}"
     return f"{value:.2f}" if value >= 0.1 else f"{value:.2g}"

@@ -13,8 +13,19 @@ def test_the_benchmark_readmes_table_and_chart_match_the_published_results() -> 
     assert results.chart() == (HERE / "chart.svg").read_text("utf-8")
 
 
-def test_benchmark_targets_treat_a_lower_rate_as_worse_and_a_lower_delay_as_better() -> None:
+def test_the_chart_treats_a_lower_rate_as_worse_and_a_lower_delay_as_better() -> None:
     own, other = [Sample(50, cpu_ms=2)], [Sample(100, cpu_ms=4)]
-    rate = Row("rate", own, "other", other, rate_at_least=0.8, cpu_at_most=0.8)
-    assert (0.5, "rate ≥ 0.8: **missed**; CPU ≤ 0.8: met") == (rate.advantage, rate.target())
+    assert 0.5 == Row("rate", own, "other", other).advantage
     assert 2 == Row("delay", own, "other", other, unit="ms").advantage
+
+
+def test_a_comparison_whose_other_side_was_skipped_is_named_below_the_table() -> None:
+    rows = [
+        Row("Jobs", [Sample(50)], "Celery", []),
+        Row("Jobs", [Sample(50)], "DBOS", [Sample(25)]),
+    ]
+    table, _caption, skipped = (
+        Results(Results.load(PUBLISHED).conditions, rows).text().split("\n\n")
+    )
+    assert ("DBOS" in table, "Celery" in table) == (True, False)
+    assert skipped.endswith("redis-server):\n  Jobs, beside Celery")
