@@ -62,7 +62,7 @@ def measure_costs(bench: Bench) -> tuple[str, str]:
             service = Service(bench, LANDED)
             with service.running_landed_workers(workers):
                 for kind, title in KINDS.items():
-                    bench.progress(f"{kind}s with {workers} of {WORKERS} workers")
+                    bench.progress(f"{kind}s, with {workers} worker processes")
                     cpu_ms, size = measure_arrivals(bench, service, kind)
                     cpu[title].append(f"{number(cpu_ms)} ms")
                     stored[title].append(f"{size / 1000:.1f} kB")
@@ -93,15 +93,16 @@ def measure_arrivals(bench: Bench, service: Service, kind: str) -> tuple[float, 
             deployment.wait_until_finished("end", keys)
         return meter.database_cpu_ms
 
-    run(bench.size(150))  # opens the connections and prepares their statements
     bytes_before = read_stored_bytes(deployment)
-    count = bench.size(300)
-    cpu_ms = median(run(count) for _ in range(bench.rounds))
-    return cpu_ms, (read_stored_bytes(deployment) - bytes_before) / (count * bench.rounds)
+    count = bench.size(250)
+    # The first round opens the connections and prepares their statements.
+    rounds = [run(count) for _ in range(1 + bench.rounds)]
+    stored = read_stored_bytes(deployment) - bytes_before
+    return median(rounds[1:]), stored / (count * len(rounds))
 
 
 def read_stored_bytes(deployment: Deployment) -> int:
-    deployment.db.execute("VACUUM (FULL, ANALYZE)")  # in a short run, dead rows would dominate
+    deployment.db.execute("VACUUM FULL")  # in a short run, dead rows would dominate
     return deployment.db.execute(STORED_BYTES).fetchone()[0]
 
 
