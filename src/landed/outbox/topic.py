@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import re
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
@@ -40,9 +40,9 @@ from landed.worker.functions import LimitOptions, Limits, calling_module
 from landed.worker.registry import Destination, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import resolve_tenant
-from landed.worker.transactions import LIVE, Tx, reject_generator, with_item_cause
+from landed.worker.transactions import LIVE, Tx, reject_iterator, with_item_cause
 
-Messages = Iterable[
+Messages = Collection[
     tuple[str, object] | tuple[str, object, str | int | UUID | None] | dict[str, Any]
 ]
 
@@ -179,14 +179,14 @@ class Topic:
                 ``batch=``, give each dict ``"cause": batch.cause(item)``.
 
         Raises:
-            TypeError: A message is invalid, or the messages are a generator. The error names the
+            TypeError: A message is invalid, or the messages are an iterator. The error names the
                 message's index, and no message is stored.
         """
         name = f"{self.name}.publish_many"
         db, args = self._runtime.split_session(name, args)
         if len(args) != 1 or not isinstance(args[0], Iterable):
             raise TypeError(f"{name} takes one list of messages, such as [(type, data, key)].")
-        reject_generator(name, args[0])
+        reject_iterator(name, args[0])
         pending: list[tasks.NewTask] = []
         writes: list[Callable[[Tx], UUID]] = []
         for index, given in enumerate(args[0]):

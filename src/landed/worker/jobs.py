@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta, tzinfo
 from functools import partial
@@ -55,13 +55,13 @@ from landed.worker.queue import WORKER_DIED, Claim, is_running, lock_held
 from landed.worker.registry import CronSchedule, Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.tenants import resolve_tenant
-from landed.worker.transactions import Tx, reject_generator
+from landed.worker.transactions import Tx, reject_iterator
 
 P = ParamSpec("P")
 S = TypeVar("S")
 T = TypeVar("T")
 D = TypeVar("D", AsyncSession, Session)
-Calls = Iterable[tuple[Any, ...] | dict[str, Any]]
+Calls = Collection[tuple[Any, ...] | dict[str, Any]]
 JobState = Literal["pending", "running", "done", "cancelled", "parked"]
 
 _STATES: Final[dict[str, JobState]] = {
@@ -281,7 +281,7 @@ class JobOptions(TaskOptions, total=False):
     """
 
     name: str | None
-    aliases: Iterable[str]
+    aliases: Collection[str]
     key: str | None
     debounce: bool
     cron: str | None
@@ -304,7 +304,7 @@ class Job(Task[JobStatus], Generic[P]):
         function: Callable[Concatenate[D, P], Any],
         *,
         name: str | None = None,
-        aliases: Iterable[str] = (),
+        aliases: Collection[str] = (),
         key: str | None = None,
         debounce: bool = False,
         cron: str | None = None,
@@ -410,7 +410,7 @@ class Job(Task[JobStatus], Generic[P]):
                 arguments or a dict of keyword arguments.
 
         Raises:
-            TypeError: The function does not accept one of the calls, or they are a generator. Nothing is
+            TypeError: The function does not accept one of the calls, or they are an iterator. Nothing is
                 enqueued.
             KeyEndedError: The jobs of some keys were cancelled. All other calls are enqueued.
             PayloadMismatchError: A key was already enqueued with other arguments or for another time.
@@ -418,7 +418,7 @@ class Job(Task[JobStatus], Generic[P]):
         """
         db, args = self._runtime.split_session(f"{self.name}.later_many", args)
         given = args[0] if len(args) == 1 else [None]
-        reject_generator(f"{self.name}.later_many", given)
+        reject_iterator(f"{self.name}.later_many", given)
         calls: list[Any] = list(given)
         # A subclass, such as a named tuple, could also be meant as the only argument.
         if not all(type(call) in (tuple, dict) for call in calls):

@@ -196,16 +196,17 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
     return caused
 
 
-def reject_generator(call: str, items: object) -> None:
-    """Raise ``TypeError`` if ``later_many`` or ``publish_many`` gets a generator.
+def reject_iterator(call: str, items: object) -> None:
+    """Raise ``TypeError`` if ``later_many`` or ``publish_many`` gets an iterator, which may run a generator.
 
     They store nothing until they have read every item. An item that is yielded inside a savepoint or
     before a commit would look like a part of that transaction, and would not be one.
     """
-    if inspect.isgenerator(items):
+    if isinstance(items, Iterator):
         raise TypeError(
-            f"{call} takes a list, not a generator, because it stores all items together at the end. "
-            "Write [… for … in …]."
+            f"{call} takes a list, not a generator or another iterator, because it stores all items "
+            "together at the end. If your loop commits or uses savepoints, call "
+            f"{call.removesuffix('_many')} inside it. Otherwise pass a list."
         )
 
 

@@ -107,8 +107,9 @@ async def test_a_generator_is_rejected_before_it_can_commit_a_row_without_its_wo
         yield "placed", "7"
 
     async with app:
-        with app.sessions.begin() as db, pytest.raises(TypeError, match="not a generator"):
-            store_all(db, items())
+        for lazy in (items(), map(tuple, items())):
+            with app.sessions.begin() as db, pytest.raises(TypeError, match="not a generator"):
+                store_all(db, lazy)
     assert started == []
 
 

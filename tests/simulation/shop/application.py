@@ -296,7 +296,7 @@ class Shop:
     def enqueue_many(self, db: Any, works: list[Work], cause: object, **options: Any) -> Calls:
         task = self.tasks[works[0].function]
         if works[0].kind == "outbox":
-            handles = yield task.publish_many(db, map(_message_of, works))
+            handles = yield task.publish_many(db, [_message_of(work) for work in works])
         else:
             calls = [self._job_arguments(work) for work in works]
             handles = yield task.options(**options).later_many(db, calls)
