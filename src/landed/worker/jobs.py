@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta, tzinfo
 from functools import partial
@@ -281,7 +281,7 @@ class JobOptions(TaskOptions, total=False):
     """
 
     name: str | None
-    aliases: Collection[str]
+    aliases: Iterable[str]
     key: str | None
     debounce: bool
     cron: str | None
@@ -304,7 +304,7 @@ class Job(Task[JobStatus], Generic[P]):
         function: Callable[Concatenate[D, P], Any],
         *,
         name: str | None = None,
-        aliases: Collection[str] = (),
+        aliases: Iterable[str] = (),
         key: str | None = None,
         debounce: bool = False,
         cron: str | None = None,
