@@ -265,8 +265,8 @@ async def test_connecting_to_a_log_schema_from_a_newer_landed_version_raises(
 ) -> None:
     url = postgres_place.new_log()
     async with opened(url):
-        query_server(url, "INSERT INTO landed.landed_schema (part, number) VALUES ('log', 99)")
-    with pytest.raises(IncompatibleStorageError, match="schema 99, from a newer version"):
+        query_server(url, "INSERT INTO landed.landed_schema VALUES ('log', 99, 98)")
+    with pytest.raises(IncompatibleStorageError, match="version 99, from a newer release"):
         await landed.log.connect(url)
 
 

@@ -60,7 +60,8 @@ def application_statements(dialect: str) -> list[str]:
     use_main_schema(engine.dialect)
     for tables in TABLE_SETS:
         tables.metadata.create_all(engine, checkfirst=False)
-        emitted.append(insert(migrations.applied).values(tables=tables.name, version=1).inline())
+        row = {"tables": tables.name, "version": 1, "oldest_compatible": 1}
+        emitted.append(insert(migrations.applied).values(row).inline())
     options = {"dialect": engine.dialect, "compile_kwargs": {"literal_binds": True}}
     found: list[str] = []
     indexes: list[str] = []  # a table's indexes are a set
@@ -78,13 +79,14 @@ def log_statements() -> Iterator[str]:
     yield from _BEGIN
     yield (
         "CREATE TABLE IF NOT EXISTS landed.landed_schema (\n  part text NOT NULL,\n"
-        "  number integer NOT NULL,\n  applied_at timestamptz NOT NULL DEFAULT now(),\n"
+        "  number integer NOT NULL,\n  oldest_compatible integer NOT NULL,\n"
+        "  applied_at timestamptz NOT NULL DEFAULT now(),\n"
         "  PRIMARY KEY (part, number)\n)"
     )
     for part in (schema, store):
         *statements, _ = textwrap.dedent(part.STEPS[0].sql).split(";\n")
         yield from map(str.strip, statements)
-        yield f"INSERT INTO landed.landed_schema (part, number) VALUES ('{part.PART}', 1)"
+        yield f"INSERT INTO landed.landed_schema (part, number, oldest_compatible) VALUES ('{part.PART}', 1, 1)"
 
 
 def grants(rights: dict[str, str]) -> Iterator[str]:

@@ -128,10 +128,9 @@ def _stored_version(engine: Engine) -> int:
 
     def oldest(conn: Connection) -> int:
         migrations.check_privileges(conn, migrations.CORE, is_writing=False)
-        found = migrations.version(conn)
-        if found > migrations.CORE.newest:
-            migrations.check_version(conn, is_writing=False)
-        return found if migrations.version(conn, TABLES) else 0
+        core = migrations.read_usable_schema(conn, migrations.CORE)
+        keys = migrations.read_usable_schema(conn, TABLES)
+        return core.version if keys.version else 0
 
     Database(engine).ping()
     return Database(engine).read_sync(lambda db: oldest(db.conn))
@@ -185,13 +184,15 @@ def _report(before: int, *, is_check: bool, as_json: bool) -> None:
     steps = list(range(before + 1, CORE.newest + 1))
     if as_json:
         document = {
-            "schema": before if is_check else CORE.newest,
+            "schema": before if is_check else max(before, CORE.newest),
             "applied": [] if is_check else steps,
             "missing": steps if is_check else [],
         }
         typer.echo(json.dumps(document))
     elif steps:
         typer.echo(f"schema {before}, {'needs' if is_check else 'now'} {CORE.newest}")
+    elif before > CORE.newest:
+        typer.echo(f"up to date: schema {before} is compatible with this release's {CORE.newest}")
     else:
         typer.echo(f"up to date: schema {before}")
     if is_check and steps:

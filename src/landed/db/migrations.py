@@ -34,6 +34,7 @@ from sqlalchemy.schema import CreateTable
 
 from landed._internal.config import environment_flag
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError
+from landed._internal.schema_versions import StoredSchema, prerelease_error
 from landed.db.connection import (
     NO_PRIVILEGE,
     AppConnection,
@@ -73,6 +74,7 @@ applied: Final = Table(
     MetaData(SCHEMA),
     Column("tables", Text, primary_key=True),
     Column("version", Integer, primary_key=True, autoincrement=False),
+    Column("oldest_compatible", Integer, nullable=False),
     Column("applied_at", DateTime(timezone=True), server_default=func.current_timestamp()),
 )
 """The versions that were applied to this database, for each set of tables."""
@@ -89,6 +91,8 @@ class TableSet(NamedTuple):
     metadata: MetaData
     steps: tuple[Callable[[Connection], None], ...] = ()
     """The upgrade steps. The first one upgrades version 1 to version 2."""
+    oldest_compatible: int = 1
+    """The oldest version whose release can still use the tables after the last step."""
 
     @property
     def newest(self) -> int:
@@ -107,7 +111,7 @@ def migrate(engine: Engine, tables: TableSet = CORE) -> int:
 
     Raises:
         ConfigurationError: The database role lacks a privilege on existing tables.
-        IncompatibleStorageError: A newer release of Landed created the tables, or the role may not
+        IncompatibleStorageError: An incompatible release created the tables, or the role may not
             create them.
         StorageError: The database failed.
     """
@@ -130,9 +134,9 @@ def migrate_within(conn: Connection, tables: TableSet) -> int:
     if not is_postgres(conn.dialect):
         return _apply_missing(conn, tables)
     check_privileges(conn, tables)
-    if version(conn, tables) >= tables.newest:
-        check_version(conn, tables)
-        return tables.newest  # this path needs no CREATE privilege
+    stored = read_usable_schema(conn, tables)
+    if stored.version >= tables.newest:
+        return stored.version  # this path needs no CREATE privilege
     role = conn.execute(text("SELECT current_user")).scalar_one()
     try:
         return _apply_missing(conn, tables)
@@ -152,18 +156,20 @@ def _apply_missing(conn: Connection, tables: TableSet) -> int:
     conn.execute(CreateTable(applied, if_not_exists=True))
     # Deletes nothing, but acquires SQLite's write lock.
     conn.execute(delete(applied).where(applied.c.version < 0))
-    found = version(conn, tables)
-    if found == tables.newest:
+    found = read_usable_schema(conn, tables).version
+    if found >= tables.newest:
         return found
-    if found > tables.newest:
-        check_version(conn, tables)
     if found == 0:
         tables.metadata.create_all(conn, checkfirst=False)
         _prefer_unique_indexes(conn, tables)
     else:
         for step in tables.steps[found - 1 :]:
             step(conn)
-    conn.execute(insert(applied).values(tables=tables.name, version=tables.newest))
+    conn.execute(
+        insert(applied).values(
+            tables=tables.name, version=tables.newest, oldest_compatible=tables.oldest_compatible
+        )
+    )
     return found
 
 
@@ -191,28 +197,46 @@ def version(conn: Connection, tables: TableSet = CORE) -> int:
     return conn.execute(newest).scalar() or 0
 
 
+_HAS_COMPATIBILITY: Final = {
+    "postgresql": "SELECT 1 FROM pg_catalog.pg_attribute"
+    " WHERE attrelid = pg_catalog.to_regclass('landed.landed_migrations') AND attname = 'oldest_compatible'",
+    "sqlite": "SELECT 1 FROM pragma_table_info('landed_migrations') WHERE name = 'oldest_compatible'",
+}
+
+
+def read_usable_schema(conn: Connection, tables: TableSet) -> StoredSchema:
+    """Return the version of tables that this release can use, create or upgrade.
+
+    Raises:
+        IncompatibleStorageError: They are from a pre-release, or from an incompatible newer release.
+    """
+    use_main_schema(conn.dialect)
+    if not inspect(conn).has_table(applied.name, schema_on(conn)):
+        return StoredSchema()
+    if conn.exec_driver_sql(_HAS_COMPATIBILITY[conn.dialect.name]).first() is None:
+        raise prerelease_error()
+    latest = conn.execute(
+        select(applied.c.version, applied.c.oldest_compatible)
+        .where(applied.c.tables == tables.name)
+        .order_by(applied.c.version.desc())
+    ).first()
+    stored = StoredSchema() if latest is None else StoredSchema(*latest)
+    stored.check_not_too_new(tables.name, tables.newest)
+    return stored
+
+
 def check_version(conn: Connection, tables: TableSet = CORE, *, is_writing: bool = True) -> None:
-    """Check that the tables have the version that this release needs, and that the role can use them.
+    """Check that this release and the role can use the tables as they are.
 
     With ``is_writing=False``, the privilege to read them is enough.
 
     Raises:
         ConfigurationError: The database role lacks a privilege.
-        IncompatibleStorageError: The tables are missing, older or newer.
+        IncompatibleStorageError: The tables are missing, older or incompatible.
     """
     check_privileges(conn, tables, is_writing=is_writing)
-    found, newest = version(conn, tables), tables.newest
-    if found > newest:
-        raise IncompatibleStorageError(
-            f"The {tables.name} tables have version {found}, from a newer release. This "
-            f"release supports version {newest}. Upgrade Landed."
-        )
-    if found < newest:
-        problem = f"have version {found}, but this release needs {newest}"
-        raise IncompatibleStorageError(
-            f"Landed's {tables.name} tables {problem if found else 'do not exist in this database'}. "
-            f"Run `{_migrate_command(conn)}`."
-        )
+    stored = read_usable_schema(conn, tables)
+    stored.check_not_too_old(tables.name, tables.newest, _migrate_command(conn))
 
 
 def _migrate_command(conn: Connection) -> str:

@@ -123,7 +123,8 @@ BEGIN
         WHERE q.task_id = ANY (ids)
         RETURNING q.*
       )
-      SELECT q.*, receipt.*, effect.* FROM claimed q
+      SELECT {values}
+      FROM claimed q
       LEFT JOIN LATERAL (
         SELECT * FROM landed.landed_receipts r WHERE q.kind = 'handler' AND r.receipt_id = q.cause_id
           AND NOT EXISTS (SELECT FROM landed.landed_lineage l WHERE l.id = 1 AND l.restores <> '[]') OFFSET 0
@@ -153,13 +154,22 @@ def claim_function(tasks: Table, receipts: Table, effects: Table) -> str:
     The names of the last two tables' columns have the prefixes ``receipts_`` and ``effects_``.
     """
     dialect = postgresql.dialect()  # type: ignore[no-untyped-call]
-    # Not the tables' row types, because the tables could then not be dropped.
-    columns = (
-        f'\n  "{prefix}{column.name}" {column.type.compile(dialect)}'
-        for prefix, table in (("", tasks), ("receipts_", receipts), ("effects_", effects))
-        for column in table.c
+    sources = (
+        (tasks, "q", ""),
+        (receipts, "receipt", "receipts_"),
+        (effects, "effect", "effects_"),
     )
-    return _CLAIM.format(is_free=_IS_FREE, columns=",".join(columns) + "\n")
+    # With a row type, a table could not be dropped. With `*`, a column that a later release adds would
+    # stop all claims.
+    columns: list[str] = []
+    values: list[str] = []
+    for table, alias, prefix in sources:
+        for column in table.c:
+            columns.append(f'\n  "{prefix}{column.name}" {column.type.compile(dialect)}')
+            values.append(f'{alias}."{column.name}"')
+    return _CLAIM.format(
+        is_free=_IS_FREE, columns=",".join(columns) + "\n", values=",\n        ".join(values)
+    )
 
 
 # A running task holds the weakest lock on its row. Claims, cancellations and other changes take the

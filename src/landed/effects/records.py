@@ -288,7 +288,9 @@ def _view_of_marker(conn: Connection, identity: UUID) -> EffectView | None:
     marker = markers.find(conn, identity.bytes)
     if marker is None:
         return None
-    links = {name: UUID(id) for name, id in marker.details.items()}
+    links = {
+        name: UUID(id) for name, id in marker.details.items() if name in ("id", "superseded_by")
+    }
     unknown: dict[str, Any] = dict.fromkeys(_COLUMNS)
     return replace(
         EffectView(**unknown),

@@ -15,7 +15,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Final, Generic, TypeVar
 from uuid import UUID
 
 import msgspec
@@ -36,7 +36,10 @@ _US: Final = 1_000_000
 
 
 class _Usage(Generic[T]):
-    """A list of ``kind`` that is stored in one column of ``queues``."""
+    """A list of ``kind`` that is stored in one column of ``queues``.
+
+    ``kind`` is a struct, because a named tuple would reject a field that a later release has added.
+    """
 
     def __init__(self, column: Column[str], kind: type[T]) -> None:
         self._decoder = msgspec.json.Decoder(list[kind])  # type: ignore[valid-type]
@@ -91,7 +94,7 @@ _RECHECK_MS: Final = 1000
 _POLL_S: Final = 0.1
 
 
-class _Holder(NamedTuple):
+class _Holder(msgspec.Struct, frozen=True, array_like=True):
     """A task that occupies a slot, or waits for one, while this lease lasts."""
 
     id: UUID
@@ -100,6 +103,10 @@ class _Holder(NamedTuple):
     """A checksum of the host that it calls. Each host has its own slots."""
     batch: UUID | None = None
     """The tasks of a batch share a slot, until the last of their leases ends."""
+
+    @property
+    def lease(self) -> tuple[UUID, UUID]:
+        return self.id, self.token
 
     @property
     def slot(self) -> tuple[UUID, UUID]:
@@ -178,15 +185,15 @@ class ConcurrencyLimit:
         """Return the claims that are among the first holders of ``host``, after adding them."""
         wanted = {claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims}
         # The runner knows about its own tasks, so only those of other workers need a query.
-        own = {holder[:2]: self._is_running(claim) for claim, holder in self._own.items()}
+        own = {holder.lease: self._is_running(claim) for claim, holder in self._own.items()}
 
         def decide(db: AppConnection, _: int, stored: list[_Holder]) -> tuple[list[_Holder], Any]:
-            holders = [one for one in stored if own.get(one[:2], True)]
+            holders = [one for one in stored if own.get(one.lease, True)]
             known = set(holders)
             added = [one for one in wanted.values() if one not in known]
             if len({one.slot for one in (*holders, *added)}) > self._slots:
-                leases = find_leases(db, [one.id for one in holders if one[:2] not in own])
-                holders = [one for one in holders if one[:2] in own or one[:2] in leases]
+                leases = find_leases(db, [one.id for one in holders if one.lease not in own])
+                holders = [one for one in holders if one.lease in own or one.lease in leases]
             waiting = [one for one in (*holders, *added) if one.host == host]
             slots = set(list(dict.fromkeys(one.slot for one in waiting))[: self._slots])
             first = {one for one in waiting if one.slot in slots}
@@ -196,7 +203,7 @@ class ConcurrencyLimit:
 
         first = await _HOLDERS.change(self._database, self._scope, decide)
         admitted = {claim: holder for claim, holder in wanted.items() if holder in first}
-        kept = {claim: holder for claim, holder in self._own.items() if own.get(holder[:2], True)}
+        kept = {claim: holder for claim, holder in self._own.items() if own.get(holder.lease, True)}
         self._own = kept | admitted
         return list(admitted)
 
@@ -262,7 +269,7 @@ _FRESH_MS: Final = 40
 """A call that is later than this counts from its own time. The rest of the margin is for the network."""
 
 
-class _Grant(NamedTuple):
+class _Grant(msgspec.Struct, frozen=True, array_like=True):
     """Calls that count against the limit until a time. They may be made once the earlier grants leave room."""
 
     id: UUID
@@ -399,7 +406,7 @@ class RateLimit:
         now_ms, grants = self._database.monotonic_ms(), []
         for one in stored:
             times = [ms for id, ms in late if id == one.id][: one.calls]
-            grants.append(one._replace(calls=one.calls - len(times)))
+            grants.append(msgspec.structs.replace(one, calls=one.calls - len(times)))
             if times:
                 until_us = now_us + self._window_us - int((now_ms - times[-1] + _FRESH_MS) * 1000)
                 grants.append(_Grant(UUID(int=0), len(times), max(one.until_us, until_us)))

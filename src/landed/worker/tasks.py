@@ -236,9 +236,9 @@ def find(db: AppConnection, kind: str, function: str, key: str) -> TaskRow | Non
         "arguments_digest": marker.fingerprint,
         "created_at": marker.due_at,
         "not_before": marker.due_at,
-        "attempts": 0,
+        "attempts": marker.details.get("attempts", 0),
     }
-    return TaskRow(**{**values, **marker.details})
+    return TaskRow(**values)
 
 
 def add_cause(db: AppConnection, job: TaskRow, cause_digest: str) -> None:

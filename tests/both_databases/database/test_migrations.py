@@ -92,14 +92,6 @@ def start_concurrently(empty_url):
     engine.dispose()
 
 
-def test_a_database_with_a_newer_schema_version_is_rejected(app_db):
-    app_db.transact(
-        lambda conn: conn.execute(insert(migrations.applied).values(tables="core", version=99))
-    )
-    with pytest.raises(IncompatibleStorageError, match="newer release"):
-        meta.prepare(app_db.engine, app_db.app_context)
-
-
 def test_an_existing_database_gets_only_the_missing_migrations(empty_url):
     """Guards against steps that are skipped, done twice, or done to tables that are made new."""
     done = []

@@ -57,9 +57,7 @@ async def test_bulk_enqueuing_jobs_with_later_many_has_the_same_result_as_enqueu
             calls = [{"n": n, "note": "é\\"} if n % 2 else (n,) for n in numbers]
             db, handles = app.sessions(), []
             for loop, bulk in pairs.values():
-                handles.append(
-                    await result_of(bulk.options(after=after).later_many(db, calls))
-                )
+                handles.append(await result_of(bulk.options(after=after).later_many(db, calls)))
                 for call, handle in zip(calls, handles[-1], strict=True):
                     args, kwargs = ((), call) if isinstance(call, dict) else (call, {})
                     expected = await result_of(loop.options(after=after).later(db, *args, **kwargs))

@@ -12,7 +12,7 @@ from typing import Any, Final, LiteralString, NamedTuple
 
 import psycopg
 
-from landed._internal.errors import IncompatibleStorageError, StorageError
+from landed._internal.schema_versions import StoredSchema, prerelease_error
 from landed.log.postgres.connections import TransactionPhase, storage_error, transaction
 
 LOCK_KEY: Final = 0x6C64_7363_6865_6D61
@@ -28,6 +28,8 @@ class Migration(NamedTuple):
     """The schema version, starting at 1."""
     sql: LiteralString
     """One or more SQL statements."""
+    oldest_compatible: int = 1
+    """The oldest version whose release can still use the tables after this migration."""
 
 
 def migrate(
@@ -51,18 +53,18 @@ def migrate(
         The numbers of the migrations that this call applied.
 
     Raises:
-        IncompatibleStorageError: The schema is newer, or is outdated and ``is_allowed`` is False.
+        IncompatibleStorageError: The schema is incompatible, or is outdated and ``is_allowed`` is False.
         StorageError: The database failed.
     """
     newest = steps[-1].number
     phase = TransactionPhase.WORKING
     try:
-        if _is_current(connection, part, newest):
+        with transaction(connection):
+            stored = _read_usable_schema(connection, part, newest)
+        if stored.version >= newest:
             return ()
         if not is_allowed:
-            raise IncompatibleStorageError(
-                f"The {part} tables are missing or outdated. Run `landed migrate --database URL`."
-            )
+            stored.check_not_too_old(part, newest, "landed migrate --database URL")
         with transaction(connection):
             connection.execute(f"SET LOCAL lock_timeout = '{LOCK_WAIT}'")
             connection.execute("SET LOCAL statement_timeout = 0")  # a migration may be slow
@@ -70,16 +72,16 @@ def migrate(
             _make_schema(connection)
             connection.execute(
                 "CREATE TABLE IF NOT EXISTS landed.landed_schema (part text NOT NULL,"
-                " number integer NOT NULL, applied_at timestamptz NOT NULL DEFAULT now(),"
-                " PRIMARY KEY (part, number))"
+                " number integer NOT NULL, oldest_compatible integer NOT NULL,"
+                " applied_at timestamptz NOT NULL DEFAULT now(), PRIMARY KEY (part, number))"
             )
-            found = _found(connection, part, newest)
-            missing = [step for step in steps if step.number > found]
+            stored = _read_usable_schema(connection, part, newest)
+            missing = [step for step in steps if step.number > stored.version]
             for step in missing:
                 connection.execute(step.sql)
                 connection.execute(
-                    "INSERT INTO landed.landed_schema (part, number) VALUES (%s, %s)",
-                    (part, step.number),
+                    "INSERT INTO landed.landed_schema (part, number, oldest_compatible) VALUES (%s, %s, %s)",
+                    (part, step.number, step.oldest_compatible),
                 )
             phase = TransactionPhase.COMMITTING
     except psycopg.Error as e:
@@ -101,14 +103,6 @@ def grant(connection: psycopg.Connection[Any], statements: Sequence[str]) -> Non
         raise storage_error(e, TransactionPhase.WORKING, doing="granting privileges") from e
 
 
-def _is_current(connection: psycopg.Connection[Any], part: str, newest: int) -> bool:
-    with transaction(connection):
-        row = connection.execute(
-            "SELECT to_regclass('landed.landed_schema') IS NOT NULL"
-        ).fetchone()
-        return row is not None and row[0] and _found(connection, part, newest) == newest
-
-
 def _make_schema(connection: psycopg.Connection[Any]) -> None:
     """Create the ``landed`` schema if it is missing. An existing one needs no CREATE privilege."""
     if connection.execute("SELECT to_regnamespace('landed')").fetchone() == (None,):
@@ -120,16 +114,22 @@ def _make_schema(connection: psycopg.Connection[Any]) -> None:
             connection.execute("CREATE SCHEMA landed")
 
 
-def _found(connection: psycopg.Connection[Any], part: str, newest: int) -> int:
-    row = connection.execute(
-        "SELECT coalesce(max(number), 0) FROM landed.landed_schema WHERE part = %s", (part,)
+def _read_usable_schema(
+    connection: psycopg.Connection[Any], part: str, newest: int
+) -> StoredSchema:
+    """Return the version of tables that this release can use, create or upgrade."""
+    columns = connection.execute(
+        "SELECT attname::text FROM pg_catalog.pg_attribute"
+        " WHERE attrelid = to_regclass('landed.landed_schema')"
+    ).fetchall()
+    if not columns:
+        return StoredSchema()
+    if ("oldest_compatible",) not in columns:
+        raise prerelease_error()
+    latest = connection.execute(
+        "SELECT number, oldest_compatible FROM landed.landed_schema WHERE part = %s ORDER BY number DESC",
+        (part,),
     ).fetchone()
-    if row is None:
-        raise StorageError("The query for the schema version returned no row.")
-    found = int(row[0])
-    if found > newest:
-        raise IncompatibleStorageError(
-            f"The {part} tables have schema {found}, from a newer version of Landed. This "
-            f"version supports schema {newest}. Upgrade Landed."
-        )
-    return found
+    stored = StoredSchema() if latest is None else StoredSchema(*latest)
+    stored.check_not_too_new(part, newest)
+    return stored

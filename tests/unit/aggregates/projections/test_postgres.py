@@ -279,7 +279,7 @@ def _sweep_folds(connection: psycopg.Connection[Any]) -> None:
 @pytest.mark.parametrize(
     ("harm", "word"),
     [
-        ("UPDATE landed.landed_schema SET number = 99", "newer version"),
+        ("UPDATE landed.landed_schema SET number = 99, oldest_compatible = 98", "newer release"),
         ("ALTER DATABASE {} SET default_transaction_read_only = on", "is read-only"),
     ],
 )

@@ -17,7 +17,7 @@ from landed.log.postgres.migrations import Migration, migrate
 
 STEPS = (
     Migration(1, "CREATE TABLE landed.one (i int)"),
-    Migration(2, "CREATE TABLE landed.two (i int)"),
+    Migration(2, "CREATE TABLE landed.two (i int)", oldest_compatible=2),
 )
 
 
@@ -31,7 +31,7 @@ def test_migration_steps_apply_once_in_order_and_independently_per_component(
         assert migrate(connection, "b", (Migration(1, "CREATE TABLE landed.three (i int)"),)) == (
             1,
         )
-        with pytest.raises(IncompatibleStorageError, match="schema 2, from a newer version"):
+        with pytest.raises(IncompatibleStorageError, match="version 2, from a newer release"):
             migrate(connection, "a", STEPS[:1])
 
 

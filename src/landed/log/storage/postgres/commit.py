@@ -55,9 +55,11 @@ from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
 from landed.log.storage.interface import LogIdentity, Stored
 from landed.log.storage.postgres.reads import NEWEST
 from landed.log.storage.postgres.schema import (
+    ENTRY_COLUMNS,
     HEAD_COLUMNS,
     HEAD_WIDTH,
     ORDINAL_BITS,
+    SEQUENCE_COLUMNS,
     TRANSACTIONS_MAX,
     blobs,
     decode_head,
@@ -268,18 +270,20 @@ It also clears the statement timeout, because a large group may take longer to w
 lets the planner use the index.
 """
 WRITE: Final = Statement(
-    "WITH entries AS (INSERT INTO landed.landed_log_entries "
+    f"WITH entries AS (INSERT INTO landed.landed_log_entries ({', '.join(ENTRY_COLUMNS)}) "
     f"SELECT {_columns(1, _ENTRY_KINDS)}), "
-    "heads AS (INSERT INTO landed.landed_log_heads "
+    f"heads AS (INSERT INTO landed.landed_log_heads ({', '.join(HEAD_COLUMNS)}) "
     f"SELECT {_columns(_FIRST_HEAD, _HEAD_KINDS)} "
     "ON CONFLICT (key) DO UPDATE SET "
     + ", ".join(f"{name} = excluded.{name}" for name in HEAD_COLUMNS[2:])
-    + ") INSERT INTO landed.landed_log_sequences "
+    + f") INSERT INTO landed.landed_log_sequences ({', '.join(SEQUENCE_COLUMNS)}) "
     f"SELECT {_columns(_FIRST_SEQUENCE, _SEQUENCE_KINDS)} "
     "ON CONFLICT (number, client) DO UPDATE "
     "SET highest_seq = excluded.highest_seq, row_check = excluded.row_check"
 )
-DEAD: Final = Statement(f"INSERT INTO landed.landed_log_dead SELECT {_columns(1, ['bigint'] * 4)}")
+DEAD: Final = Statement(
+    f"INSERT INTO landed.landed_log_dead (position, number, generation, below) SELECT {_columns(1, ['bigint'] * 4)}"
+)
 COMMIT: Final = Statement("COMMIT")
 ROLLBACK: Final = Statement("ROLLBACK")
 _IS_RUNNING: Final = Statement(

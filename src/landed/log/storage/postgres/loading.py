@@ -22,7 +22,10 @@ from landed.log.postgres.dsn import Dsn
 from landed.log.postgres.migrations import migrate
 from landed.log.storage.interface import LogIdentity, Staged
 from landed.log.storage.postgres.schema import (
+    ENTRY_COLUMNS,
+    HEAD_COLUMNS,
     PART,
+    SEQUENCE_COLUMNS,
     STEPS,
     encode_entries,
     encode_heads,
@@ -87,17 +90,20 @@ class LogLoader:
     def add_entries(self, entries: Sequence[Staged], numbers: dict[bytes, int]) -> None:
         """Insert entries. ``numbers`` has each aggregate's number by its packed key."""
         types = [*["bigint"] * 13, "uuid", "uuid", "bytea"]
-        self._insert("entries", types, encode_entries(entries, numbers))
+        self._insert("entries", ENTRY_COLUMNS, types, encode_entries(entries, numbers))
 
     def add_heads(self, heads: dict[bytes, Head], numbers: dict[bytes, int]) -> None:
         """Insert the heads of aggregates, given by their packed keys."""
         types = ["bytea", *["bigint"] * 9, "uuid", "uuid"]
-        self._insert("heads", types, encode_heads(heads, numbers))
+        self._insert("heads", HEAD_COLUMNS, types, encode_heads(heads, numbers))
 
     def add_sequences(self, sequences: dict[tuple[int, bytes], int]) -> None:
         """Insert highest sequences, given by aggregate number and client id."""
         self._insert(
-            "sequences", ["bigint", "uuid", "bigint", "bigint"], encode_sequences(sequences)
+            "sequences",
+            SEQUENCE_COLUMNS,
+            ["bigint", "uuid", "bigint", "bigint"],
+            encode_sequences(sequences),
         )
 
     def commit(self) -> LogIdentity:
@@ -110,7 +116,11 @@ class LogLoader:
         self._connection.execute("COMMIT")
         return identity
 
-    def _insert(self, table: str, types: Sequence[str], arrays: Sequence[bytes]) -> None:
+    def _insert(
+        self, table: str, names: Sequence[str], types: Sequence[str], arrays: Sequence[bytes]
+    ) -> None:
         columns = ", ".join(f"unnest(${at}::{name}[])" for at, name in enumerate(types, 1))
-        statement = Statement(f"INSERT INTO landed.landed_log_{table} SELECT {columns}")
+        statement = Statement(
+            f"INSERT INTO landed.landed_log_{table} ({', '.join(names)}) SELECT {columns}"
+        )
         self._pipeline.run([BoundStatement(statement, arrays)])

@@ -189,6 +189,7 @@ ENTRY_COLUMNS: Final = (
     *("position", "number", "kind", "flags", "generation", "version", "event_seq", "event_count"),
     *("server_ms", "min_seq", "max_seq", "size", "row_check", "client", "user_id", "body"),
 )
+SEQUENCE_COLUMNS: Final = ("number", "client", "highest_seq", "row_check")
 HEAD_COLUMNS: Final = (
     *(
         "key",

@@ -1,0 +1,44 @@
+"""Which releases of Landed can use a stored schema. The core and the event log share this rule.
+
+Each migration stores the oldest schema version whose release can still use the tables. That release
+keeps running during an upgrade, and starts again after a rollback.
+"""
+
+from typing import NamedTuple
+
+from landed._internal.errors import IncompatibleStorageError
+from landed._internal.version import __version__
+
+
+class StoredSchema(NamedTuple):
+    """The version of a set of tables. Both numbers are 0 if the tables do not exist."""
+
+    version: int = 0
+    oldest_compatible: int = 0
+
+    def check_not_too_new(self, tables: str, own_version: int) -> None:
+        """Raise ``IncompatibleStorageError`` if a release with ``own_version`` must not use the tables."""
+        if self.oldest_compatible > own_version:
+            raise IncompatibleStorageError(
+                f"Landed's {tables} tables have schema version {self.version}, from a newer release, and "
+                f"need a release with version {self.oldest_compatible} or later. Landed {__version__} has "
+                f"version {own_version}. Nothing was changed. Run `pip install --upgrade landed`."
+            )
+
+    def check_not_too_old(self, tables: str, own_version: int, command: str) -> None:
+        """Raise ``IncompatibleStorageError`` if ``command`` must first create or upgrade the tables."""
+        if self.version >= own_version:
+            return
+        problem = f"have schema version {self.version}, but this release needs {own_version}"
+        if not self.version:
+            problem = "do not exist in this database"
+        raise IncompatibleStorageError(f"Landed's {tables} tables {problem}. Run `{command}`.")
+
+
+def prerelease_error() -> IncompatibleStorageError:
+    """Return the error for a table of versions that lacks the column ``oldest_compatible``."""
+    return IncompatibleStorageError(
+        "Landed's tables in this database are from 0.1.0rc3 or an earlier pre-release, and cannot be "
+        "converted. Nothing was changed. Keep using that release, or give this one a database without "
+        "those tables. It will not recognize the keys and events that they hold."
+    )
