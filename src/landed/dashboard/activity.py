@@ -205,7 +205,7 @@ def item_page(db: AppConnection, id: UUID) -> Json | None:
         return None
     related = []
     for kind, other in timeline.related[:_RELATED_MAX]:
-        if kind in ("effect", "receipt", "settlement"):
+        if kind in ("effect", "receipt"):
             related.append(UUID(other))
     return {
         "item": _format_item(items[0]),

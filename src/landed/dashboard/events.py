@@ -303,7 +303,7 @@ def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
         )
         new = {row.effect_id: causes[row.cause_id] for row in rows if row.effect_id not in found}
         found |= new
-        causes, kind = {str(effect): receipt for effect, receipt in new.items()}, "settlement"
+        causes, kind = {str(effect): receipt for effect, receipt in new.items()}, "effect"
     return found
 
 

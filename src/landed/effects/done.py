@@ -37,7 +37,7 @@ def load_results(
         return Call(
             argument=effect,
             cause=Cause(
-                kind="settlement",
+                kind="effect",
                 id=str(row.cause_id),
                 handler=handler.name,
                 tenant=effect.tenant,

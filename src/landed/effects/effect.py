@@ -326,7 +326,7 @@ class Effect(Task[Result], Generic[P]):
                 f"{self.name}: the version {version!r} must be an integer from 0 to 2**63 - 1."
             )
         return records.Ordered(
-            domain=f"{self.api_name}/{self.api_name}",
+            domain=f"effect:{self.api_name}",
             key=scoped_order_key(self._order_key(document), tenant),
             version=None if version is None else int(version),
             policy=OrderPolicy.LATEST_WINS if self._latest_wins else OrderPolicy.STRICT,

@@ -382,7 +382,7 @@ def _take_version(conn: Connection, order: OrderedEffect) -> int | None:
 
 def _version_conflict(order: OrderedEffect, version: int) -> OrderConflictError:
     return OrderConflictError(
-        f"Version {version} of {order.domain}/{order.key} belongs to another effect. Each effect "
+        f"Version {version} of {order.key} belongs to another effect. Each effect "
         "with the same order_by= value needs its own version number."
     )
 

@@ -130,7 +130,7 @@ class Cause(Struct, frozen=True, kw_only=True):
     def digest(self) -> str | None:
         """The ``cause_digest`` of a job or message, by which an erasure finds it from its cause."""
         # Hashed, because the id of a job contains its key.
-        return hashed(self.id) if self.kind in ("receipt", "settlement", "job") else None
+        return hashed(self.id) if self.kind in ("receipt", "effect", "job") else None
 
     def delayed_since_us(self, delay_us: int | None) -> int | None:
         """Return ``since_us`` for a job or effect that this work enqueues with a delay."""
