@@ -352,6 +352,12 @@ async def test_the_broker_guides_option_examples_are_accepted_at_startup(shop, m
         await shop.landed.close()
 
 
+async def test_the_sizing_example_runs():
+    page = Page("docs/operations/sizing.md", **IMPORTS)
+    await page.run("concurrency=50")
+    assert page["payments"].contract.concurrency == 50
+
+
 async def test_the_pool_examples_run(shop):
     page = Page("docs/operations/database.md", **shop.names, url=shop.engine.url)
     await page.run("pool_size=8")
