@@ -258,19 +258,27 @@ def jobs(bench: Bench) -> Iterator[Row]:
 def async_pools(bench: Bench) -> Iterator[Row]:
     """Async jobs with SQLAlchemy's default pool, and with the size that landed doctor advises."""
 
-    def drain_and_count_logins(app: App, count: int) -> dict[str, Sample]:
-        logins_before = app.deployment.count_logins()
-        rate = drain(app, count)
-        return {"rate": rate, "logins": Sample(app.deployment.count_logins() - logins_before)}
+    def run_bursts(app: App, count: int) -> dict[str, Sample]:
+        deployment = app.deployment
+        logins_before = deployment.count_logins()
+        with app.working(), deployment.meter(count) as meter:
+            for _ in range(count // 10):
+                deployment.wait_until_finished("end", app.enqueue(10))
+        return {"rate": meter.sample(), "logins": Sample(deployment.count_logins() - logins_before)}
 
-    sides = {}
-    for pool in ("default", "advised"):
-        app = bench.deploy("Landed", BENCH_POOL=pool).start_app("queues:LandedJobs")
-        sides[f"the {pool} pool"] = partial(drain_and_count_logins, app), 1500
-    default, advised = map(group_figures, compare(bench, sides).values())
+    apps = {
+        f"the {pool} pool": bench.deploy("Landed", BENCH_POOL=pool).start_app("queues:LandedJobs")
+        for pool in ("default", "advised")
+    }
     against = "Landed with `pool_size=8`"
-    yield Row("Async jobs with the default pool", default["rate"], against, advised["rate"])
-    title = f"Logins for {bench.size(1500):,} async jobs with the default pool"
+    sides = {name: (partial(drain, app), 1500) for name, app in apps.items()}
+    default, advised = compare(bench, sides).values()
+    yield Row("Async jobs with the default pool, from a backlog", default, against, advised)
+    sides = {name: (partial(run_bursts, app), 400) for name, app in apps.items()}
+    default, advised = map(group_figures, compare(bench, sides).values())
+    title = "Async jobs with the default pool, in bursts of 10"
+    yield Row(title, default["rate"], against, advised["rate"])
+    title = f"Logins for {bench.size(400)} async jobs in those bursts"
     yield Row(title, default["logins"], against, advised["logins"], unit="logins")
 
 
