@@ -205,8 +205,8 @@ def reject_iterator(call: str, items: object) -> None:
     if isinstance(items, Iterator):
         raise TypeError(
             f"{call} takes a list, not a generator or another iterator, because it stores all items "
-            "together at the end. If your loop commits or uses savepoints, call "
-            f"{call.removesuffix('_many')} inside it. Otherwise pass a list."
+            "together at the end. If your loop commits or uses savepoints, enqueue each item "
+            "inside it. Otherwise pass a list."
         )
 
 

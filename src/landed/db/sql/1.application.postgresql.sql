@@ -7,6 +7,7 @@ DO $$ BEGIN IF to_regnamespace('landed') IS NULL THEN CREATE SCHEMA landed; END 
 CREATE TABLE landed.landed_migrations (
     tables TEXT NOT NULL,
     version INTEGER NOT NULL,
+    oldest_compatible INTEGER NOT NULL,
     applied_at TIMESTAMP WITH TIME ZONE DEFAULT CURRENT_TIMESTAMP,
     PRIMARY KEY (tables, version)
 );
@@ -434,7 +435,114 @@ BEGIN
         WHERE q.task_id = ANY (ids)
         RETURNING q.*
       )
-      SELECT q.*, receipt.*, effect.* FROM claimed q
+      SELECT q."task_id",
+        q."created_at",
+        q."not_before",
+        q."delay_us",
+        q."attempts",
+        q."order_seq",
+        q."cause_id",
+        q."kind",
+        q."function",
+        q."key",
+        q."type",
+        q."body",
+        q."arguments_digest",
+        q."cause_digest",
+        q."order_key",
+        q."origin",
+        q."tenant",
+        q."state",
+        q."queue",
+        q."order_domain",
+        q."ready_at",
+        q."triggered_at",
+        q."claims",
+        q."expired_leases",
+        q."lease_until",
+        q."lease_token",
+        q."lease_owner",
+        q."run_lock",
+        q."last_error",
+        q."error_location",
+        q."traceparent",
+        receipt."receipt_id",
+        receipt."source",
+        receipt."identity_digest",
+        receipt."event_source",
+        receipt."event_id",
+        receipt."identity_rule",
+        receipt."type",
+        receipt."schema_version",
+        receipt."subject",
+        receipt."occurred_at",
+        receipt."signed_at",
+        receipt."received_at",
+        receipt."fingerprint_form",
+        receipt."fingerprint",
+        receipt."size_bytes",
+        receipt."content_type",
+        receipt."auth_method",
+        receipt."auth_key_id",
+        receipt."auth_result",
+        receipt."transport",
+        receipt."transport_ref",
+        receipt."disposition",
+        receipt."disposition_reason",
+        receipt."origin",
+        receipt."sequence",
+        receipt."tenant",
+        receipt."finished_at",
+        receipt."erased_level",
+        receipt."headers",
+        receipt."body",
+        effect."effect_id",
+        effect."api",
+        effect."function",
+        effect."effect_key",
+        effect."payload",
+        effect."payload_form",
+        effect."fingerprint",
+        effect."idempotency_key",
+        effect."pinned_key",
+        effect."triggered_at",
+        effect."contract_digest",
+        effect."order_domain",
+        effect."order_key",
+        effect."version",
+        effect."order_policy",
+        effect."state",
+        effect."reason",
+        effect."certainty",
+        effect."attempt_no",
+        effect."first_unknown_attempt",
+        effect."endpoint_digest",
+        effect."first_started_at",
+        effect."last_started_at",
+        effect."key_known_since",
+        effect."send_deadline",
+        effect."not_before",
+        effect."not_after",
+        effect."is_absence_final",
+        effect."has_late_success",
+        effect."is_contradicted",
+        effect."is_cancel_requested",
+        effect."awaits_operator",
+        effect."result",
+        effect."result_digest",
+        effect."api_ref",
+        effect."status_code",
+        effect."lookup_count",
+        effect."retry_budget_start",
+        effect."supersedes",
+        effect."superseded_by",
+        effect."traceparent",
+        effect."tenant",
+        effect."origin",
+        effect."created_at",
+        effect."finished_at",
+        effect."erased_level"
+      FROM claimed q
       LEFT JOIN LATERAL (
         SELECT * FROM landed.landed_receipts r WHERE q.kind = 'handler' AND r.receipt_id = q.cause_id
           AND NOT EXISTS (SELECT FROM landed.landed_lineage l WHERE l.id = 1 AND l.restores <> '[]') OFFSET 0
@@ -941,7 +1049,7 @@ CREATE TRIGGER landed_effects_note_key BEFORE INSERT ON landed.landed_effects FO
 
 CREATE CONSTRAINT TRIGGER landed_effects_take_position AFTER INSERT OR UPDATE OF order_domain ON landed.landed_effects DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (NEW.order_key IS NOT NULL) EXECUTE FUNCTION landed.landed_take_position();
 
-INSERT INTO landed.landed_migrations (tables, version) VALUES ('core', 1);
+INSERT INTO landed.landed_migrations (tables, version, oldest_compatible) VALUES ('core', 1, 1);
 
 CREATE TABLE landed.landed_idempotency_keys (
     key_digest BYTEA NOT NULL,
@@ -975,4 +1083,4 @@ CREATE TABLE landed.landed_fences (
     PRIMARY KEY (resource_digest)
 );
 
-INSERT INTO landed.landed_migrations (tables, version) VALUES ('idempotency', 1);
+INSERT INTO landed.landed_migrations (tables, version, oldest_compatible) VALUES ('idempotency', 1, 1);

@@ -1,6 +1,7 @@
 CREATE TABLE main.landed_migrations (
     tables TEXT NOT NULL,
     version INTEGER NOT NULL,
+    oldest_compatible INTEGER NOT NULL,
     applied_at DATETIME DEFAULT CURRENT_TIMESTAMP,
     PRIMARY KEY (tables, version)
 );
@@ -504,7 +505,7 @@ CREATE TABLE main.landed_order_heads (
     PRIMARY KEY (order_domain, order_key)
 );
 
-INSERT INTO main.landed_migrations (tables, version) VALUES ('core', 1);
+INSERT INTO main.landed_migrations (tables, version, oldest_compatible) VALUES ('core', 1, 1);
 
 CREATE TABLE main.landed_idempotency_keys (
     key_digest BLOB NOT NULL,
@@ -539,4 +540,4 @@ CREATE TABLE main.landed_fences (
     PRIMARY KEY (resource_digest)
 );
 
-INSERT INTO main.landed_migrations (tables, version) VALUES ('idempotency', 1);
+INSERT INTO main.landed_migrations (tables, version, oldest_compatible) VALUES ('idempotency', 1, 1);

@@ -7,6 +7,7 @@ DO $$ BEGIN IF to_regnamespace('landed') IS NULL THEN CREATE SCHEMA landed; END 
 CREATE TABLE IF NOT EXISTS landed.landed_schema (
   part text NOT NULL,
   number integer NOT NULL,
+  oldest_compatible integer NOT NULL,
   applied_at timestamptz NOT NULL DEFAULT now(),
   PRIMARY KEY (part, number)
 );
@@ -91,7 +92,7 @@ CREATE TABLE landed.landed_log_dead (
   below bigint NOT NULL
 );
 
-INSERT INTO landed.landed_schema (part, number) VALUES ('log', 1);
+INSERT INTO landed.landed_schema (part, number, oldest_compatible) VALUES ('log', 1, 1);
 
 CREATE TABLE landed.landed_projections (
     name text PRIMARY KEY,
@@ -140,4 +141,4 @@ CREATE TABLE landed.landed_request_responses (
 
 CREATE INDEX landed_request_responses_expiry ON landed.landed_request_responses (expires_at);
 
-INSERT INTO landed.landed_schema (part, number) VALUES ('projection', 1);
+INSERT INTO landed.landed_schema (part, number, oldest_compatible) VALUES ('projection', 1, 1);
