@@ -1,6 +1,7 @@
 """The guides about routes, webhooks, jobs, effects and the outbox."""
 
 import json
+from dataclasses import astuple
 from datetime import UTC, date, datetime, timedelta
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
@@ -321,7 +322,7 @@ async def test_the_outbox_example_runs(shop):
         paid = {"client_reference_id": "7"}
         await deliver(shop.landed, "stripe", "checkout.session.completed", paid)
         await running.settle()
-        assert [tuple(one) for one in running.published(page["stock"])] == [
+        assert [astuple(message) for message in running.published(page["stock"])] == [
             ("order.placed", {"order": 7, "sku": "tea"}, "tea"),
             ("order.paid", {"order": "7"}, None),
         ]

@@ -6,9 +6,9 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, TypeVar
 from uuid import UUID
 
 from landed._internal import blocking
@@ -40,7 +40,8 @@ _NOTIFY_S: Final = 0.1
 _PROGRESS_S: Final = 0.1
 
 
-class RebuildProgress(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class RebuildProgress:
     """How far the rebuild of a projection has come."""
 
     events: int

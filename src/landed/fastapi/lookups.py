@@ -59,7 +59,9 @@ def key_router(
             raise key_problem(Code.UNAUTHENTICATED)
         operation = store.operation_of(key, user)
         with reporting_outages():
-            state, stored = await store.commit(lambda conn: act(conn, operation))
+            result = await store.commit(lambda conn: act(conn, operation))
+        state = result.state
+        stored = result.response
         if stored is not None and stored.status in capabilities.rejections:
             state = KeyState.REJECTED
         headers, status = {"Landed-Key-State": state.value}, statuses.get(state, 200)

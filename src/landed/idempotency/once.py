@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress
+from dataclasses import replace
 from itertools import filterfalse
 from typing import Any, Final, NamedTuple
 from weakref import WeakSet
@@ -97,7 +98,7 @@ class Attempt:
         # CORS headers depend on the retry's origin, and an operator's response has none.
         own = [] if self._head is None else filter(_is_cors, self._head.headers)
         headers = [*filterfalse(_is_cors, found[1].headers), *own, ("idempotent-replayed", "true")]
-        return found[1]._replace(headers=headers)
+        return replace(found[1], headers=headers)
 
     @property
     def has_started(self) -> bool:
@@ -358,7 +359,7 @@ class Attempt:
             return Outcome(State.STARTED, self._head.status, None)
         if self._body is None:
             return Outcome(State.RESPONSE, self._head.status, None)
-        content = records.encode_response(self._head._replace(body=bytes(self._body)))
+        content = records.encode_response(replace(self._head, body=bytes(self._body)))
         return Outcome(State.RESPONSE, self._head.status, content)
 
     def _log_failure(self, error: Exception) -> None:

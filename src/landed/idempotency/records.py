@@ -16,6 +16,7 @@ import json
 import secrets
 import time
 from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import cache
 from typing import Any, Final, NamedTuple
@@ -78,7 +79,8 @@ _NOT_STORED: Final = frozenset(
 )
 
 
-class StoredResponse(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class StoredResponse:
     """The outcome that is stored under an idempotency key, as an HTTP response.
 
     For ``landed.run``, it is the function's value as JSON with status 200, or its ``Rejected``. If the
@@ -437,7 +439,8 @@ class KeyState(StrEnum):
     """No request with this key has completed or is running. A delayed request may still arrive."""
 
 
-class KeyStatus(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class KeyStatus:
     """The state of an idempotency key, with the stored ``response`` if it is completed or rejected."""
 
     state: KeyState

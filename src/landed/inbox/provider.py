@@ -11,8 +11,8 @@ import json
 import re
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
-from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
+from dataclasses import dataclass, replace
+from typing import Any, ClassVar, Final, Literal, Protocol
 from urllib.parse import parse_qsl
 
 from landed._internal.clock import SystemClock
@@ -32,7 +32,8 @@ Headers = Mapping[str, Sequence[str]]
 Mode = Literal["live", "test"]
 
 
-class ProviderEvent(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class ProviderEvent:
     """One event that a provider's parser extracted from a webhook request."""
 
     id: str
@@ -453,7 +454,8 @@ class Provider:
         version = _plain(document, self.version_member) or _first(headers, self.version_header)
         time = _plain(document, self.time_member) or _first(headers, self.time_header)
         return [
-            event._replace(
+            replace(
+                event,
                 data=data,
                 subject=self.subject_of(document),
                 version=version or None,
@@ -504,7 +506,8 @@ def notice(event: ProviderEvent) -> ProviderEvent:
 
     A repeat cannot be told from the next change, so each delivery gets an id of its own.
     """
-    return event._replace(
+    return replace(
+        event,
         id=f"{event.id}/{secrets.token_hex(12)}",
         event_source=NOTICES,
         subject=event.subject or event.id,

@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequenc
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, Final, NamedTuple, Protocol
+from typing import Any, Final, Protocol
 
 from sqlalchemy import func, select
 
@@ -66,7 +66,8 @@ class Message:
     data: Any = None
 
 
-class MessageBatch(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class MessageBatch:
     """Messages that are acknowledged together.
 
     Attributes:
@@ -222,15 +223,16 @@ class ReaderLoop:
         async with aclosing(reader.read(self._group)) as batches:
             while True:
                 async with asyncio.timeout(SILENCE_S):
-                    messages, lag = await anext(batches)  # acknowledges the previous batch
+                    batch = await anext(batches)  # acknowledges the previous batch
+                messages = batch.messages
                 if messages:
                     await self._store(messages)
                     self._stored += len(messages)
                 # With a lag, the reader may still be starting. Or the messages belong to another worker.
                 empty_batches = 0 if messages else empty_batches + 1
-                is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if lag else 1)
-                self._report(brokers.Status(lag=lag), is_idle=is_idle)
-                if messages and lag != 0:
+                is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if batch.lag else 1)
+                self._report(brokers.Status(lag=batch.lag), is_idle=is_idle)
+                if messages and batch.lag != 0:
                     await self._wait_for_handlers()
 
     async def _wait_for_handlers(self) -> None:

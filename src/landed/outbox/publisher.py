@@ -230,7 +230,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             except Exception as e:  # noqa: BLE001  # an error proves nothing
                 result, trace = NotDelivered(prepare_error(e)), format_traceback(e)
             if not isinstance(result, Delivered):  # a sink may quote an exception
-                result = result._replace(error=prepare_error(result.error))
+                result = replace(result, error=prepare_error(result.error))
             update_span(outcome=kind_of(result), error=getattr(result, "error", None))
             return result, trace
 
@@ -296,13 +296,14 @@ class Publisher(QueueRunner[task_queue.Claim]):
                 history.record(db, row.task_id, failure)
             if isinstance(result, Delivered):
                 continue
-            error, wait_s, kind = result
-            match kind:
+            error = result.error
+            match result.kind:
                 case "failed":
                     if row.attempts + 1 >= self._settings.tries_max:
                         self._park(db, row, error)
                         continue
                     is_queued = tasks.record_failure(db.conn, row.task_id, error)
+                    wait_s = result.retry_after_s
                     task_queue.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
                     if is_queued and row.attempts + 1 >= self._settings.report_after:
                         cause = incidents.cause_digest("publisher_failing", self.queue)
@@ -318,7 +319,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
                     task_queue.requeue(db, claim, delay_us=0)
                     self._stop(db, error)
                 case _:
-                    assert_never(kind)
+                    assert_never(result.kind)
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings

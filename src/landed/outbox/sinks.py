@@ -13,9 +13,9 @@ import operator
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
-from typing import Any, Final, Literal, NamedTuple, Protocol, get_args
+from typing import Any, Final, Literal, Protocol, get_args
 from urllib.parse import urlsplit
 
 import httpx
@@ -89,7 +89,8 @@ class OutgoingMessage:
         return canonical_json(envelope)
 
 
-class Delivered(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Delivered:
     """The result of ``Sink.send`` when the destination has durably stored the message.
 
     Attributes:
@@ -99,7 +100,8 @@ class Delivered(NamedTuple):
     proof: dict[str, Json] | None = None
 
 
-class NotDelivered(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class NotDelivered:
     """The result of ``Sink.send`` when delivery failed or may have failed.
 
     Attributes:
@@ -202,7 +204,7 @@ class CustomSink:
         if isinstance(result, Delivered):
             # An unusual value in the proof must not fail the transaction that records a whole batch.
             return Delivered(json.loads(json.dumps(result.proof, default=str)))
-        return result._replace(error=str(result.error))  # nor must an exception as the error
+        return replace(result, error=str(result.error))  # nor must an exception as the error
 
     async def close(self) -> None:
         """Close the application's own ``Sink``, and shut down the thread pool that calls it."""

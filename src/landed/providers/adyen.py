@@ -176,7 +176,7 @@ class Adyen(Provider):
             time = document.get("timestamp") or document.get("createdAt")
             event = ProviderEvent(digest(data), text(document["type"]))
         subject = self.subject_of(document)
-        return [event._replace(data=data, subject=subject, occurred_us=timestamp_us(str(time)))]
+        return [replace(event, data=data, subject=subject, occurred_us=timestamp_us(str(time)))]
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
         if _ITEMS in document:

@@ -220,7 +220,7 @@ class Shopify(Provider):
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         # One action of a merchant triggers several topics with the same event id.
         event = super()._identify(headers, data, document)
-        return event._replace(event_source=f"{self.name}/{event.type[:200]}")
+        return replace(event, event_source=f"{self.name}/{event.type[:200]}")
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(

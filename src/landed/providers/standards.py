@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 from landed._internal.signing_keys import SigningKey
@@ -201,9 +202,9 @@ class Webhook(Provider):
         name: The source's name. It must not change after deployment.
         verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with
             status 401, and an exception with 503.
-        read: Returns the event's id and type, both taken from data that ``verify`` covers. For a
-            batch it returns a list of ``ProviderEvent``, each with its own ``data``. If it raises,
-            the delivery is quarantined.
+        read: Returns the event's id and type, both taken from data that ``verify`` covers, as a pair
+            or a ``ProviderEvent``. For a batch it returns a list of ``ProviderEvent``, each with its
+            own ``data``. If it raises, the delivery is quarantined.
         headers: Names of the request headers to store and to pass to handlers. Include those that
             ``read`` uses, so that a quarantined delivery can be parsed again.
         change_notices: The sender says only that an object has changed, with the same body each time.
@@ -216,7 +217,9 @@ class Webhook(Provider):
         name: str,
         *,
         verify: Callable[[Mapping[str, str], bytes], bool],
-        read: Callable[[Mapping[str, str], bytes], tuple[str, str] | list[ProviderEvent]],
+        read: Callable[
+            [Mapping[str, str], bytes], tuple[str, str] | ProviderEvent | list[ProviderEvent]
+        ],
         headers: Sequence[str] = (),
         change_notices: bool = False,
     ) -> None:
@@ -262,12 +265,14 @@ class Webhook(Provider):
 
     def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
         found = self._read(_joined(headers), data)
+        if isinstance(found, ProviderEvent):
+            found = [found]
         events = found if isinstance(found, list) else [ProviderEvent(*found)]
         return [self._checked(event, data) for event in events]
 
     def _checked(self, event: ProviderEvent, body: bytes) -> ProviderEvent:
         try:
-            event = event._replace(id=text(event.id), type=text(event.type))
+            event = replace(event, id=text(event.id), type=text(event.type))
         except ValueError as e:
             return unparseable(event.data or body, e)
         return notice(event) if self.sends_notices else event

@@ -64,7 +64,8 @@ _ROUNDS_MAX: Final = 10_000
 _running_effect: Final[ContextVar[str | None]] = ContextVar("landed_effect", default=None)
 
 
-class Published(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Published:
     """A message that the application published through an outbox during a test.
 
     ``data`` is the parsed JSON body. ``key`` is the key by which messages are ordered, or ``None``.

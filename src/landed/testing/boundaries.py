@@ -14,12 +14,12 @@ import re
 import threading
 from collections.abc import Awaitable, Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial, wraps
 from inspect import isawaitable
 from pathlib import Path
 from types import CoroutineType, FrameType
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, TypeVar
 from unittest.mock import patch
 
 import sqlalchemy
@@ -75,7 +75,8 @@ _handler: contextvars.ContextVar[str | None] = contextvars.ContextVar(
 )
 
 
-class Boundary(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Boundary:
     """A point where ``crash_test`` simulates a crash: before or after a commit, or an ``await``.
 
     ``number`` is its position in execution order, starting at 1.

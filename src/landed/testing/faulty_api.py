@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, Literal, NamedTuple, Self, TypeVar, get_args
+from typing import Any, Literal, Self, TypeVar, get_args
 from urllib.parse import unquote
 
 from sqlalchemy import (
@@ -80,7 +80,8 @@ ApiFault = Literal[
 ]
 
 
-class RecordedRequest(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class RecordedRequest:
     """A request that the fake server received at ``POST /effects``.
 
     ``key`` is its ``Idempotency-Key`` header. ``fence`` is its ``Landed-Fence`` header, which

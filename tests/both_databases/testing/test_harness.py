@@ -5,6 +5,7 @@ from __future__ import annotations
 import socket
 import urllib.request
 from contextlib import asynccontextmanager, suppress
+from dataclasses import astuple
 from datetime import UTC, datetime, timedelta
 from select import select as wait_readable
 
@@ -74,7 +75,7 @@ async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publ
             assert world.published(reports) == []
             for _ in range(2):
                 await world.settle(after=timedelta(days=1))
-            assert world.published(reports) == [
+            assert [astuple(message) for message in world.published(reports)] == [
                 ("closed", "2027-03-27T02:30:00+01:00", "k"),
                 ("closed", "2027-03-28T03:00:00+02:00", "k"),
                 ("archived", 27, "k"),

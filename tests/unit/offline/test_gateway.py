@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Iterator
+from dataclasses import astuple
 from enum import StrEnum
 from typing import Any, Literal
 from uuid import UUID, uuid4
@@ -412,8 +413,8 @@ def test_a_rejected_or_deferred_event_holds_only_the_later_events_of_its_name(sh
         for one in (first, Redeemed(2))
     ]
     synced = queue.sync(shop.connect())
-    assert [one[:3] for one in synced.blocked] == [("a", 1, "event_not_allowed")]
-    assert [one[:3] for one in synced.deferred] == [("b", 3, "newer_than_server")]
+    assert [astuple(held)[:3] for held in synced.blocked] == [("a", 1, "event_not_allowed")]
+    assert [astuple(held)[:3] for held in synced.deferred] == [("b", 3, "newer_than_server")]
     assert (synced.landed, synced.left, synced.is_in_time) == (2, 4, True)
     assert run(["incidents", "list", "--queue", queue._store._name]) == 1
     assert "till/1" in capsys.readouterr().out
@@ -463,7 +464,10 @@ def test_an_event_that_the_gateway_cannot_read_is_rejected_after_a_lookup(shop, 
     for note in "", "x" * 2_000, "":
         queue.add("a", Redeemed(1, note))
     synced = queue.sync(shop.connect())
-    assert (synced.landed, [one[1:3] for one in synced.blocked]) == (1, [(2, "too_large")])
+    assert (synced.landed, [astuple(held)[1:3] for held in synced.blocked]) == (
+        1,
+        [(2, "too_large")],
+    )
 
 
 class Mistyped(Event, name="redeemed", upcasts=[lambda old: {"amount": old["cent"]}]):

@@ -8,7 +8,7 @@ from landed._internal.errors import OutcomeUnknownError
 from landed.log.errors import TrimmedError
 from landed.log.ids import AggregateKey, EventId
 from landed.log.model import ANY, Event, Trim, Write
-from landed.log.offline.models import ConfirmedRun, QueuedEvent, Run
+from landed.log.offline.models import ConfirmedRun, QueuedEvent, Recovered, Run
 from landed.log.offline.sender import Contradiction, NotVisible, Regressed, classify_taken
 from landed.log.offline.sequences import Sequence, SequencedWriter
 from tests.stories.faulty import LoseRequest, LoseResponse
@@ -58,7 +58,7 @@ async def test_a_queue_restored_from_backup_renumbers_new_events_whose_sequences
         await restored(device, log)
         assert await device.put("new", "newer") == [3, 4], "the counter went back"
         synced = await device.queue.sync(log)
-        assert synced.recovered == ((), ((3, 5), (4, 6)), ())
+        assert synced.recovered == Recovered((), ((3, 5), (4, 6)), ())
         assert (synced.landed, synced.left) == (2, 0)
         assert await landed(log) == [
             (1, "1"),
@@ -96,7 +96,7 @@ async def test_a_restored_queue_does_not_duplicate_events_that_were_synced_after
         device.restore(backup)
         await device.put("new")
         synced = await device.queue.sync(log)
-        assert synced.recovered == ((1, 2, 3), ((4, 5),), ())
+        assert synced.recovered == Recovered((1, 2, 3), ((4, 5),), ())
         assert await landed(log) == [(1, "1"), (2, "2"), (4, "3"), (5, "new")]
         assert await landed(log, OTHERS) == [(3, "other")], "under the identity that the log knows"
 
@@ -149,7 +149,7 @@ async def test_a_restored_queue_stops_syncing_an_aggregate_if_a_log_trim_hides_a
         log.on_write(LoseRequest())
         await device.queue.sync(log, timeout_s=0.2)
         await replace_history(log)
-        assert (await device.queue.sync(log)).recovered == ((), (), (3,))
+        assert (await device.queue.sync(log)).recovered == Recovered((), (), (3,))
         status = await device.queue.status()
         assert [(one.client_seq, one.queued) for one in status.blocked] == [(3, 1)]
         assert await device.put("x", key=OTHERS) == [5], "above everything the log has seen"

@@ -15,7 +15,7 @@ from landed.log.errors import (
     VersionConflictError,
 )
 from landed.log.model import ANY, Delete, DeletePart
-from landed.log.offline.models import QueueLimits, SendingFaultError
+from landed.log.offline.models import Blocked, QueueLimits, SendingFaultError
 from tests.stories.faulty import DelayApply, LoseRequest, LoseResponse, Pass, Respond
 from tests.support.simulated import sim_loop
 from tests.unit.offline.devices import CLIENT, NOTES, OTHERS, landed, world
@@ -120,7 +120,7 @@ async def test_a_permanently_rejected_event_blocks_only_its_own_aggregate():
         assert await landed(log) == [(1, "1")]
         assert await landed(log, OTHERS) == [(4, "x")]
         (blocked,) = synced.blocked
-        assert blocked == (NOTES, 2, 2020, "no such kind of note", 2, False)
+        assert blocked == Blocked(NOTES, 2, 2020, "no such kind of note", 2, False)
         assert synced.left == 2
         await device.put("4")
         assert (await device.queue.sync(Picky())).landed == 0

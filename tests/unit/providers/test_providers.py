@@ -6,6 +6,7 @@ import base64
 import hmac
 import json
 import tracemalloc
+from dataclasses import replace
 from hashlib import sha256
 from urllib.parse import urlencode
 
@@ -446,7 +447,7 @@ def test_each_provider_extracts_the_expected_event_fields_from_its_sample_delive
 ):
     """Guards against an id that changes between deliveries, or that is no id of the event."""
     (read,) = vendor.read(lines(headers), body)
-    assert read._replace(data=None) == event
+    assert replace(read, data=None) == event
 
 
 def test_provider_with_a_secret_signs_a_test_delivery_before_startup() -> None:

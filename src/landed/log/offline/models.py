@@ -159,7 +159,8 @@ class TypedEvent(Protocol):
         """Return its name, its version and its JSON data."""
 
 
-class Saved(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Saved:
     """The identifiers of an event that was saved in a device's local queue."""
 
     client_seq: int
@@ -167,7 +168,8 @@ class Saved(NamedTuple):
     key: QueueKey
 
 
-class QueuedEvent(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class QueuedEvent:
     """An event that was saved in a device's local queue, to be sent to the log later."""
 
     client_seq: int
@@ -225,7 +227,8 @@ class ConfirmedRun(NamedTuple):
     upto: int
 
 
-class Blocked(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Blocked:
     """An aggregate whose queued events cannot be sent, because the server did not accept the oldest one."""
 
     key: QueueKey
@@ -240,7 +243,8 @@ class Blocked(NamedTuple):
     """Whether an earlier attempt may have committed the event. This happens only with direct sync."""
 
 
-class Status(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Status:
     """A device queue's event counts, its size, and the aggregates that cannot sync."""
 
     client_id: ClientId
@@ -263,7 +267,8 @@ class Status(NamedTuple):
 # --- Planning the repair of a queue that was restored from a backup or copied.
 
 
-class Recovered(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Recovered:
     """A report of the repairs made to an offline queue, for display to the user.
 
     A queue needs repair when its file was copied or restored from a backup.

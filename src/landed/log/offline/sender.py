@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
 from random import Random
@@ -309,7 +310,8 @@ class InThread(Protocol):
         """Run ``work`` and return its result."""
 
 
-class Synced(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Synced:
     """The result of sending a queue to the log: how many events were stored and how many remain."""
 
     landed: int
