@@ -18,6 +18,7 @@ the order of a redelivery is untested, because moto does not keep it.
 """
 
 import asyncio
+from datetime import UTC, datetime
 
 import boto3
 from botocore.config import Config
@@ -51,7 +52,9 @@ class SqsReader:
                         one["Body"].encode(),
                         key=one["Attributes"].get("MessageGroupId"),
                         position=one["MessageId"],
-                        sent_us=int(one["Attributes"]["SentTimestamp"]) * 1000,
+                        sent_at=datetime.fromtimestamp(
+                            int(one["Attributes"]["SentTimestamp"]) / 1000, UTC
+                        ),
                     )
                     for one in found
                 ]

@@ -36,7 +36,13 @@ def sink(url, **options):
 
 
 def outgoing(data: bytes = b"{}") -> OutgoingMessage:
-    return OutgoingMessage(message_id="1", type="t", event_source="s", data=data, created_us=1)
+    return OutgoingMessage(
+        message_id="1",
+        type="t",
+        event_source="s",
+        data=data,
+        created_at=datetime(2026, 1, 1, tzinfo=UTC),
+    )
 
 
 async def send_one(url, data: bytes = b"{}", **options):
@@ -204,8 +210,8 @@ async def test_inbox_and_outbox_messages_interoperate_with_the_cloudevents_sdk(
             done = "SELECT count(*) FROM landed_finished_tasks WHERE kind = 'message' AND state = 'done'"
             await until(lambda: service.scalar(done) == 3)
         published = [from_raw(broker.kind, raw) for raw in await peer.read_all(name + "out")]
-    assert [(one.id, one.subject, one.data, one.occurred_us) for one in service.events] == [
-        (id, "order/ü 1%", data, time.timestamp() * 1_000_000) for id in ("ä", "b", "c")
+    assert [(one.id, one.subject, one.data, one.occurred_at) for one in service.events] == [
+        (id, "order/ü 1%", data, time) for id in ("ä", "b", "c")
     ]
     assert [
         (one.get_type(), one.get_data(), one.get_extension("partitionkey")) for one in published
@@ -220,7 +226,10 @@ async def test_a_backlog_is_read_in_bounded_batches_and_reported_as_lag(broker, 
         while not (batch := await anext(batches)).messages:
             pass
         if broker.kind != "rabbitmq":  # there the sender sets the timestamp, if it wants to
-            assert abs(batch.messages[0].sent_us / 1000 - SystemClock().wall_ms()) < 600_000
+            assert (
+                abs(batch.messages[0].sent_at.timestamp() * 1000 - SystemClock().wall_ms())
+                < 600_000
+            )
         assert len(batch.messages) <= BATCH_SIZE
         assert 1000 - 2 * BATCH_SIZE <= batch.lag <= 1000
         while (await anext(batches)).lag:

@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import threading
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
@@ -67,7 +68,11 @@ async def test_a_message_passes_through_sqs_and_is_handled_once(shop):
             is_done.set()
 
     first = OutgoingMessage(
-        message_id="1", type="order.placed", event_source="app", data=b'{"order":1}', created_us=1
+        message_id="1",
+        type="order.placed",
+        event_source="app",
+        data=b'{"order":1}',
+        created_at=datetime(2026, 1, 1, tzinfo=UTC),
     )
     for attempt in "ab":  # a sender's retry, after the deduplication interval of SQS
         body = first.cloudevent().decode()

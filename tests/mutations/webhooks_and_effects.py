@@ -155,7 +155,7 @@ def decode_outage_is_final(swap: Swap) -> None:
 
 @_rule("A redelivered tombstone is a duplicate", "it gets a new id", "task_commits_once")
 def tombstone_is_repeated(swap: Swap) -> None:
-    swap.edit(broker.Inbox._read_tombstone, "{message.sent_us}", "{secrets.token_hex()}")
+    swap.edit(broker.Inbox._read_tombstone, "{_sent_us(message)}", "{secrets.token_hex()}")
 
 
 @_rule("Catching up continues where it stopped", "it reads only the last minute", _ENDS)

@@ -15,6 +15,7 @@ import httpx
 import msgspec
 import pytest
 
+from landed._internal.times import to_datetime
 from landed.aggregates import Event
 from landed.aggregates.gateway import admission, gateway, journal
 from landed.log import DeviceQueue
@@ -52,7 +53,7 @@ class Device:
 
     def save(self, name: str, event: Event, id: UUID, ms: int) -> None:
         with suppress(EventIdReusedError):  # another release has saved it, in another form
-            self.queue.add(name, event, event_id=id, event_ms=ms)
+            self.queue.add(name, event, event_id=id, saved_at=to_datetime(ms * 1000))
 
     def sync(self, network: Network) -> None:
         def send(request: httpx.Request) -> httpx.Response:

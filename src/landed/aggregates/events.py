@@ -5,13 +5,14 @@ from __future__ import annotations
 import typing
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import datetime
 from typing import Any, ClassVar, Final, Generic, NamedTuple
 from uuid import UUID, uuid5
 
 import msgspec
 
 from landed._internal.errors import ConfigurationError
+from landed._internal.times import to_datetime
 from landed.aggregates.model import ERASING, UNCHANGED, Aggregate, Envelope, Names
 from landed.aggregates.states import open_event
 from landed.aggregates.values import Event, dump_value, members_of
@@ -25,7 +26,6 @@ SOURCE: Final = "aggregates"
 """The name of the handlers' source, of its cursor and of its worker queue."""
 SAVED_MS_MAX: Final = 253_370_764_800_000
 """The beginning of the year 9999. A later time cannot be converted to every time zone."""
-_EPOCH: Final = datetime.fromtimestamp(0, UTC)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,6 +39,7 @@ class AggregateEvent(ReceivedEvent[T]):
         id: A UUID string that is unique to the event. Use it as the key of a job, an effect or a command.
         type: The stored names of the aggregate and the event, such as ``card.redeemed``.
         object: The event's fields as a dict of JSON values.
+        occurred_at: The time at which the log stored the event, in UTC, truncated to milliseconds.
         tenant: The aggregate's tenant, as which a handler runs. None for a shared aggregate.
         caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or direct sync.
         saved_at: The time at which a device or a page queued the event, in UTC. It comes from that client's
@@ -47,15 +48,11 @@ class AggregateEvent(ReceivedEvent[T]):
 
     is_unique_occurrence: ClassVar[bool] = True
 
+    occurred_at: datetime
     aggregate_id: str
     version: int
     caller: str | None
     saved_at: datetime | None = None
-
-    @property
-    def at(self) -> datetime:
-        """The time at which the log stored the event, in UTC, truncated to milliseconds."""
-        return _EPOCH + timedelta(microseconds=self.occurred_us or 0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,7 +63,7 @@ class HistoryEntry(Generic[T]):
         version: The aggregate's version after this event, starting at 1.
         type: The stored names of the aggregate and the event, such as ``card.redeemed``.
         data: The event, as an instance of its class, after any upcasts.
-        at: The time at which the log stored the event, in UTC, truncated to milliseconds.
+        occurred_at: The time at which the log stored the event, in UTC, truncated to milliseconds.
         caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or direct sync.
         saved_at: The time at which a device or a page queued the event, in UTC. It comes from that client's
             clock, so it may be wrong. None for an event of a command.
@@ -76,7 +73,7 @@ class HistoryEntry(Generic[T]):
     version: int
     type: str
     data: T
-    at: datetime
+    occurred_at: datetime
     caller: str | None
     saved_at: datetime | None
     id: str
@@ -94,7 +91,7 @@ class StoredEvent(msgspec.Struct, omit_defaults=True):
     def saved_at(self) -> datetime | None:
         """The time at which a client queued the event, if it has stated a possible one."""
         is_stated = 0 < self.saved_ms <= SAVED_MS_MAX
-        return _EPOCH + timedelta(milliseconds=self.saved_ms) if is_stated else None
+        return to_datetime(self.saved_ms * 1000) if is_stated else None
 
     def convert(self, aggregate: Aggregate[Any, Any]) -> dict[str, Any]:
         """Return the fields that an ``AggregateEvent`` takes from this event.
@@ -147,7 +144,7 @@ class LoggedEvent(NamedTuple):
             version=version,
             type=self.event_type,
             data=aggregate._decode(self.stored.event, version),
-            at=_EPOCH + timedelta(microseconds=self.occurred_us),
+            occurred_at=to_datetime(self.occurred_us),
             caller=self.stored.event.caller,
             saved_at=self.stored.saved_at,
             id=str(self.id),
@@ -159,6 +156,7 @@ class LoggedEvent(NamedTuple):
         Raises:
             UndecodableEventError: The event does not fit its class.
         """
+        occurred_at = to_datetime(self.occurred_us)
         return AggregateEvent(
             source=SOURCE,
             event_source=SOURCE,
@@ -167,8 +165,8 @@ class LoggedEvent(NamedTuple):
             schema_version=None,
             subject=self.subject,
             receipt_id=self.id,
-            received_us=self.occurred_us,
-            occurred_us=self.occurred_us,
+            received_at=occurred_at,
+            occurred_at=occurred_at,
             origin="live",
             tenant=self.stored.event.tenant,
             **self.stored.convert(aggregate),

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
+from landed._internal.times import to_unix_us
 from landed.db import migrations
 from landed.db.connection import AppConnection
 from landed.db.database import Database
@@ -69,7 +70,7 @@ def read_provider_events(
             type=event.type[:200],
             schema_version=event.version,
             subject=event.subject,
-            occurred_us=event.occurred_us,
+            occurred_us=None if event.occurred_at is None else to_unix_us(event.occurred_at),
             sequence=event.sequence,
             content_type=content_type,
             data=data,

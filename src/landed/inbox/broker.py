@@ -28,6 +28,7 @@ from landed._internal.config import ENVIRON, prepare_error, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts
 from landed._internal.task_errors import InvalidOptionError
+from landed._internal.times import EPOCH, to_unix_us
 from landed.db.types import is_storable, storable
 from landed.effects.exceptions import iter_causes, status_of_error
 from landed.inbox import events as cloudevents
@@ -265,7 +266,7 @@ class Inbox(Source):
     def _classify(
         self, registry: Registry, config: SourceConfig, message: Message
     ) -> list[NewReceipt]:
-        sent_us = message.sent_us if 0 < (message.sent_us or 0) < 2**63 else None
+        sent_us = _sent_us(message)
         verified = Verified(source=self.name, key_id="", method="broker", signed_us=sent_us)
         receipts = []
         for event in self._parse(message):
@@ -367,7 +368,7 @@ class Inbox(Source):
     def _read_tombstone(self, message: Message) -> DeliveredEvent:
         """Return the event of a record without a value, in which no option could find an id."""
         # The time tells two records apart that have the same position in a recreated topic.
-        position = None if message.id else f"{message.position} {message.sent_us}"
+        position = None if message.id else f"{message.position} {_sent_us(message)}"
         return self._identified_by_content(replace(message, position=position), type=TOMBSTONE)
 
     def _is_encoded(self, message: Message) -> bool:
@@ -452,6 +453,13 @@ def _is_outage(error: BaseException) -> bool:
     """Return whether a service, such as a schema registry, is unreachable, failing or busy."""
     status = status_of_error(error) or getattr(error, "http_status_code", None)  # Confluent's name
     return isinstance(error, _OUTAGES) or status in (429, 500, 502, 503, 504)
+
+
+def _sent_us(message: Message) -> int | None:
+    """Return when a message was published. Brokers report a missing time as 0 or -1."""
+    if message.sent_at is None or message.sent_at <= EPOCH:
+        return None
+    return to_unix_us(message.sent_at)
 
 
 def _is_tombstone(message: Message) -> bool:

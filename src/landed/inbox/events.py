@@ -8,12 +8,13 @@ import json
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime
 from enum import StrEnum
 from typing import Final
 from urllib.parse import parse_qsl
 
 from landed._internal.fingerprint import DEPTH_MAX, Json, NotExactError, parse_json
+from landed._internal.times import to_unix_us
 
 # --- Delivered events
 
@@ -121,7 +122,6 @@ _QUOTED: Final = re.compile(r'"((?:[^"\\]|\\.)*)"?')
 _ESCAPED: Final = re.compile(r"\\(.)")
 _PERCENT: Final = re.compile(rb"%([0-9A-Fa-f]{2})")
 _LEAP_SECOND: Final = re.compile(r"(?<=^.{11}\d\d:\d\d:)60")
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _KNOWN: Final = frozenset(
     {"id", "source", "type", "specversion", "subject", "time", "datacontenttype", "dataschema"}
 )
@@ -307,7 +307,7 @@ def timestamp_us(text: str) -> int | None:
         return None
     if moment.tzinfo is None or len(text) < len("2026-01-01T00:00:00Z"):
         return None
-    return (moment - _EPOCH) // timedelta(microseconds=1) + leap_seconds * 1_000_000
+    return to_unix_us(moment) + leap_seconds * 1_000_000
 
 
 def _document(body: bytes, depth_max: int) -> Json | RejectedDelivery:

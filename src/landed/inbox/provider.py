@@ -12,6 +12,7 @@ import re
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from typing import Any, ClassVar, Final, Literal, Protocol
 from urllib.parse import parse_qsl
 
@@ -19,6 +20,7 @@ from landed._internal.clock import SystemClock
 from landed._internal.config import ENVIRON, prepare_error, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.signing_keys import SigningKey, check_secret
+from landed._internal.times import check_aware, to_datetime_or_none
 from landed.db.types import is_storable
 from landed.inbox import signatures
 from landed.inbox.classification import BODY_BYTES_MAX, Paths
@@ -46,12 +48,16 @@ class ProviderEvent:
     """The name under which operators find the event, such as ``order/77``."""
     version: str | None = None
     """The schema version of the payload."""
-    occurred_us: int | None = None
-    """The sender's time of the event, in microseconds since 1970."""
+    occurred_at: datetime | None = None
+    """The sender's time of the event, with a time zone."""
     sequence: str | None = None
     """The sender's sequence number, for gap reports."""
     error: str | None = None
     """Why ``data`` could not be parsed as an event."""
+
+    def __post_init__(self) -> None:
+        if self.occurred_at is not None:
+            check_aware("occurred_at", self.occurred_at)
 
 
 class EventList(Protocol):
@@ -453,15 +459,14 @@ class Provider:
         event = self._identify(headers, data, document)
         version = _plain(document, self.version_member) or _first(headers, self.version_header)
         time = _plain(document, self.time_member) or _first(headers, self.time_header)
+        occurred_us = int(time) * 1_000_000 if _SECONDS.fullmatch(time) else timestamp_us(time)
         return [
             replace(
                 event,
                 data=data,
                 subject=self.subject_of(document),
                 version=version or None,
-                occurred_us=int(time) * 1_000_000
-                if _SECONDS.fullmatch(time)
-                else timestamp_us(time),
+                occurred_at=to_datetime_or_none(occurred_us),
             )
         ]
 

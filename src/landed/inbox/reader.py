@@ -9,12 +9,14 @@ import secrets
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
+from datetime import datetime
 from functools import partial
 from typing import Any, Final, Protocol
 
 from sqlalchemy import func, select
 
 from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.times import check_aware
 from landed.db.connection import AppConnection
 from landed.db.pools import Priority
 from landed.db.tables import tasks
@@ -51,7 +53,7 @@ class Message:
         key: The broker's ordering key.
         position: Where the broker stores the message, such as ``orders/3@1042``. It must be the same in a
             redelivery. Handlers receive it as ``event.transport_ref``.
-        sent_us: When the message was published, in microseconds since the Unix epoch. After a database
+        sent_at: When the message was published, with a time zone. After a database
             restore, it shows whether the message may have been handled before.
         data: The result of the inbox's ``decode=``, for its ``id=`` and ``type=``. A reader leaves it out.
     """
@@ -62,8 +64,12 @@ class Message:
     type: str | None = None
     key: str | None = None
     position: str | None = None
-    sent_us: int | None = None
+    sent_at: datetime | None = None
     data: Any = None
+
+    def __post_init__(self) -> None:
+        if self.sent_at is not None:
+            check_aware("sent_at", self.sent_at)
 
 
 @dataclass(frozen=True, slots=True)

@@ -28,6 +28,7 @@ from landed._internal.fingerprint import Json
 from landed._internal.instrumentation import EventCallback
 from landed._internal.task_errors import MisuseError
 from landed._internal.tenants import parse_tenant
+from landed._internal.times import EPOCH, to_datetime_or_none
 from landed.inbox.admission import Headers, read_provider_events
 from landed.inbox.asgi import (
     HttpResponse,
@@ -212,7 +213,7 @@ class WebhookOptions(TypedDict, total=False):
             ``event.object``, such as ``"{customer}"``, or a function that takes the
             event and returns a ``str``, an ``int`` or a ``UUID``. A key of ``None``
             or JSON null means no ordering. The function runs before the event is
-            stored, so ``event.receipt_id`` and ``event.received_us`` are not set.
+            stored, so ``event.receipt_id`` and ``event.received_at`` are placeholders.
             For ``CloudEvents``, a ``partitionkey`` is the default key.
         tenant: The event's tenant, given like ``order_by``. Required if the application has
             tenants. It sees only what the provider signs. An event without a valid tenant is quarantined.
@@ -637,8 +638,8 @@ class Source:
             subject=event.subject,
             data=event.data,
             receipt_id=UUID(int=0),
-            received_us=0,
-            occurred_us=event.occurred_us,
+            received_at=EPOCH,
+            occurred_at=to_datetime_or_none(event.occurred_us),
             origin="live",
             headers=headers,
             query=query,

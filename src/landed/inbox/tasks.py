@@ -13,6 +13,7 @@ from sqlalchemy import Connection, select
 
 from landed._internal.config import prepare_error
 from landed._internal.errors import ConfigurationError, TenantError
+from landed._internal.times import to_datetime, to_datetime_or_none
 from landed.db.connection import AppConnection
 from landed.db.statements import Prepared
 from landed.db.tables import receipts
@@ -101,8 +102,8 @@ def event_of(
         subject=row.subject,
         data=None if row.body is None else bytes(row.body),
         receipt_id=row.receipt_id,
-        received_us=row.received_at,
-        occurred_us=row.occurred_at,
+        received_at=to_datetime(row.received_at),
+        occurred_at=to_datetime_or_none(row.occurred_at),
         origin=origin,
         transport_ref=None if row.transport_ref is None else TransportRef(row.transport_ref),
         tenant=row.tenant or _late_tenant(row, sources_of(registry)[row.source]),

@@ -18,6 +18,7 @@ from landed._internal.config import prepare_error
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, continue_trace, ignore_event
 from landed._internal.keys import UnreadablePayload
+from landed._internal.times import to_datetime
 from landed.db.connection import AppConnection, jittered_us
 from landed.db.database import Database
 from landed.outbox.sinks import (
@@ -240,7 +241,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             type=row.type,
             event_source=f"{self.database.context.name}/{'alerts' if row.kind == 'alert' else 'events'}",
             data=bytes(row.body or b"null"),
-            created_us=row.created_at,
+            created_at=to_datetime(row.created_at),
             order_key=row.order_key,
             order_seq=row.order_seq,
             tenant=row.tenant,

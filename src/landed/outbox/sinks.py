@@ -14,7 +14,7 @@ from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime
 from typing import Any, Final, Literal, Protocol, get_args
 from urllib.parse import urlsplit
 
@@ -37,7 +37,6 @@ from landed.effects.transport import (
 
 CLOUDEVENT: Final = "application/cloudevents+json"
 FailureKind = Literal["failed", "unavailable", "undeliverable", "gone"]
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,7 +48,7 @@ class OutgoingMessage:
         type: The event type passed to ``publish``, such as ``order.placed``.
         event_source: The CloudEvents source, ``APPLICATION/events``.
         data: The payload, as UTF-8 JSON.
-        created_us: The time of the ``publish`` call, in microseconds since 1970.
+        created_at: The time of the ``publish`` call, in UTC.
         order_key: The ``key`` passed to ``publish``, as a string. With tenants, it is ``TENANT/KEY``.
         order_seq: The sequence number among messages with the same ``order_key``.
             The numbers start at 1 and have no gaps.
@@ -60,7 +59,7 @@ class OutgoingMessage:
     type: str
     event_source: str
     data: bytes
-    created_us: int
+    created_at: datetime
     order_key: str | None = None
     order_seq: int | None = None
     tenant: str | None = None
@@ -76,7 +75,7 @@ class OutgoingMessage:
             "id": self.message_id,
             "source": self.event_source,
             "type": self.type,
-            "time": (_EPOCH + timedelta(microseconds=self.created_us)).isoformat(),
+            "time": self.created_at.isoformat(),
             "datacontenttype": "application/json",
             "data": parse_json(self.data),
         }

@@ -12,6 +12,7 @@ import msgspec
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.signing_keys import SigningKey
+from landed._internal.times import to_datetime_or_none
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, text
 from landed.inbox.signatures import Authentication, HmacScheme, check_hmac_secret, unauthenticated
@@ -122,7 +123,7 @@ class Adyen(Provider):
         item = msgspec.to_builtins(msgspec.convert(event.object, _Item))
         del item["additionalData"]
         body = {_ITEMS: [{_ITEM: item}]}
-        return replace(event, body=body, object=item, data=item, subject=None, occurred_us=None)
+        return replace(event, body=body, object=item, data=item, subject=None, occurred_at=None)
 
     def sign(
         self, type: str, data: Any, id: str, *, now_s: int | None = None
@@ -176,7 +177,8 @@ class Adyen(Provider):
             time = document.get("timestamp") or document.get("createdAt")
             event = ProviderEvent(digest(data), text(document["type"]))
         subject = self.subject_of(document)
-        return [replace(event, data=data, subject=subject, occurred_us=timestamp_us(str(time)))]
+        occurred_at = to_datetime_or_none(timestamp_us(str(time)))
+        return [replace(event, data=data, subject=subject, occurred_at=occurred_at)]
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
         if _ITEMS in document:

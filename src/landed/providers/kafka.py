@@ -12,6 +12,7 @@ from typing import Any, Final
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRecord, TopicPartition, errors
 
 from landed._internal.config import prepare_error
+from landed._internal.times import to_datetime_or_none
 from landed.inbox.reader import TOMBSTONE, Message, MessageBatch
 from landed.outbox.sinks import CLOUDEVENT, Delivered, NotDelivered, OutgoingMessage, SendResult
 from landed.providers.brokers import (
@@ -246,5 +247,5 @@ def _to_message(record: ConsumerRecord) -> Message:
         type=TOMBSTONE if record.value is None else None,
         key=None if record.key is None else to_text(record.key),
         position=f"{record.topic}/{record.partition}@{record.offset}",
-        sent_us=record.timestamp and record.timestamp * 1000,
+        sent_at=to_datetime_or_none(record.timestamp and record.timestamp * 1000),
     )

@@ -6,6 +6,7 @@ import asyncio
 import re
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
+from datetime import UTC
 from typing import Any, Final
 from urllib.parse import unquote
 
@@ -248,5 +249,5 @@ def _to_message(delivered: Msg) -> Message:
         id=headers.get("nats-msg-id"),
         type=delivered.subject,
         position=f"{stored.stream}@{stored.sequence.stream}",
-        sent_us=int(stored.timestamp.timestamp() * 1_000_000),
+        sent_at=stored.timestamp.astimezone(UTC),
     )

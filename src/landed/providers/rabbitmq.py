@@ -6,6 +6,7 @@ import asyncio
 import re
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
+from datetime import UTC
 from functools import partial
 from typing import Any, Final, NamedTuple, cast
 from urllib.parse import urlencode, urlsplit
@@ -195,5 +196,5 @@ def _to_message(delivered: DeliveredMessage) -> Message:
         {name.lower(): to_text(value) for name, value in given.items() if value is not None},
         id=properties.message_id,
         type=properties.message_type or delivered.routing_key,
-        sent_us=int(properties.timestamp.timestamp() * 1_000_000) if properties.timestamp else None,
+        sent_at=properties.timestamp.replace(tzinfo=UTC) if properties.timestamp else None,
     )

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Any, Final
 
 from landed._internal.signing_keys import SigningKey
+from landed._internal.times import to_datetime_or_none
 from landed.inbox import events as cloudevents
 from landed.inbox import signatures
 from landed.inbox.events import RejectedDelivery, Verified
@@ -183,7 +184,7 @@ class CloudEvents(StandardWebhooks):
                 data=data,
                 subject=subject or event.subject,
                 version=event.schema_version,
-                occurred_us=event.occurred_us,
+                occurred_at=to_datetime_or_none(event.occurred_us),
                 sequence=event.sequence,
             )
         ]

@@ -9,6 +9,7 @@ from contextlib import aclosing
 from itertools import count
 from uuid import uuid4
 
+from landed._internal.times import to_datetime
 from landed.inbox.reader import SILENCE_S, Message, MessageBatch, Reader
 from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, kind_of
 
@@ -97,7 +98,7 @@ def _example(number: int) -> OutgoingMessage:
         type="conformance.checked",
         event_source="conformance/events",
         data=json.dumps({"text": "Grüße \0", "integer": 2**63 + number}).encode(),
-        created_us=number,
+        created_at=to_datetime(number),
         order_key=f"key-{number % 2}",
         order_seq=(number + 1) // 2,
     )

@@ -110,7 +110,7 @@ class TransportRef(str):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReceivedEvent(Generic[T]):
-    """A verified and stored event, as its handler receives it. Times are microseconds since 1970.
+    """A verified and stored event, as its handler receives it. Times are in UTC.
 
     Annotate a handler's parameter as ``ReceivedEvent[Model]`` to have ``object`` validated into ``data``.
 
@@ -129,8 +129,9 @@ class ReceivedEvent(Generic[T]):
         schema_version: The sender's version of the payload, such as Stripe's ``api_version``, or ``None``.
         subject: The business key under which the event is shown and found, such as ``order/77``, or ``None``.
         receipt_id: Landed's id of the event, as shown in the dashboard and by ``landed explain``.
-        received_us: The time at which the event was stored.
-        occurred_us: The sender's time of the event, or ``None``. It is too coarse to order events by.
+        received_at: The time at which the event was stored.
+        occurred_at: The sender's time of the event, or ``None`` if it states no valid time in the years
+            1 to 9999. It is too coarse to order events by.
         origin: ``live``, ``backfill:<id>`` or ``replay:<id>``. In a dry run, the id is ``dry-run``.
         transport_ref: The event's position in a transport other than HTTP.
         tenant: The event's tenant, from the source's ``tenant=`` option, or ``None``.
@@ -147,8 +148,8 @@ class ReceivedEvent(Generic[T]):
     subject: str | None
     data: T
     receipt_id: UUID
-    received_us: int
-    occurred_us: int | None
+    received_at: datetime
+    occurred_at: datetime | None
     origin: str
     transport_ref: TransportRef | None = None
     tenant: str | None = None

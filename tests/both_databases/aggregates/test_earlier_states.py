@@ -124,5 +124,5 @@ async def test_a_history_entry_has_its_payload_once():
             await shop.store.execute(shop.cards["c"], command, cents, key=new_key())
         first, second = await shop.store.history(shop.cards["c"])
     assert (second.version, second.type, second.caller) == (2, "card.redeemed", None)
-    assert (first.at <= second.at, first.id != second.id) == (True, True)
+    assert (first.occurred_at <= second.occurred_at, first.id != second.id) == (True, True)
     assert [name for name, value in asdict(first).items() if "cents" in str(value)] == ["data"]

@@ -102,7 +102,7 @@ async def test_history_handlers_and_projections_show_when_a_queued_event_was_sav
         await Browser(store, cards.cards, "issued", cents=4).send()
         history = await store.history(card)
         assert [one.saved_at for one in history] == [None, SAVED_AT, SAVED_AT]
-        assert all(one.at > SAVED_AT for one in history)
+        assert all(one.occurred_at > SAVED_AT for one in history)
         expected = ["1 None", f"2 {SAVED_AT}", f"3 {SAVED_AT}"]
         assert sorted(await cards.work_until(6)) == sorted(expected * 2)
 

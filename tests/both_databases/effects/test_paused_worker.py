@@ -1,6 +1,7 @@
 """A worker that resumes after an attempt's timeout does not write its request."""
 
 import socket
+from datetime import UTC, datetime
 
 import httpx
 import pytest
@@ -107,7 +108,13 @@ async def test_the_outbox_http_sink_sends_nothing_if_its_process_was_suspended_p
             self.reads += 1
             return self.reads * 60_000
 
-    message = OutgoingMessage(message_id="1", type="t", event_source="s", data=b"{}", created_us=0)
+    message = OutgoingMessage(
+        message_id="1",
+        type="t",
+        event_source="s",
+        data=b"{}",
+        created_at=datetime(2026, 1, 1, tzinfo=UTC),
+    )
     with fake_apis() as consumer:
         sink = HttpSink(f"{consumer.url}/effects", clock=SlowClock(), options={"http": http})
         with pytest.raises(httpx.ConnectTimeout, match="before the request was sent"):

@@ -7,6 +7,7 @@ import json
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -28,7 +29,7 @@ MESSAGE = OutgoingMessage(
     type="billing.opened",
     event_source="tests/events",
     data=json.dumps({"text": "x" * 2000}).encode(),
-    created_us=1_700_000_000_000_000,
+    created_at=datetime.fromtimestamp(1_700_000_000, UTC),
     order_key="k",
     order_seq=7,
 )

@@ -108,7 +108,9 @@ async def test_a_broker_message_redelivered_after_a_restore_does_not_repeat_its_
             await asyncio.Event().wait()
 
     def publish(sale):
-        messages.append(Message(b"{}", id=sale, type="sold", sent_us=int(now() * 1_000_000)))
+        messages.append(
+            Message(b"{}", id=sale, type="sold", sent_at=datetime.fromtimestamp(now(), UTC))
+        )
 
     shop, messages = Shop(database.url, provider), []
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from contextlib import nullcontext
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlencode
 
@@ -13,6 +14,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from twilio.request_validator import RequestValidator
 
 from landed import ConfigurationError, Landed, ReceivedEvent, Tenants
+from landed.inbox import ProviderEvent
 from landed.inbox.source import Source
 from landed.ops.replays.retained import Replay, Selection
 from landed.providers import (
@@ -24,6 +26,7 @@ from landed.providers import (
     Stripe,
     Svix,
     Twilio,
+    Webhook,
 )
 from tests.both_databases.conftest import AppDb, on_sqlite
 from tests.both_databases.internals import run
@@ -136,6 +139,40 @@ async def test_events_for_a_deleted_handler_open_incidents_until_remove_handler_
         assert await new.incidents() == []
 
 
+# --- Times ---
+
+
+async def test_an_event_whose_time_is_out_of_range_is_handled_without_a_time(app_db):
+    times = {
+        "0001-01-01T00:00:00+14:00": None,
+        "9999-12-31T23:59:60Z": None,
+        "9999-12-31T23:59:59.999999Z": datetime.max.replace(tzinfo=UTC),
+    }
+    shop = Shop(app_db, CloudEvents(KEY))
+    shop.on("charged")
+    async with shop:
+        for stated in times:
+            await shop.send(stated, "charged", {}, time=stated)
+    assert {event.id: event.occurred_at for event in shop.seen} == times
+    assert {event.received_at.tzinfo for event in shop.seen} == {UTC}
+
+
+async def test_a_custom_providers_time_never_loses_its_event(app_db):
+    def read(_headers: Any, body: bytes) -> ProviderEvent:
+        stated = body.decode()
+        return ProviderEvent(stated, "charged", occurred_at=datetime.fromisoformat(stated))
+
+    shop = Shop(app_db, Webhook("in", verify=lambda _headers, _body: True, read=read))
+    shop.on("charged")
+    async with shop:
+        assert await shop.post({}, b"0001-01-01T00:00:00+14:00") == 200
+        assert await shop.post({}, b"2026-01-01T00:00:00") == 200
+        await shop.work()
+        (incident,) = await shop.incidents()
+    assert [event.occurred_at for event in shop.seen] == [None]
+    assert "Pass a datetime with a time zone" in incident["error"]["text"]
+
+
 # --- Models, versions and conditions ---
 
 
@@ -152,7 +189,7 @@ async def test_a_handler_receives_only_events_that_match_its_model_versions_and_
         await shop.send("future", "charged", {"cents": 5}, dataschema="v3")
         (event,) = shop.seen
         assert (event.data, event.object, event.body["id"]) == (Charge(cents=5), {"cents": 5}, "ok")
-        assert (event.schema_version, event.occurred_us) == ("v2", 1_577_836_800_000_000)
+        assert (event.schema_version, event.occurred_at) == ("v2", datetime(2020, 1, 1, tzinfo=UTC))
         incidents = await shop.incidents()
         assert [incident["subject"] for incident in incidents] == ["invalid", "future"]
         assert "cents" in incidents[0]["error"]["text"]

@@ -17,6 +17,7 @@ from typing import Any, Final
 import httpx
 
 from landed import Landed, ReceivedEvent
+from landed._internal.times import to_datetime
 from landed.inbox import Message, MessageBatch
 from landed.providers import StandardWebhooks, Stripe, Webhook
 from tests.simulation.shop.history import Fact, History, Work
@@ -241,7 +242,9 @@ class Senders:
             type="tombstone" if is_tombstone and not is_garbled else None,
             key=work.customer if app.source.get("order_by") and not is_garbled else None,
             position=f"{work.tenant}@{work.item}{flaw if is_garbled else ''}",
-            sent_us=int(self._created_s[work] * 1_000_000) if app.has_event_times else None,
+            sent_at=to_datetime(int(self._created_s[work] * 1_000_000))
+            if app.has_event_times
+            else None,
         )
         self.unread.append((work, flaw, message))
 

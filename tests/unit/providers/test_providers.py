@@ -7,6 +7,7 @@ import hmac
 import json
 import tracemalloc
 from dataclasses import replace
+from datetime import UTC, datetime
 from hashlib import sha256
 from urllib.parse import urlencode
 
@@ -436,7 +437,7 @@ def test_an_unparsable_webhook_body_is_returned_with_its_raw_bytes_and_an_error(
             ProviderEvent(
                 "ZHJvcC0xMDk5NDkxOS1MUnpYbF9OSFN0T0doUTRrb2ZTbV9BLTA",
                 "dropped",
-                occurred_us=1600112492_000_000,
+                occurred_at=datetime.fromtimestamp(1600112492, UTC),
             ),
         ),
     ],

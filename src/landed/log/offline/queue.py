@@ -317,8 +317,8 @@ class DeviceQueue:
             name: 1 to 255 characters, which the gateway's ``key`` function maps to an aggregate.
             event: An instance of an ``Event`` class. It is stored with that class's version.
             **options: ``event_id`` is a UUID, and defaults to a random one. Saving an id again has no
-                effect while it is queued or among the last 10,000 synced ids. ``event_ms`` is the Unix
-                time in milliseconds that becomes ``saved_at``, and defaults to now.
+                effect while it is queued or among the last 10,000 synced ids. ``saved_at`` is a
+                ``datetime`` with a time zone, and defaults to now. It is truncated to milliseconds.
 
         Raises:
             QueueFullError: The queue is at its size limit, or the disk is full. Nothing was saved.

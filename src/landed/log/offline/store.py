@@ -6,6 +6,7 @@ import inspect
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID, uuid4
@@ -15,6 +16,7 @@ import msgspec
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.sqlite_files import OpenFiles
+from landed._internal.times import check_aware, to_unix_us
 from landed.log.errors import MalformedWriteError, RequestTooLargeError
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.offline.models import (
@@ -75,7 +77,7 @@ class QueueTransaction:
         event: TypedEvent,
         *,
         event_id: UUID | None = None,
-        event_ms: int | None = None,
+        saved_at: datetime | None = None,
     ) -> Saved:
         """Add an event for the gateway in this transaction. See ``DeviceQueue.add``."""
         if not (issubclass(type(name), str) and 0 < len(name) <= NAME_CHARS_MAX):
@@ -90,7 +92,10 @@ class QueueTransaction:
             raise RequestTooLargeError(
                 f"The event has {len(value)} bytes, but the gateway accepts {DATA_BYTES_MAX}."
             )
-        saved_ms = self._clock.wall_ms() if event_ms is None else int(event_ms)
+        if saved_at is None:
+            saved_ms = int(self._clock.wall_ms())
+        else:
+            saved_ms = to_unix_us(check_aware("saved_at", saved_at)) // 1000
         entry = QueuedEvent(0, EventId(event_id or uuid4()), saved_ms, 1, 0, value, None, False)
         return self._put(self._open(), "".join(name), entry, event_id is not None)
 
