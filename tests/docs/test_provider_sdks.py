@@ -8,6 +8,7 @@ import importlib
 import io
 import json
 import sys
+from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from urllib.parse import urlencode
@@ -36,7 +37,8 @@ def is_accepted(provider, delivery):
     headers = {name.lower(): [value] for name, value in delivery.headers.items()}
     headers[QUERY] = [delivery.query]
     return isinstance(
-        provider.verify(headers, delivery.body, int(payments.now_s() * 1e6)), Verified
+        provider.verify(headers, delivery.body, datetime.fromtimestamp(payments.now_s(), UTC)),
+        Verified,
     )
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
-from landed._internal.times import to_unix_us
+from landed._internal.times import to_datetime, to_unix_us
 from landed.db import migrations
 from landed.db.connection import AppConnection
 from landed.db.database import Database
@@ -192,7 +192,7 @@ class DeliveryVerifier:
         verified = source_config.authentication.verify(
             delivery.headers,
             delivery.body,
-            self.now_us(),
+            to_datetime(self.now_us()),
             is_stale_approved=delivery.is_stale_approved,
         )
         if isinstance(verified, RejectedDelivery):

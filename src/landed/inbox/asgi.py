@@ -16,6 +16,7 @@ from typing import Any, Final
 from urllib.parse import parse_qs
 
 from landed._internal.errors import LandedError
+from landed._internal.times import to_datetime
 from landed.inbox.admission import Headers, too_large
 from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.provider import Provider
@@ -355,7 +356,7 @@ def respond_to_challenge(
     provider = _provider_at(intake, endpoint)
     if provider is None or not provider.may_be_challenge(body):
         return None
-    proof = provider.verify(headers, body, intake.now_us())
+    proof = provider.verify(headers, body, to_datetime(intake.now_us()))
     if isinstance(proof, RejectedDelivery):
         return problem(intake.reject(proof, provider.name))
     challenge = provider.challenge(body)

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from contextvars import ContextVar
 from dataclasses import replace
+from datetime import datetime
 from functools import partial
 from types import EllipsisType
 from typing import Any, Final, TypedDict, is_typeddict
@@ -623,9 +624,9 @@ class _StandIn(Provider):
         """Do nothing. Unlike a real provider, this fake has no signing secret to load."""
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
-        del body, now_us, is_stale_approved
+        del body, now, is_stale_approved
         given = next(iter(headers.get(_TOKEN, ())), "").encode(errors="replace")
         if self._token and hmac.compare_digest(given, self._token.encode()):
             return Verified(source=self.name, key_id="", method="stand-in")
@@ -648,10 +649,10 @@ class _StandIn(Provider):
         document: Any,
         id: str,
         *,
-        now_s: int | None = None,
+        now: datetime | None = None,
         body: bytes | None = None,
     ) -> tuple[dict[str, str], bytes]:
-        del now_s
+        del now
         self._token = self._token or secrets.token_hex(16)
         is_json = not isinstance(document, bytes)
         if body is None:

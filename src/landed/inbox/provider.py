@@ -20,7 +20,7 @@ from landed._internal.clock import SystemClock
 from landed._internal.config import ENVIRON, prepare_error, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.signing_keys import SigningKey, check_secret
-from landed._internal.times import check_aware, to_datetime_or_none
+from landed._internal.times import check_aware, to_datetime_or_none, to_unix_us
 from landed.db.types import is_storable
 from landed.inbox import signatures
 from landed.inbox.classification import BODY_BYTES_MAX, Paths
@@ -279,19 +279,19 @@ class Provider:
         return self._authentication
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Check a webhook's signature. Return ``Verified`` if it is valid, or else a rejection.
 
-        Set ``is_stale_approved`` to accept an old signed timestamp, as when importing past webhooks
-        from a file.
+        ``now`` is the current time, with a time zone. Set ``is_stale_approved`` to accept an old signed
+        timestamp, as when importing past webhooks from a file.
         """
         return signatures.verify(
             self.authentication,
             source=self.name,
             headers=headers,
             body=self._signed(body),
-            now_us=now_us,
+            now_us=to_unix_us(check_aware("now", now)),
             is_stale_approved=is_stale_approved,
             check_ed25519=self._check_ed25519,
         )
@@ -397,7 +397,7 @@ class Provider:
         return None
 
     def sign(
-        self, type: str, data: Any, id: str, *, now_s: int | None = None
+        self, type: str, data: Any, id: str, *, now: datetime | None = None
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed delivery for a test, and return its headers and body.
 
@@ -405,11 +405,11 @@ class Provider:
             type: The event type.
             data: The value of ``event.object``.
             id: The event id.
-            now_s: The signed timestamp in seconds since 1970. Defaults to the current time.
+            now: The signed time, with a time zone. Defaults to the current time.
         """
         for name in reversed(self.object_path):
             data = {name: data}
-        return self.sign_document(type, data, id, now_s=now_s)
+        return self.sign_document(type, data, id, now=now)
 
     def sign_document(
         self,
@@ -418,7 +418,7 @@ class Provider:
         id: str,
         *,
         body: bytes | None = None,
-        now_s: int | None = None,
+        now: datetime | None = None,
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed webhook request for a test, and return its headers and body.
 
@@ -427,15 +427,18 @@ class Provider:
         """
         headers, made = self._delivery(type, document, id)
         body = made if body is None else body
-        return headers | self.signature(body, id, now_s=now_s), body
+        return headers | self.signature(body, id, now=now), body
 
-    def signature(self, body: bytes, id: str = "", *, now_s: int | None = None) -> dict[str, str]:
+    def signature(
+        self, body: bytes, id: str = "", *, now: datetime | None = None
+    ) -> dict[str, str]:
         """Sign a webhook body as this provider would, and return the signature headers.
 
         For tests.
         """
-        now_s = int(SystemClock().wall_ms()) // 1000 if now_s is None else now_s
-        return signatures.sign(self.authentication, self._signed(body), id=id, now_s=now_s)
+        return signatures.sign(
+            self.authentication, self._signed(body), id=id, now_s=signing_time_s(now)
+        )
 
     # --- Hooks for subclasses
 
@@ -489,6 +492,13 @@ class Provider:
         # For providers without event ids, test_id keeps two test events distinct.
         named = {self.id_member or "test_id": id, self.type_member: type}
         return {}, json.dumps({**document, **named}).encode()
+
+
+def signing_time_s(now: datetime | None) -> int:
+    """Return the Unix seconds that a test delivery is signed with, by default the current ones."""
+    if now is None:
+        return SystemClock().wall_ms() // 1000
+    return to_unix_us(check_aware("now", now)) // 1_000_000
 
 
 def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:

@@ -14,6 +14,7 @@ import hashlib
 import hmac
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Final, Protocol
 
 from landed._internal.errors import ConfigurationError, require_package
@@ -127,7 +128,7 @@ class Sender(Protocol):
         self,
         headers: Mapping[str, Sequence[str]],
         body: bytes,
-        now_us: int,
+        now: datetime,
         *,
         is_stale_approved: bool = False,
     ) -> Verified | RejectedDelivery:

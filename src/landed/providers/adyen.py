@@ -6,6 +6,7 @@ import json
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from datetime import datetime
 from typing import Any, Final
 
 import msgspec
@@ -95,7 +96,7 @@ class Adyen(Provider):
     reply = ("text/plain", b"[accepted]")
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify the signature in the header, or else the one inside a standard webhook."""
         if _HEADER not in headers:
@@ -104,7 +105,7 @@ class Adyen(Provider):
                 headers, body = {_HEADER: [item.additional_data.hmac_signature]}, item.signed()
             except (ValueError, RecursionError):
                 return unauthenticated()
-        return super().verify(headers, body, now_us, is_stale_approved=is_stale_approved)
+        return super().verify(headers, body, now, is_stale_approved=is_stale_approved)
 
     def object_of(self, document: Any) -> Any:
         """Return the item of a standard webhook, or the ``data`` of another one."""
@@ -126,11 +127,11 @@ class Adyen(Provider):
         return replace(event, body=body, object=item, data=item, subject=None, occurred_at=None)
 
     def sign(
-        self, type: str, data: Any, id: str, *, now_s: int | None = None
+        self, type: str, data: Any, id: str, *, now: datetime | None = None
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed delivery for a test. A type without a dot gives a standard webhook."""
         if "." in type:
-            return super().sign(type, data, id, now_s=now_s)
+            return super().sign(type, data, id, now=now)
         item = {
             "pspReference": id,
             "merchantAccountCode": "TestMerchant",

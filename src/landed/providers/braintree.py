@@ -7,6 +7,7 @@ import hashlib
 import json
 from contextlib import suppress
 from dataclasses import replace
+from datetime import datetime
 from typing import Any, Final
 from urllib.parse import unquote, urlencode
 from xml.etree import ElementTree as ET
@@ -43,17 +44,17 @@ class Braintree(Provider):
     ignored = ("check",)
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify the signature in the form, as Braintree's SDK does. The XML is not parsed yet."""
         signatures, payload = _parse_form(body)
         pairs = signatures.split("&", _PAIRS_MAX)
         # There is one `public key|signature` for each of the user's API keys.
         headers = {_SIGNATURE: [pair.partition("|")[2] for pair in pairs]}
-        found = super().verify(headers, payload, now_us, is_stale_approved=is_stale_approved)
+        found = super().verify(headers, payload, now, is_stale_approved=is_stale_approved)
         if isinstance(found, Verified):
             return found
-        return super().verify(headers, payload + b"\n", now_us, is_stale_approved=is_stale_approved)
+        return super().verify(headers, payload + b"\n", now, is_stale_approved=is_stale_approved)
 
     def sign_document(
         self,
@@ -62,14 +63,14 @@ class Braintree(Provider):
         id: str,
         *,
         body: bytes | None = None,
-        now_s: int | None = None,
+        now: datetime | None = None,
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed delivery for a test. ``body`` is the XML, or the JSON that was stored."""
         body = self._delivery(type, document, id)[1] if body is None else body
         with suppress(ValueError, RecursionError):
             body = ET.tostring(_to_element("notification", json.loads(body)), "utf-8")
         payload = base64.encodebytes(body)
-        signature = self.signature(payload, now_s=now_s)[_SIGNATURE]
+        signature = self.signature(payload, now=now)[_SIGNATURE]
         fields = {_SIGNATURE: f"public_key|{signature}", _PAYLOAD: payload}
         return {"content-type": "application/x-www-form-urlencoded"}, urlencode(fields).encode()
 

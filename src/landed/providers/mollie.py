@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from datetime import datetime
 from typing import Any, Final
 from urllib.parse import urlencode
 
@@ -50,14 +51,14 @@ class Mollie(Provider):
         return f"{url}{'&' if '?' in url else '?'}{_TOKEN}={token}"
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify the signature, or the URL's token if the body is only an object's id."""
         if _HEADER not in headers and _NOTICE.fullmatch(body):
             headers, body = {_HEADER: [parameter(headers, _TOKEN)]}, _TOKEN_MESSAGE
         elif body == _TOKEN_MESSAGE:  # the token is this body's signature
             return unauthenticated()
-        return super().verify(headers, body, now_us, is_stale_approved=is_stale_approved)
+        return super().verify(headers, body, now, is_stale_approved=is_stale_approved)
 
     def document(self, data: bytes) -> Any:
         """Parse the form of a classic webhook, or the JSON of an event."""

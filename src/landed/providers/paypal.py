@@ -19,10 +19,11 @@ import httpx
 from landed._internal.clock import SystemClock
 from landed._internal.errors import require_package
 from landed._internal.signing_keys import SigningKey
+from landed._internal.times import check_aware, to_unix_us
 from landed.db.engines import call_blocking
 from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
-from landed.inbox.provider import Headers, Provider, line, parameter
+from landed.inbox.provider import Headers, Provider, line, parameter, signing_time_s
 from landed.inbox.signatures import Authentication, HmacScheme, conclude, unauthenticated
 
 _HEADERS: Final = tuple(
@@ -169,11 +170,12 @@ class PayPal(Provider):
         return f"{url}{'&' if '?' in url else '?'}{_TOKEN}={_token_of(self.authentication.keys[0])}"
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify a delivery with the certificate that it names. This may block for a download."""
         from cryptography.exceptions import InvalidSignature  # noqa: PLC0415
 
+        now_us = to_unix_us(check_aware("now", now))
         scheme = self.authentication
         try:
             id, time, encoded, url = (line(headers, name) for name in _HEADERS)
@@ -211,10 +213,12 @@ class PayPal(Provider):
             )
         return unauthenticated()
 
-    def signature(self, body: bytes, id: str = "", *, now_s: int | None = None) -> dict[str, str]:
+    def signature(
+        self, body: bytes, id: str = "", *, now: datetime | None = None
+    ) -> dict[str, str]:
         """Sign a webhook body for a test, with a key that only this process accepts."""
-        now_s = int(SystemClock().wall_ms()) // 1000 if now_s is None else now_s
-        id, time = id or "test", datetime.fromtimestamp(now_s, UTC).isoformat()
+        id = id or "test"
+        time = datetime.fromtimestamp(signing_time_s(now), UTC).isoformat()
         message = _message(id, time, self.authentication.keys[0], zlib.crc32(body))
         signature = base64.b64encode(_test_key().sign(message, *_algorithm())).decode()
         return dict(zip(_HEADERS, (id, time, signature, _TEST_URL), strict=True))

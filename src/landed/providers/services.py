@@ -6,12 +6,14 @@ import base64
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from datetime import datetime
 from typing import Any, Final, Literal
 from urllib.parse import urlencode, urlsplit
 
 from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError, require_package
 from landed._internal.signing_keys import SigningKey
+from landed._internal.times import check_aware, to_unix_us
 from landed.effects.api import Api
 from landed.inbox import signatures
 from landed.inbox.events import QUERY, RejectedDelivery, Verified
@@ -342,7 +344,7 @@ class Twilio(Provider):
         return json.loads(data) if _is_json(data) else form(data)
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify a Twilio webhook's signature, as Twilio's SDK does.
 
@@ -366,7 +368,7 @@ class Twilio(Provider):
                 source=self.name,
                 headers=headers,
                 body=signed,
-                now_us=now_us,
+                now_us=to_unix_us(check_aware("now", now)),
                 is_stale_approved=is_stale_approved,
             )
 

@@ -6,6 +6,7 @@ import base64
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from datetime import datetime
 from typing import Any, Final
 
 from landed._internal.signing_keys import SigningKey
@@ -59,10 +60,10 @@ class StandardWebhooks(Provider):
         self._type_fields = _TYPE_FIELDS if type_field is None else (type_field,)
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify a Standard Webhooks signature, sent in either ``webhook-*`` or ``svix-*`` headers."""
-        return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
+        return super().verify(_standard(headers), body, now, is_stale_approved=is_stale_approved)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         # Anyone could forge an HMAC whose secret is a public key.
@@ -236,7 +237,7 @@ class Webhook(Provider):
         self,
         headers: Headers,
         body: bytes,
-        now_us: int,  # noqa: ARG002
+        now: datetime,  # noqa: ARG002
         *,
         is_stale_approved: bool = False,  # noqa: ARG002
     ) -> Verified | RejectedDelivery:

@@ -184,7 +184,7 @@ class Harness:
         provider = source.provider
         provider.load_for_testing()
         event_id = id or f"evt_{secrets.token_hex(8)}"
-        headers, body = provider.sign(type, data, event_id, now_s=self._clock.us // 1_000_000)
+        headers, body = provider.sign(type, data, event_id, now=self.now)
         lines = {name.lower(): [value] for name, value in headers.items()}
         receipt = await self._database.transact(
             lambda db: receive_in_transaction(

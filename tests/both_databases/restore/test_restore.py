@@ -447,7 +447,9 @@ async def test_after_a_restore_effects_of_undated_webhooks_wait_until_an_operato
     async def deliver(*ids):
         for id in ids:
             body = {"type": "sold", "data": {"id": id}}
-            signed = source.provider.sign_document("sold", body, id, now_s=int(now()) + 2)
+            signed = source.provider.sign_document(
+                "sold", body, id, now=datetime.fromtimestamp(now() + 2, UTC)
+            )
             assert (await source.receive(*signed)).status_code == 200
         await shop.work()
 

@@ -1,7 +1,7 @@
 """Catching up from Stripe's event list. tests/both_databases/restore has the command's tests."""
 
 import json
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from random import Random
 
 import pytest
@@ -56,7 +56,9 @@ class Shop(SampleApp):
 
     async def send(self, event, **changes):
         body = json.dumps(event | changes).encode()
-        headers = self.source.provider.signature(body, now_s=self.clock.now_s())
+        headers = self.source.provider.signature(
+            body, now=datetime.fromtimestamp(self.clock.now_s(), UTC)
+        )
         assert (await self.source.receive(headers, body)).status_code == 200
 
     async def read_list(self, after_s=EVERY_S, rounds=1000):

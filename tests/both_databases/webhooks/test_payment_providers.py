@@ -3,6 +3,7 @@
 import asyncio
 import json
 import sys
+from datetime import UTC, datetime
 from types import SimpleNamespace
 from urllib.parse import urlsplit
 
@@ -161,8 +162,8 @@ async def test_braintree_xml_with_entities_is_quarantined(app_db):
 def verify(delivery: Delivery, url: str = CERTIFICATE_URL) -> int:
     headers = {name: [value] for name, value in delivery.headers.items()}
     headers[QUERY] = [delivery.query]
-    now_us = int(payments.now_s() * 1_000_000)
-    found = PayPal(SECRET).verify(headers | {"paypal-cert-url": [url]}, delivery.body, now_us)
+    now = datetime.fromtimestamp(payments.now_s(), UTC)
+    found = PayPal(SECRET).verify(headers | {"paypal-cert-url": [url]}, delivery.body, now)
     return getattr(found, "status", 200)
 
 

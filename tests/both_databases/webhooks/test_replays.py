@@ -6,7 +6,7 @@ import asyncio
 import json
 import sys
 import time
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -42,9 +42,9 @@ def line(
     number: int, type: str = "paid", *, secret: str = SECRET, age_s: int = 0, **data: Any
 ) -> str:
     """Return the saved delivery of the event ``evt_<number>``, which is about that order."""
-    now_s = time.time_ns() // 10**9 - age_s
+    signed_at = datetime.fromtimestamp(time.time_ns() // 10**9 - age_s, UTC)
     headers, body = Stripe(secret).sign(
-        type, {"order": number, **data}, f"evt_{number}", now_s=now_s
+        type, {"order": number, **data}, f"evt_{number}", now=signed_at
     )
     return json.dumps({"headers": headers, "body": body.decode()})
 

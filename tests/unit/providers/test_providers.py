@@ -7,7 +7,7 @@ import hmac
 import json
 import tracemalloc
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from hashlib import sha256
 from urllib.parse import urlencode
 
@@ -31,6 +31,7 @@ from landed.providers.services import (
 from landed.providers.standards import CloudEvents, StandardWebhooks, Svix, Webhook
 
 NOW_S = 1_767_225_600
+NOW = datetime.fromtimestamp(NOW_S, UTC)
 OLD, NEW = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "whsec_C2FVsBQIhrscChlQIMV+b5sSYspob7oD"
 SLACK_BODY = (
     b"token=xyzz0WbapA4vBCDEFasx0q6G&team_id=T1DC2JH3J&team_domain=testteamnow"
@@ -151,8 +152,9 @@ def test_a_provider_accepts_its_vendors_published_signature_example_and_rejects_
     # Square's example has 8 bytes.
     monkeypatch.setattr("landed._internal.signing_keys.SECRET_BYTES_MIN", 8)
     loaded(vendor)
-    assert isinstance(vendor.verify(lines(headers), body, now_s * 1_000_000), Verified)
-    rejected = vendor.verify(lines(headers), body + b" ", now_s * 1_000_000)
+    now = datetime.fromtimestamp(now_s, UTC)
+    assert isinstance(vendor.verify(lines(headers), body, now), Verified)
+    rejected = vendor.verify(lines(headers), body + b" ", now)
     assert isinstance(rejected, RejectedDelivery)
     assert rejected.status == 401
 
@@ -165,15 +167,15 @@ def test_only_the_old_and_new_secrets_verify_during_rotation(kind):
     address = {f"{kind.name.upper()}_WEBHOOK_URL": url}
     both = loaded(kind(), **{variable: new, f"{variable}_OLD": old}, **address)
     options = {"url": url} if kind.signs_url else {}
-    headers, body = loaded(kind(old, **options)).sign("paid", {"cents": 5}, id="e1", now_s=NOW_S)
+    headers, body = loaded(kind(old, **options)).sign("paid", {"cents": 5}, id="e1", now=NOW)
     for receiver in (both, loaded(kind([new, old], **options))):
-        assert isinstance(receiver.verify(lines(headers), body, NOW_S * 1_000_000), Verified)
+        assert isinstance(receiver.verify(lines(headers), body, NOW), Verified)
         (found,) = receiver.read(lines(headers), body)
         assert found.type == "paid"
         assert found.id == "e1" or kind in (Paystack, Twilio, Adyen, Braintree)
         about = receiver.object_of(receiver.document(found.data or body))
         assert str(about["cents"]) == "5"
-    only_new = loaded(kind(new, **options)).verify(lines(headers), body, NOW_S * 1_000_000)
+    only_new = loaded(kind(new, **options)).verify(lines(headers), body, NOW)
     assert isinstance(only_new, RejectedDelivery)
 
 
@@ -184,18 +186,27 @@ def test_a_provider_that_signs_the_webhook_url_fails_to_load_without_a_configure
         kind(OLD).load({})
     there, elsewhere = (kind(OLD, url=f"https://{host}.example") for host in ("a", "b"))
     headers, body = there.sign("message.received", {"Body": "hi"}, id="e1")
-    assert isinstance(there.verify(lines(headers), body, NOW_S), Verified)
-    assert isinstance(elsewhere.verify(lines(headers), body, NOW_S), RejectedDelivery)
+    assert isinstance(there.verify(lines(headers), body, NOW), Verified)
+    assert isinstance(elsewhere.verify(lines(headers), body, NOW), RejectedDelivery)
 
 
 @pytest.mark.parametrize("kind", [Stripe, Slack, StandardWebhooks, Zendesk, Paddle])
 def test_old_delivery_is_rejected_if_the_provider_signs_a_timestamp(kind):
     """Guards against a captured delivery that is sent again long after."""
     vendor = kind(OLD)
-    headers, body = vendor.sign("paid", {}, id="e1", now_s=NOW_S)
+    headers, body = vendor.sign("paid", {}, id="e1", now=NOW)
     for late_s, result in ((299, Verified), (301, RejectedDelivery)):
-        at_us = (NOW_S + late_s) * 1_000_000
-        assert isinstance(vendor.verify(lines(headers), body, at_us), result)
+        later = NOW + timedelta(seconds=late_s)
+        assert isinstance(vendor.verify(lines(headers), body, later), result)
+
+
+@pytest.mark.parametrize("kind", [Stripe, PayPal])
+@pytest.mark.parametrize("now", [NOW_S, NOW.replace(tzinfo=None)])
+def test_signing_and_verifying_reject_a_time_without_a_time_zone(kind, now):
+    with pytest.raises(TypeError, match="Pass a datetime with a time zone"):
+        kind(OLD).sign("paid", {}, "e1", now=now)
+    with pytest.raises(TypeError, match="Pass a datetime with a time zone"):
+        kind(OLD).verify({}, b"", now)
 
 
 def test_re_signing_a_stored_adyen_event_keeps_or_replaces_its_id_as_requested():
@@ -216,9 +227,9 @@ def test_the_zendesk_signature_timestamp_is_parsed_as_iso_8601_and_checked_for_a
         "x-zendesk-webhook-signature": [proof],
         "x-zendesk-webhook-signature-timestamp": [time],
     }
-    assert isinstance(Zendesk(OLD).verify(headers, body, NOW_S * 1_000_000), Verified)
-    late_us = (NOW_S + 301) * 1_000_000
-    assert isinstance(Zendesk(OLD).verify(headers, body, late_us), RejectedDelivery)
+    assert isinstance(Zendesk(OLD).verify(headers, body, NOW), Verified)
+    later = NOW + timedelta(seconds=301)
+    assert isinstance(Zendesk(OLD).verify(headers, body, later), RejectedDelivery)
 
 
 @pytest.mark.parametrize("unit", ["%", "%41", "%é", "\\", "+"])
@@ -228,7 +239,7 @@ def test_a_forged_twilio_form_takes_little_more_memory_than_its_size(unit):
     body = f"a={unit * 100_000}".encode()
     tracemalloc.start()
     try:
-        assert not isinstance(twilio.verify(lines(headers), body, NOW_S), Verified)
+        assert not isinstance(twilio.verify(lines(headers), body, NOW), Verified)
         assert tracemalloc.get_traced_memory()[1] < 16 * len(body)
     finally:
         tracemalloc.stop()
@@ -242,12 +253,12 @@ def test_reordering_or_resplitting_twilio_form_fields_keeps_the_same_event_id():
     moved = body.replace(b"To=%2B49", b"To%2B=49")
     ids = set()
     for sent in (body, another_order, moved):
-        assert isinstance(twilio.verify(lines(headers), sent, NOW_S), Verified)
+        assert isinstance(twilio.verify(lines(headers), sent, NOW), Verified)
         (event,) = twilio.read(lines(headers), sent)
         ids.add(event.id)
     assert len(ids) == 1
     for malformed in (body + b"&", body.replace(b"Body=", b"Body")):  # each would be quarantined
-        assert not isinstance(twilio.verify(lines(headers), malformed, NOW_S), Verified)
+        assert not isinstance(twilio.verify(lines(headers), malformed, NOW), Verified)
 
 
 @pytest.mark.parametrize(
@@ -308,7 +319,7 @@ def test_a_provider_with_twenty_secrets_verifies_a_signature_from_each():
     for secret in secrets:
         headers, body = GitHub(secret).sign("push", {}, "1")
         lines = {name: [value] for name, value in headers.items()}
-        assert isinstance(GitHub(secrets).verify(lines, body, 0), Verified)
+        assert isinstance(GitHub(secrets).verify(lines, body, NOW), Verified)
 
 
 @pytest.mark.parametrize("configured", ["", "?line=payments"])
@@ -326,7 +337,7 @@ def test_moving_the_boundary_between_twilios_signed_url_and_body_cannot_forge_a_
     provider, ids = Twilio(NEW, url=url + configured), []
     for query, body in deliveries:
         headers = {"x-twilio-signature": [signature.decode()]} | ({QUERY: [query]} if query else {})
-        if isinstance(provider.verify(headers, body, 0), Verified):
+        if isinstance(provider.verify(headers, body, NOW), Verified):
             ids += [event.id for event in provider.read(headers, body)]
     assert len(ids) > 1
     assert len(set(ids)) == 1
@@ -354,8 +365,8 @@ def test_a_custom_provider_can_be_defined_by_a_verify_and_a_read_function():
         verify=lambda headers, body: headers.get("x-token") == "right" or "no",  # type: ignore[return-value]
         read=lambda headers, body: (body.decode(), "note"),
     )
-    assert isinstance(acme.verify({"x-token": ["right"]}, b"1", 0), Verified)
-    assert isinstance(acme.verify({"x-token": ["wrong"]}, b"1", 0), RejectedDelivery)
+    assert isinstance(acme.verify({"x-token": ["right"]}, b"1", NOW), Verified)
+    assert isinstance(acme.verify({"x-token": ["wrong"]}, b"1", NOW), RejectedDelivery)
     assert acme.read({}, b"1") == (ProviderEvent("1", "note"),)
     several = Webhook(
         "a", verify=lambda h, b: True, read=lambda h, b: [ProviderEvent(i, "x") for i in "ab"]

@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import timedelta
@@ -114,7 +113,7 @@ def test_health_checks_need_no_login_and_the_metrics_endpoint_needs_its_token(
 
 def signed(type, **data):
     events.provider.load(os.environ)
-    return events.provider.sign(type, data, f"evt_{data['order']}", now_s=time.time_ns() // 10**9)
+    return events.provider.sign(type, data, f"evt_{data['order']}")
 
 
 def deliver(type, **data):
