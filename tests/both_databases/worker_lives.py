@@ -38,14 +38,14 @@ REPLAYS = Contract(
         same_key="replays_first_result", payload_equality="rejects_difference", retention_s=86_400.0
     ),
     statuses=StatusMap(
-        success=("200", "201"),
+        success=(200, 201),
         is_success_durable=True,
-        accepted=("202",),
-        rejections=("402",),
-        not_executed=("429",),
-        in_flight=("409",),
-        key_conflict=("422",),
-        gone=("410",),
+        accepted=(202,),
+        rejections=(402,),
+        not_executed=(429,),
+        in_flight=(409,),
+        key_conflict=(422,),
+        gone=(410,),
     ),
     lookup=Lookup(lag_s=0.0),
     retry_window_s=3600.0,
@@ -54,11 +54,11 @@ REPLAYS = Contract(
 FENCED = replace(REPLAYS, fence=Fence(is_key_consulted_first=True))
 TOMBSTONED = replace(REPLAYS, tombstone=Tombstone())
 LOOKUP_ONLY = Contract(
-    statuses=StatusMap(success=("200",), is_success_durable=True, rejections=("402",)),
+    statuses=StatusMap(success=(200,), is_success_durable=True, rejections=(402,)),
     lookup=Lookup(lag_s=0.0),
 )
 NOTHING = Contract(
-    statuses=StatusMap(success=("200",), is_success_durable=True),
+    statuses=StatusMap(success=(200,), is_success_durable=True),
     ambiguity_reason="an operator checks the bank statement",
 )
 """No key, no look-up: the worst there is."""

@@ -228,7 +228,7 @@ class FakeAttempt:
     effect_key: str
     contract: Contract
 
-    def response(self, code: str, result: bytes = b"") -> AttemptOutcome:
+    def response(self, code: int, result: bytes = b"") -> AttemptOutcome:
         return self.contract.classify_status(code, result=result)
 
 

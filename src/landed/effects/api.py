@@ -25,13 +25,13 @@ from landed.worker.functions import Limits
 C = TypeVar("C")
 
 READ_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
-_RETRYABLE: Final = ("401", "403", "407", "425", "429")
+_RETRYABLE: Final = (401, 403, 407, 425, 429)
 """Not rejections: a wrong API key or a rate limit must not fail every effect."""
 _DEFAULT_CONTRACT: Final = Contract(
     statuses=StatusMap(
-        success=tuple(str(code) for code in range(200, 300)),
+        success=tuple(range(200, 300)),
         is_success_durable=True,
-        rejections=tuple(str(c) for c in range(400, 500) if str(c) not in (*_RETRYABLE, "408")),
+        rejections=tuple(code for code in range(400, 500) if code not in (*_RETRYABLE, 408)),
         not_executed=_RETRYABLE,
     ),
     ambiguity_reason="an operator decides when no retry or lookup is safe",
@@ -367,9 +367,9 @@ def _adjust_contract(given: Contract) -> Contract:
         if getattr(given, field.name) != getattr(blank, field.name)
     }
     lists = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
-    listed = {name: tuple(map(str, getattr(given.statuses, name))) for name in lists}
+    listed = {name: getattr(given.statuses, name) for name in lists}
     taken = {code for codes in listed.values() for code in codes}
-    taken.update(map(str, given.fence.rejected_by if given.fence else ()))
+    taken.update(given.fence.rejected_by if given.fence else ())
     defaults = _DEFAULT_CONTRACT.statuses
     merged = {
         name: (*listed[name], *(code for code in getattr(defaults, name) if code not in taken))

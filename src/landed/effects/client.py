@@ -270,9 +270,7 @@ class Recorder:
         outcome: AttemptOutcome = NotExecuted(wait_s, not_executed[:32])
         if not not_executed:
             result = _limit_body(body)
-            outcome = self.contract.classify_status(
-                str(status), result=result, retry_after_s=wait_s
-            )
+            outcome = self.contract.classify_status(status, result=result, retry_after_s=wait_s)
         with self._lock:
             if self._is_closed and not self.writes:
                 # The attempt counts as not sent, so its thread must not go on to write with any client.

@@ -54,6 +54,19 @@ def _check_words(part: object, **literals: object) -> None:
             raise ConfigurationError(f"{name} must be one of {words}, not {value!r}.")
 
 
+def _store_statuses(part: object, name: str) -> None:
+    """Validate a field with HTTP status codes, and replace it with a tuple of plain integers."""
+    given = getattr(part, name)
+    statuses = [given] if isinstance(given, str | int) else list(given)
+    for status in statuses:
+        if not isinstance(status, int) or not 100 <= status <= 999:
+            raise ConfigurationError(
+                f"{type(part).__name__}: {name} contains {status!r}, which is not a status code. "
+                "Pass integers from 100 to 999."
+            )
+    object.__setattr__(part, name, tuple(map(int, statuses)))
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeySupport:
     """The API's handling of idempotency keys.
@@ -138,6 +151,9 @@ class Fence:
     is_key_consulted_first: bool = False
     retention_s: float | None = None
 
+    def __post_init__(self) -> None:
+        _store_statuses(self, "rejected_by")
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Tombstone:
@@ -165,7 +181,7 @@ class Expiry:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StatusMap:
-    """The meaning of an API's HTTP status codes.
+    """The meaning of an API's HTTP status codes, which are integers from 100 to 999.
 
     After a response with an unlisted code, it is unknown whether the effect was executed.
 
@@ -184,20 +200,18 @@ class StatusMap:
             a request that carries it.
     """
 
-    success: tuple[str, ...] = ()
+    success: tuple[int, ...] = ()
     is_success_durable: bool = False
-    accepted: tuple[str, ...] = ()
-    rejections: tuple[str, ...] = ()
-    not_executed: tuple[str, ...] = ()
-    in_flight: tuple[str, ...] = ()
-    key_conflict: tuple[str, ...] = ()
-    gone: tuple[str, ...] = ()
+    accepted: tuple[int, ...] = ()
+    rejections: tuple[int, ...] = ()
+    not_executed: tuple[int, ...] = ()
+    in_flight: tuple[int, ...] = ()
+    key_conflict: tuple[int, ...] = ()
+    gone: tuple[int, ...] = ()
 
     def __post_init__(self) -> None:
         for name in _STATUS_LISTS:
-            codes: Any = getattr(self, name)
-            listed = [codes] if isinstance(codes, str | int) else codes
-            object.__setattr__(self, name, tuple(map(str, listed)))
+            _store_statuses(self, name)
 
 
 _STATUS_LISTS: Final = (
@@ -286,16 +300,16 @@ class Contract:
                 length_max=KEY_LENGTH_MAX,
             ),
             statuses=StatusMap(
-                success=tuple(map(str, document["success"])),
+                success=tuple(document["success"]),
                 is_success_durable=True,
-                rejections=tuple(map(str, document["rejections"])),
-                not_executed=(str(statuses["expired"]),),
+                rejections=tuple(document["rejections"]),
+                not_executed=(statuses["expired"],),
                 in_flight=(
-                    str(statuses["idempotency_key_in_use"]),
-                    str(statuses["temporarily_unavailable"]),
+                    statuses["idempotency_key_in_use"],
+                    statuses["temporarily_unavailable"],
                 ),
-                key_conflict=(str(statuses["idempotency_key_reused"]),),
-                gone=(str(statuses["idempotency_key_tombstoned"]),),
+                key_conflict=(statuses["idempotency_key_reused"],),
+                gone=(statuses["idempotency_key_tombstoned"],),
             ),
             # Under `run`, a resend recovers. Under `once`, it is harmless and gets a 500 again.
             stores_errors="none",
@@ -373,7 +387,7 @@ class Contract:
 
     def classify_status(
         self,
-        code: str,
+        status: int,
         *,
         result: bytes = b"",
         api_ref: str | None = None,
@@ -382,31 +396,32 @@ class Contract:
         """Return the outcome that a status code means under this contract.
 
         Args:
-            code: The HTTP status code as a string.
+            status: The HTTP status code.
             result: The response body to store.
             api_ref: The API's own id for the operation.
             retry_after_s: The delay that the response requested, in seconds.
+
+        :meta private:
         """
+        code = str(status)  # an outcome's code may also be an SDK's name for an error
         statuses = self.statuses
-        if code in statuses.success:
+        if status in statuses.success:
             if statuses.is_success_durable:
                 return Success(result, api_ref, code)
             return Accepted(api_ref, code)
-        if code in statuses.accepted:
+        if status in statuses.accepted:
             return Accepted(api_ref, code)
-        if code in statuses.gone or (
-            self.fence is not None and code in map(str, self.fence.rejected_by)
-        ):
+        if status in statuses.gone or (self.fence is not None and status in self.fence.rejected_by):
             return Fenced(code)
-        if code in statuses.rejections:
+        if status in statuses.rejections:
             # A conflict that asks for a retry is not final. The write may still be in progress.
-            is_pending = code == "409" and retry_after_s is not None
+            is_pending = status == 409 and retry_after_s is not None
             return InFlight(retry_after_s, code) if is_pending else RejectedByApi(result, code)
-        if code in statuses.in_flight:
+        if status in statuses.in_flight:
             return InFlight(retry_after_s, code)
-        if code in statuses.key_conflict:
+        if status in statuses.key_conflict:
             return KeyConflict(code)
-        if code in statuses.not_executed:
+        if status in statuses.not_executed:
             return NotExecuted(retry_after_s, code)
         detail = f"the API responded with status {code}, which does not show what it did"
         return Ambiguous(detail, code, retry_after_s)

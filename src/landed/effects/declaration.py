@@ -125,7 +125,7 @@ class Declaration:
         self._temporary = api.contract.statuses.not_executed
         self._fail_statuses, fail_on = _split_statuses(fail_on)
         self._check_statuses(api)
-        self.expected_statuses = api.expected_statuses | self._fail_statuses
+        self.expected_statuses = frozenset(map(str, api.expected_statuses | self._fail_statuses))
         self._is_fail_on_class = isinstance(fail_on, type | tuple)
         self._retry_on = [self._compile("retry_on", retry_on, may_be_lost=on_unknown == "retry")]
         self._fail_on = [self._compile("fail_on", fail_on, may_be_lost=False)]
@@ -142,7 +142,7 @@ class Declaration:
                     f"{where}: SMTP has no HTTP status, and its refusals already reach done. "
                     f"Remove {code}."
                 )
-            if not 400 <= int(code) < 500 or code == "408":
+            if not 400 <= code < 500 or code == 408:
                 raise ConfigurationError(
                     f"{where}: status {code} does not prove that the write was refused. Pass a 4xx "
                     f"other than 408. If {api.name} does guarantee it, declare "
@@ -253,7 +253,7 @@ class Declaration:
         is_unknown = any(status == 408 or 500 <= status < 600 for status in statuses)
         # Many SDKs have one class for all statuses. It shows that nothing was executed, but not for how long.
         is_temporary = self._is_fail_on_class and any(
-            str(s) in self._temporary for s in statuses[:1]
+            status in self._temporary for status in statuses[:1]
         )
         one: BaseException | None = error
         for _ in range(_CAUSES_MAX):
@@ -264,9 +264,9 @@ class Declaration:
                 continue
             if any(matches(one, is_unknown) for matches in self._retry_on):
                 return NotSent(format_error(one))
-            code = str(status_of_error(one))
+            code = status_of_error(one)
             if code in self._fail_statuses and not is_unknown:
-                return RejectedByApi(_encode_error(one), code)
+                return RejectedByApi(_encode_error(one), str(code))
             if any(matches(one, is_unknown) for matches in self._fail_on):
                 if is_temporary:
                     return NotSent(format_error(one))
@@ -275,12 +275,12 @@ class Declaration:
         return None
 
 
-def _split_statuses(fail_on: RejectionTest | None) -> tuple[frozenset[str], ErrorTest | None]:
+def _split_statuses(fail_on: RejectionTest | None) -> tuple[frozenset[int], ErrorTest | None]:
     """Separate the status codes in ``fail_on`` from its test of exceptions."""
     if not isinstance(fail_on, int | tuple):
         return frozenset(), fail_on
     entries = fail_on if isinstance(fail_on, tuple) else (fail_on,)
-    statuses = frozenset(str(int(entry)) for entry in entries if isinstance(entry, int))
+    statuses = frozenset(int(entry) for entry in entries if isinstance(entry, int))
     return statuses, tuple(entry for entry in entries if not isinstance(entry, int))
 
 

@@ -37,11 +37,11 @@ _CONTRACT: Final = Contract(
     stores_errors="after_execution_began",
     retry_window_s=43_200.0,
     statuses=StatusMap(
-        success=("200",),
+        success=(200,),
         is_success_durable=True,
-        rejections=("400", "402", "404"),
-        not_executed=("401", "403", "429"),
-        in_flight=("409",),
+        rejections=(400, 402, 404),
+        not_executed=(401, 403, 429),
+        in_flight=(409,),
     ),
 )
 

@@ -73,7 +73,7 @@ async def _timeout(_call):
 
 async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app_db):
     async def send(call):
-        return call.response("200", result=b"ok")
+        return call.response(200, result=b"ok")
 
     def cancel(_name, fields):
         if fields.get("point") == "crash-18":  # the sender has returned, nothing is written yet
@@ -232,7 +232,7 @@ async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_an
     """Guards against mistaking the recovery's end of the attempt for this response."""
 
     async def send(call):
-        return call.response("200", result=b"ok")
+        return call.response(200, result=b"ok")
 
     async def fails(*_):
         raise StorageError("the connection broke", is_outcome_known=False)

@@ -265,7 +265,7 @@ async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
         return httpx.Response(int(request.url.path[1:]))
 
     contract = Contract(
-        key=KeySupport(header="X-Request-Id"), statuses=StatusMap(not_executed=("409",))
+        key=KeySupport(header="X-Request-Id"), statuses=StatusMap(not_executed=(409,))
     )
 
     @app.landed.effect(fake_api(respond, idempotency_ttl=DAY, contract=contract), key="{status}")

@@ -221,7 +221,7 @@ def test_a_service_responds_as_the_contract_that_it_publishes_describes(bank):
     def meaning(key, path="/charges", **headers):
         headers = {f"Landed-{name}": value for name, value in headers.items()}
         response = bank.post(path, headers={"Idempotency-Key": key, **headers})
-        return type(contract.classify_status(str(response.status_code), result=b"")).__name__
+        return type(contract.classify_status(response.status_code, result=b"")).__name__
 
     bank.post("/idempotency-keys/never/tombstone")
     assert [meaning("a", Fence="invoice/1/2") for _ in "ab"] == ["Success"] * 2

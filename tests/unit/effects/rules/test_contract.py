@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import timedelta
+from http import HTTPStatus
 
 import pytest
 from hypothesis import given
@@ -30,7 +31,7 @@ FINE = Contract(
         payload_equality="rejects_difference",
         retention_s=7 * 86_400.0,
     ),
-    statuses=StatusMap(success=("200",), is_success_durable=True),
+    statuses=StatusMap(success=(200,), is_success_durable=True),
     stores_errors="none",
 )
 
@@ -44,7 +45,7 @@ def check(contract):
     [
         (Contract(), "the API does not deduplicate"),
         (replace(FINE, ambiguity="duplicates_tolerated"), "without a reason"),
-        (replace(FINE, statuses=StatusMap(success=("200",))), "success is not durable"),
+        (replace(FINE, statuses=StatusMap(success=(200,))), "success is not durable"),
         (replace(FINE, retry_window_s=8 * 86_400.0), "the idempotency key expires"),
         (
             replace(FINE, lookup=Lookup(lag_s=None, absence="expiry")),
@@ -94,12 +95,12 @@ def test_a_contract_that_allows_no_resends_rejects_the_sends_max_option():
         Api("acme", contract=Contract(sends_max=3))
 
 
-@given(st.text(max_size=5))
+@given(st.integers(0, 999))
 def test_a_status_that_the_apis_contract_does_not_list_is_an_unknown_outcome(code):
     assert isinstance(Contract().classify_status(code), results.Ambiguous)
 
 
-@pytest.mark.parametrize("code", ["200", "404", "429", "500", "503", "504"])
+@pytest.mark.parametrize("code", [200, 404, 429, 500, 503, 504])
 def test_the_default_contract_classifies_http_statuses_as_ambiguous(code):
     assert isinstance(Contract().classify_status(code), results.Ambiguous)
 
@@ -107,28 +108,28 @@ def test_the_default_contract_classifies_http_statuses_as_ambiguous(code):
 @pytest.mark.parametrize(
     ("code", "kind"),
     [
-        ("200", results.Success),
-        ("202", results.Accepted),
-        ("402", results.RejectedByApi),
-        ("410", results.Fenced),
-        ("412", results.Fenced),
-        ("429", results.NotExecuted),
-        ("409", results.InFlight),
-        ("422", results.KeyConflict),
-        ("418", results.Ambiguous),
+        (200, results.Success),
+        (202, results.Accepted),
+        (402, results.RejectedByApi),
+        (410, results.Fenced),
+        (412, results.Fenced),
+        (429, results.NotExecuted),
+        (409, results.InFlight),
+        (422, results.KeyConflict),
+        (418, results.Ambiguous),
     ],
 )
 def test_a_contract_classifies_each_http_status_as_its_status_map_specifies(code, kind):
     contract = Contract(
         statuses=StatusMap(
-            success=("200",),
+            success=(200,),
             is_success_durable=True,
-            accepted=("202",),
-            rejections=("402",),
-            not_executed=("429",),
-            in_flight=("409",),
-            key_conflict=("422",),
-            gone=("410",),
+            accepted=(202,),
+            rejections=(402,),
+            not_executed=(429,),
+            in_flight=(409,),
+            key_conflict=(422,),
+            gone=(410,),
         ),
         fence=Fence(),
     )
@@ -150,6 +151,14 @@ def test_parsing_a_stored_contract_with_an_unknown_field_raises():
 def test_a_misspelled_guarantee_is_rejected(part, option, word):
     with pytest.raises(ConfigurationError, match=f"{option} must be one of"):
         part(**{option: word})
+
+
+@pytest.mark.parametrize(("part", "option"), [(StatusMap, "rejections"), (Fence, "rejected_by")])
+def test_status_codes_are_integers(part, option):
+    assert getattr(part(**{option: [409, HTTPStatus.GONE]}), option) == (409, 410)
+    for invalid in ("409", True, 4090):
+        with pytest.raises(ConfigurationError, match="Pass integers from 100 to 999"):
+            part(**{option: (invalid,)})
 
 
 def test_a_derived_idempotency_key_matches_its_pinned_value():
