@@ -89,7 +89,7 @@ def time_sync(
     """Save events, and return the seconds that their sync takes."""
     queue.save(lambda tx: [save(tx) for _ in range(count)])
     began = time.perf_counter()
-    synced = queue.sync(to, timeout_s=600)
+    synced = queue.sync(to, timeout=600)
     seconds = time.perf_counter() - began
     if (synced.landed, synced.left) != (count, 0):
         raise SystemExit(f"The sync failed: {synced}")

@@ -43,7 +43,7 @@ def show(queue: DeviceQueue) -> None:
 
 
 def sync(queue: DeviceQueue, url: str = "sqlite:///log.sqlite") -> None:
-    synced = queue.sync(lambda: landed.log.connect(url), timeout_s=30)
+    synced = queue.sync(lambda: landed.log.connect(url), timeout=30)
     print(f"{synced.landed} landed, {synced.left} left")
 
 

@@ -29,7 +29,7 @@ def main() -> None:
     ):
         for what in sys.argv[1:]:
             queue.add("home", Added(str(uuid4()), what))
-        synced = queue.sync(http, timeout_s=10)
+        synced = queue.sync(http, timeout=10)
     print(f"{synced.landed} landed, {synced.left} left")
     for held in (*synced.blocked, *synced.deferred):
         print(f"{held.key} waits: {held.reason}")

@@ -29,6 +29,7 @@ from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, async_scoped_sessi
 from sqlalchemy.orm import Session, scoped_session
 
 from landed._internal.blocking import reject_running_loop, run_blocking
+from landed._internal.durations import parse_duration
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import set_encryption_keys
 from landed.effects.declaration import EffectOptions
@@ -90,19 +91,22 @@ class Landed:
             no arguments. It returns a str, int, UUID, an object with an ``id``, or a tuple of them.
             ``None`` results in a 401. Pass ``"anonymous"`` if all requests share one set of keys.
             Required for ``once`` and ``idempotency_key``.
-        duplicate_wait: Seconds that a duplicate waits for the first call with its key, before it gets a 409.
-        unknown_after: Seconds after which a request under ``once`` that has not ended is reported as
+        duplicate_wait: How long a duplicate waits for the first call with its key, before it gets a 409.
+            A ``timedelta`` or seconds, from 0 to 1 day.
+        unknown_after: The time after which a request under ``once`` that has not ended is reported as
             unknown. Set it above the duration of your slowest route. Only a route with
-            ``on_unknown="retry"`` can then start again.
+            ``on_unknown="retry"`` can then start again. A ``timedelta`` or seconds, from 0 to 1 day.
         auto_migrate: Create missing tables on first use. With ``False``, run ``landed migrate
             --database URL`` before you start the application.
-        response_ttl: How long stored responses are retained. Defaults to ``retention``.
+        response_ttl: How long stored responses are retained, as a ``timedelta`` or seconds, 0 or more.
+            Defaults to ``retention``.
             ``timedelta.max`` retains them permanently. Their keys stay, so a late retry is not executed again.
         encryption_keys: Keys that encrypt payloads and stored responses in your database. The first
             key encrypts, and all of them decrypt. Defaults to ``LANDED_ENCRYPTION_KEYS``. Without
             keys, nothing is encrypted.
         retention: How long events, jobs, effects and publications are stored after their work has
-            finished; at least 1 day, and 14 days by default. A worker then deletes them, and keeps a
+            finished, as a ``timedelta`` or seconds; at least 1 day, and 14 days by default.
+            A worker then deletes them, and keeps a
             small marker that detects duplicates. Startup fails if a provider retries deliveries or
             remembers idempotency keys for longer. See docs/operations/data.md.
         pool_size: The most PostgreSQL connections that Landed opens in a process for ``once``,
@@ -125,17 +129,24 @@ class Landed:
         database: Database | SQLAlchemy = None,
         *,
         caller: Caller | None = None,
-        duplicate_wait: float = 5.0,
-        unknown_after: float = 60.0,
+        duplicate_wait: timedelta | float = 5.0,
+        unknown_after: timedelta | float = 60.0,
         auto_migrate: bool = True,
-        response_ttl: timedelta | None = None,
+        response_ttl: timedelta | float | None = None,
         encryption_keys: Sequence[str] | None = None,
-        retention: timedelta | None = None,
+        retention: timedelta | float | None = None,
         pool_size: int | None = None,
         worker_engine: Engine | AsyncEngine | None = None,
         using: str | None = None,
         tenants: Tenants | None = None,
     ) -> None:
+        day = timedelta(days=1)
+        duplicate_wait = parse_duration("Landed", "duplicate_wait", duplicate_wait, maximum=day)
+        unknown_after = parse_duration("Landed", "unknown_after", unknown_after, maximum=day)
+        if response_ttl is not None:
+            response_ttl = parse_duration("Landed", "response_ttl", response_ttl)
+        if retention is not None:
+            retention = parse_duration("Landed", "retention", retention, minimum=day)
         set_encryption_keys(encryption_keys)
         self.name = name
         settings = Settings(
@@ -489,13 +500,17 @@ class Landed:
             raise ConfigurationError("for_tenant needs Landed(..., tenants=Tenants(...)).")
         return choose_tenant(tenants, tenant)
 
-    async def purge_responses(self, older_than: timedelta) -> int:
+    async def purge_responses(self, older_than: timedelta | float) -> int:
         """Erase the responses stored for idempotent requests, if older than ``older_than``.
 
         Return the number of responses erased. The idempotency keys are retained, so a late retry is not
         executed again, but it no longer receives the original response body.
+
+        Args:
+            older_than: A ``timedelta`` or seconds, 0 or more.
         """
-        return await self._resources.keys.purge_responses(older_than)
+        age = parse_duration("purge_responses", "older_than", older_than)
+        return await self._resources.keys.purge_responses(age)
 
     async def close(self) -> None:
         """Close Landed's connections.

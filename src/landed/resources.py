@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from functools import cached_property, partial
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from uuid import UUID
 from weakref import WeakSet
 
@@ -51,8 +51,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T", bound=Effect[Any] | Job[Any])
 
-_DAY_S: Final = 86_400
-
 
 @dataclass(frozen=True, slots=True)
 class Settings:
@@ -60,8 +58,8 @@ class Settings:
 
     name: str
     caller: Caller | None
-    duplicate_wait: float
-    unknown_after: float
+    duplicate_wait: timedelta
+    unknown_after: timedelta
     auto_migrate: bool
     response_ttl: timedelta | None
     retention: timedelta | None
@@ -71,18 +69,11 @@ class Settings:
     tenants: Tenants | None
 
     def __post_init__(self) -> None:
-        _check_periods(self.retention, self.response_ttl)
         if self.pool_size is not None:
             read_pool_size(self.pool_size)
             if self.worker_engine is not None:
                 raise ConfigurationError(
                     "worker_engine has its own pool, so pool_size would have no effect. Omit one of them."
-                )
-        for name in ("duplicate_wait", "unknown_after"):
-            seconds = getattr(self, name)
-            if type(seconds) not in (int, float) or not 0 <= seconds <= _DAY_S:
-                raise ConfigurationError(
-                    f"{name} must be from 0 to 86400 seconds, not {seconds!r}."
                 )
 
     def check_database(self, database: object) -> None:
@@ -103,17 +94,6 @@ class Settings:
                 "worker_engine applies to webhooks, jobs and effects, which need your "
                 f'database: Landed("{name}", sessionmaker(engine), ...).'
             )
-
-
-def _check_periods(retention: object, response_ttl: object) -> None:
-    if retention is not None and not (isinstance(retention, timedelta) and retention.days >= 1):
-        raise ConfigurationError(
-            f"retention must be a timedelta of at least 1 day, such as timedelta(days=30), not {retention!r}."
-        )
-    if not isinstance(response_ttl, timedelta | None):
-        raise ConfigurationError(
-            f"response_ttl must be a timedelta, such as timedelta(days=30), not {response_ttl!r}."
-        )
 
 
 def engine_of(database: object) -> Engine | AsyncEngine | None:
@@ -194,7 +174,9 @@ class Resources:
         """The store of idempotency keys."""
         settings, store = self.settings, self._create_key_store()
         store.tenants = settings.tenants
-        store.timing = Timing(settings.duplicate_wait, settings.unknown_after)
+        store.timing = Timing(
+            settings.duplicate_wait.total_seconds(), settings.unknown_after.total_seconds()
+        )
         ttl = settings.retention if settings.response_ttl is None else settings.response_ttl
         store.response_ttl = store.response_ttl if ttl is None else ttl
         if self.flask_database is not None:

@@ -128,7 +128,7 @@ class Till:
         with DeviceQueue.open(self.path) as queue:
             for sale in sales:
                 queue.enqueue(key, 1, json.dumps({"sale": sale, "cents": 1200}).encode())
-            queue.sync(self._opened, timeout_s=30)
+            queue.sync(self._opened, timeout=30)
 
     def left(self) -> int:
         """How many sales wait."""

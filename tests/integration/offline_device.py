@@ -26,8 +26,8 @@ async def main(store: str, port: int, seed: int) -> None:
         store,
         run_events_max=rng.choice((1, 3, 50)),
         synced_events_max=rng.choice((0, 50)),
-        backoff_first_s=0.01,
-        backoff_max_s=0.1,
+        backoff_first=0.01,
+        backoff_max=0.1,
         rng=rng,
     )
     os.write(1, f"client {queue.client_id}\n".encode())

@@ -117,7 +117,7 @@ def rounds(folder: Path, count: int, seed: int) -> None:
             audit_store(store, promised)
         url = f"landed://127.0.0.1:{serving.port}"
         with DeviceQueue.open(store) as queue:
-            queue.sync(lambda: connect(url), timeout_s=60)
+            queue.sync(lambda: connect(url), timeout=60)
             status = queue.status()
         serving.stop()
     (client,) = clients

@@ -75,9 +75,9 @@ class Device:
             run_events_max=rng.choice((1, 2, 3, 100)),
             run_bytes_max=rng.choice((8, 100, 10_000)),
             synced_events_max=rng.choice((0, 2, 100)),
-            attempt_timeout_s=rng.choice((0.05, 0.5, 5.0)),
-            backoff_first_s=rng.choice((0.05, 0.5)),
-            backoff_max_s=rng.choice((3.0, 60.0)),
+            attempt_timeout=rng.choice((0.05, 0.5, 5.0)),
+            backoff_first=rng.choice((0.05, 0.5)),
+            backoff_max=rng.choice((3.0, 60.0)),
         )
         self._depth = rng.choice((1, 2, 16))
         self._lives = 0

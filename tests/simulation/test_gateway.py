@@ -47,8 +47,8 @@ class Device:
             tenant=login.tenant,
             upload_events_max=3,
             synced_events_max=2,
-            backoff_first_s=1e-5,
-            backoff_max_s=1e-5,
+            backoff_first=1e-5,
+            backoff_max=1e-5,
         )
 
     def save(self, name: str, event: Event, id: UUID, ms: int) -> None:
@@ -62,7 +62,7 @@ class Device:
             return httpx.Response(response[0], content=response[1])
 
         with httpx.Client(transport=httpx.MockTransport(send), base_url="http://shop") as http:
-            self.queue.sync(http, timeout_s=20)
+            self.queue.sync(http, timeout=20)
 
     def numbers(self) -> dict[int, int]:
         return {

@@ -112,9 +112,8 @@ async def _rebuild(app: Landed, found: TableProjection) -> int:
             total = (
                 f" of about {progress.estimate:,}" if progress.estimate > progress.events else ""
             )
-            line = (
-                f"{found.name}: {progress.events:,}{total} events, {progress.lag_s:,.0f} s behind"
-            )
+            lag_s = progress.lag.total_seconds()
+            line = f"{found.name}: {progress.events:,}{total} events, {lag_s:,.0f} s behind"
             typer.echo(line, err=True)
 
     try:

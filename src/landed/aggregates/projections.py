@@ -7,11 +7,13 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from datetime import timedelta
 from functools import partial
 from typing import Any, Final, TypeVar
 from uuid import UUID
 
 from landed._internal import blocking
+from landed._internal.durations import parse_wait_s
 from landed._internal.errors import ConfigurationError, Problem, StorageError, StorageInUseError
 from landed._internal.process import run_coroutine
 from landed.aggregates.events import AggregateEvent, check_events, select_events
@@ -48,8 +50,8 @@ class RebuildProgress:
     """The number of events that have been applied."""
     estimate: int
     """The number of events that the projection had applied before the rebuild, or 0."""
-    lag_s: float
-    """The age in seconds of the events that are being applied, or 0 at the end."""
+    lag: timedelta
+    """The age of the events that are being applied, or 0 at the end."""
 
 
 class TableProjection:
@@ -120,7 +122,7 @@ class TableProjection:
         ref: Ref[Any, Any],
         /,
         *,
-        timeout: float = WAIT_S,  # the blocking form takes it too
+        timeout: timedelta | float = WAIT_S,  # the blocking form takes it too
     ) -> None:
         """Wait until the tables contain a write. Call it before the query that must see the write.
 
@@ -129,7 +131,7 @@ class TableProjection:
         Args:
             ref: The aggregate, such as ``cards[id]`` for its current version or ``cards[id].at(7)``.
                 After an erasure, ``cards[id]`` waits for ``on_erased``.
-            timeout: The maximum wait in seconds.
+            timeout: The maximum wait, as a ``timedelta`` or seconds.
 
         Raises:
             Problem: The time has passed. Its code is ``projection_behind``, and its status is 503.
@@ -141,9 +143,10 @@ class TableProjection:
                 f"The projection {self.name} has no function for {ref._aggregate.name}, so it never "
                 "contains such a write."
             )
-        await self._wait(key, ref._expected if isinstance(ref._expected, int) else None, timeout)
+        timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
+        await self._wait(key, ref._expected if isinstance(ref._expected, int) else None, timeout_s)
 
-    def wait_sync(self, ref: Ref[Any, Any], /, *, timeout: float = WAIT_S) -> None:
+    def wait_sync(self, ref: Ref[Any, Any], /, *, timeout: timedelta | float = WAIT_S) -> None:
         """Wait until the tables contain a write. This is the blocking form of ``wait``."""
         blocking.reject_running_loop(f"{self.name}.wait")
         self._runtime.block_on(self.wait(ref, timeout=timeout))
@@ -220,7 +223,8 @@ class TableProjection:
             cursor = await projector.load_cursor()
             state = cursor.state
             if progress is not None:
-                progress(RebuildProgress(state.events, state.events_before, cursor.lag_s))
+                lag = timedelta(seconds=cursor.lag_s)
+                progress(RebuildProgress(state.events, state.events_before, lag))
             if state.log and (cursor.behind_since is None or cursor.behind_since > began_us):
                 return state.events
             if projector.failure is not None or cursor.is_stalled:

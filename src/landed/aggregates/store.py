@@ -454,7 +454,7 @@ class Store:
                 the projection and opens an incident, until you rebuild it.
             reset: A function ``(db)`` that deletes everything that the projection has written. It runs
                 before the first event, and at the beginning of each rebuild.
-            timeout: The time limit of one transaction, 30 seconds by default.
+            timeout: The time limit of one transaction, as a ``timedelta`` or seconds. Defaults to 30 seconds.
 
         Raises:
             ConfigurationError: An argument is invalid, or another projection has the name.

@@ -16,6 +16,7 @@ from typing import Any, Final, Literal, TypeVar
 import httpx
 
 from landed._internal.config import clean_credential, prepare_error, printable, unwrap_setting
+from landed._internal.durations import parse_duration
 from landed._internal.errors import ConfigurationError
 from landed.effects.contracts import Contract, KeySupport, StatusMap
 from landed.effects.recording import Observer, observe
@@ -55,8 +56,9 @@ class Api:
         headers: Sent with every request to the origin of ``url``, such as ``{"authorization": "Bearer …"}``.
             Without ``url``, they go to every host. Pass a function to read secrets at startup
             instead of at import. Surrounding whitespace is removed.
-        idempotency_ttl: How long the API deduplicates by ``Idempotency-Key``; at least five
-            minutes. Unknown outcomes are retried within this time. Without it they become incidents.
+        idempotency_ttl: How long the API deduplicates by ``Idempotency-Key``, as a ``timedelta`` or
+            seconds, at least five minutes. Unknown outcomes are retried within this time.
+            Without it they become incidents.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.
             For boto3, names of operations, such as ``"GetQueueUrl"``.
         rate_limit: Attempts and lookups per second across all workers, more than 0. Up to one
@@ -90,7 +92,7 @@ class Api:
         url: str | None = None,
         *,
         headers: Mapping[str, str] | Callable[[], Mapping[str, str]] | None = None,
-        idempotency_ttl: timedelta | None = None,
+        idempotency_ttl: timedelta | float | None = None,
         read_only: Sequence[str] = (),
         rate_limit: float | None = None,
         concurrency: int | None = None,
@@ -381,11 +383,7 @@ def _adjust_contract(given: Contract) -> Contract:
 
 
 def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
-    if not isinstance(ttl, timedelta) or ttl < _TTL_MIN:
-        raise ConfigurationError(
-            f"Api {name}: idempotency_ttl must be a timedelta of at least five minutes, not {ttl!r}"
-        )
-    ttl_s = ttl.total_seconds()
+    ttl_s = parse_duration(f"Api {name}", "idempotency_ttl", ttl, minimum=_TTL_MIN).total_seconds()
     key = contract.key or KeySupport()
     if key.retention_s not in (None, ttl_s):
         raise ConfigurationError(

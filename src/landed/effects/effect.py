@@ -17,6 +17,7 @@ from typing import Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, U
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed._internal.durations import parse_delay, parse_duration, parse_wait_s
 from landed._internal.errors import (
     ConfigurationError,
     StorageError,
@@ -24,6 +25,7 @@ from landed._internal.errors import (
 from landed._internal.fingerprint import canonical_json, fingerprint_canonical
 from landed._internal.keys import if_readable, readable
 from landed._internal.tenants import scoped_order_key
+from landed._internal.times import check_aware
 from landed.db.connection import AppConnection
 from landed.db.database import reporting_unavailability
 from landed.effects import completion, enqueuing, models, records
@@ -75,7 +77,6 @@ from landed.worker.functions import (
     FunctionSpec,
     LimitOptions,
     TaskOptions,
-    check_delay,
     check_strings,
     comparable,
     inspect_function,
@@ -218,34 +219,38 @@ class Effect(Task[Result], Generic[P]):
     def options(
         self,
         *,
-        after: timedelta | None = None,
-        deadline: datetime | timedelta | None = None,
+        after: timedelta | float | None = None,
+        deadline: datetime | timedelta | float | None = None,
         replaces: object = None,
-        wait: float | None = None,
+        wait: timedelta | float | None = None,
     ) -> Self:
         """Return the effect with options for ``later`` or ``now``. The effect itself is unchanged.
 
         Write ``charge.options(after=timedelta(hours=1)).later(db, order)``. Chained calls combine.
+        Each duration is a ``timedelta`` or seconds. ``after`` and ``deadline`` may be up to 50 years.
 
         Args:
             after: For ``later``, the time to wait before the first attempt.
-            deadline: For ``later``, a ``timedelta`` from that call, or a time with a time zone.
+            deadline: For ``later``, a duration from that call, or a time with a time zone.
                 No attempt begins after it, and an
                 effect that is known not to have been executed is cancelled. Under ``on_unknown="retry"``,
                 an unknown outcome then reaches ``done`` with ``succeeded=None``.
             replaces: For ``later``, the key of an earlier call to cancel in favor of this one.
-            wait: For ``now``, the seconds to wait for the result. Defaults to 10.
+            wait: For ``now``, how long to wait for the result. Defaults to 10 seconds.
 
         Raises:
-            TypeError: An option is invalid, or ``after`` would delay other effects, because of ``order_by``.
+            ConfigurationError: A duration is invalid.
+            TypeError: ``deadline`` has no time zone, or ``after`` would delay other effects, because of ``order_by``.
         """
-        self._check_delay(check_delay(after))
-        given: object = deadline
-        is_aware = isinstance(given, datetime) and given.tzinfo is not None
-        if not (is_aware or isinstance(given, timedelta | None)):
-            raise TypeError(
-                f"deadline={deadline!r} must be a datetime with a time zone, or a timedelta."
-            )
+        if after is not None:
+            after = parse_delay(self.name, "after", after)
+            self._check_delay(after)
+        if isinstance(deadline, datetime):
+            check_aware("deadline", deadline)
+        elif deadline is not None:
+            deadline = parse_delay(self.name, "deadline", deadline)
+        if wait is not None:
+            wait = parse_wait_s(self.name, "wait", wait)
         replaced = None if replaces is None else self._stored_key(replaces)
         return self._with_options(CallOptions(after, deadline, replaced, wait))
 
@@ -387,11 +392,11 @@ class Effect(Task[Result], Generic[P]):
         call = partial(self.now, *args, **kwargs)
         return block_on(self._runtime, f"{self.name}.now", self._tenant("now_sync"), call)
 
-    async def wait(self, key: object, /, *, timeout: float = 10.0) -> Result:
+    async def wait(self, key: object, /, *, timeout: timedelta | float = 10.0) -> Result:
         """Wait until a committed effect and its ``done`` functions have finished, and return the result.
 
-        The wait holds no database connection. After ``timeout`` seconds, ``succeeded`` is ``None``
-        and the work continues. An unexpected 4xx returns at once, with ``succeeded=None`` and its
+        The wait holds no database connection. After ``timeout``, a ``timedelta`` or seconds,
+        ``succeeded`` is ``None`` and the work continues. An unexpected 4xx returns at once, with ``succeeded=None`` and its
         ``status_code``, because an operator may still retry it. See docs/guides/payments.md.
 
         Raises:
@@ -401,9 +406,10 @@ class Effect(Task[Result], Generic[P]):
         """
         check_no_transaction(f"{self.name}.wait")
         stored, tenant = self._stored_key(key), self._tenant("wait")
-        return await self._wait(stored, tenant, timeout)
+        timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
+        return await self._wait(stored, tenant, timeout_s)
 
-    def wait_sync(self, key: object, /, *, timeout: float = 10.0) -> Result:
+    def wait_sync(self, key: object, /, *, timeout: timedelta | float = 10.0) -> Result:
         """Block until a committed effect and its ``done`` functions have finished. See ``wait``."""
         call = partial(self.wait, key, timeout=timeout)
         return block_on(self._runtime, f"{self.name}.wait", self._tenant("wait_sync"), call)
@@ -432,9 +438,9 @@ class Effect(Task[Result], Generic[P]):
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
         return tx.run(partial(enqueuing.cancel, tx, self.api_name, self.name, key, tenant))
 
-    def _check_delay(self, after: timedelta | None) -> None:
+    def _check_delay(self, after: timedelta) -> None:
         is_strict = self._order_key is not None and not self._latest_wins
-        if is_strict and after is not None and after > timedelta(0):
+        if is_strict and after > timedelta(0):
             raise TypeError(
                 f"{self.name} has order_by=, so a delay would also hold up every later effect with "
                 "the same value. Delay a job instead, and enqueue the effect in it:\n"
@@ -460,8 +466,10 @@ class Effect(Task[Result], Generic[P]):
     @overload
     def lookup(self, function: F, /) -> F: ...
     @overload
-    def lookup(self, /, *, final_after: timedelta | None = None) -> Callable[[F], F]: ...
-    def lookup(self, function: Any = None, /, *, final_after: timedelta | None = None) -> Any:
+    def lookup(self, /, *, final_after: timedelta | float | None = None) -> Callable[[F], F]: ...
+    def lookup(
+        self, function: Any = None, /, *, final_after: timedelta | float | None = None
+    ) -> Any:
         """Register a function that asks the API whether this effect was executed.
 
         Landed calls the function when an attempt's outcome is unknown, as after a timeout. The
@@ -472,15 +480,15 @@ class Effect(Task[Result], Generic[P]):
         Args:
             function: A ``def`` or an ``async def``.
             final_after: The longest time that the API may need, after a request has timed out,
-                to execute the request and show it in lookups. Once this time has passed,
-                ``NotFound()`` allows a retry. If omitted, ``NotFound()`` allows a retry only under
-                the guarantees declared in ``Contract(lookup=...)``.
+                to execute the request and show it in lookups, as a ``timedelta`` or seconds, 0 or more.
+                Once this time has passed, ``NotFound()`` allows a retry. If omitted,
+                ``NotFound()`` allows a retry only under the guarantees declared in ``Contract(lookup=...)``.
         """
-        given: object = final_after
-        if given is not None and not (isinstance(given, timedelta) and given >= timedelta(0)):
-            raise ConfigurationError(
-                f"{self.name}.lookup: final_after={final_after!r} must be a timedelta of 0 or more."
-            )
+        final_after_s = None
+        if final_after is not None:
+            final_after_s = parse_duration(
+                f"{self.name}.lookup", "final_after", final_after
+            ).total_seconds()
         if final_after is not None and self._api.contract.lookup is not None:
             raise ConfigurationError(
                 f"{self.name}.lookup: the contract of {self._api.name} already defines a lookup. "
@@ -489,7 +497,7 @@ class Effect(Task[Result], Generic[P]):
 
         def register(found: F) -> F:
             self._lookup = self._inspect_companion("lookup", found, self._lookup)
-            self._final_after_s = None if final_after is None else final_after.total_seconds()
+            self._final_after_s = final_after_s
             return found
 
         return register if function is None else register(function)

@@ -14,7 +14,8 @@ from typing import Final, NamedTuple
 from sqlalchemy import Connection, select, update
 
 from landed._internal.config import ENVIRON
-from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.durations import parse_duration
+from landed._internal.errors import StorageError
 from landed.db import migrations
 from landed.db.connection import AppConnection
 from landed.db.database import Database
@@ -112,13 +113,10 @@ class Schedule:
 
     def __init__(self, provider: Provider, every: object, runtime: Runtime) -> None:
         self.source, self.events = provider.name, provider.create_event_list()
-        if not (
-            isinstance(every, timedelta) and timedelta(minutes=1) <= every <= timedelta(days=1)
-        ):
-            raise ConfigurationError(
-                f"{self.source}: catch_up={every!r} must be a timedelta from one minute to one day."
-            )
-        self.every_s = int(every.total_seconds())
+        interval = parse_duration(
+            self.source, "catch_up", every, minimum=timedelta(minutes=1), maximum=timedelta(days=1)
+        )
+        self.every_s = int(interval.total_seconds())
         self.runtime = runtime
         self._is_fake = False
         runtime.secrets[self] = Secrets(self.events.load, self._use_fake, is_outbound=True)

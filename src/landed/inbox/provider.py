@@ -12,7 +12,7 @@ import re
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, ClassVar, Final, Literal, Protocol
 from urllib.parse import parse_qsl
 
@@ -114,8 +114,8 @@ class Provider:
     time_header: ClassVar[str] = ""
     order_member: ClassVar[str] = ""
     """The body's member with the sender's order key, which applies without ``order_by=``."""
-    retry_s: ClassVar[float | None] = None
-    """Seconds for which the provider retries a delivery, if it documents that."""
+    retry_period: ClassVar[timedelta | float | None] = None
+    """How long the provider retries a delivery, as a ``timedelta`` or seconds, if it documents that."""
     stored_headers: tuple[str, ...] = ()
     """Request headers that handlers may need. Never a signature or a credential."""
     ignored: ClassVar[tuple[str, ...]] = ()

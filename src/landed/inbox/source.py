@@ -23,6 +23,7 @@ from sqlalchemy.orm import Session
 
 from landed._internal import blocking
 from landed._internal.config import ENVIRON, prepare_error
+from landed._internal.durations import parse_duration
 from landed._internal.errors import ConfigurationError, StorageError
 from landed._internal.fingerprint import Json
 from landed._internal.instrumentation import EventCallback
@@ -223,12 +224,13 @@ class WebhookOptions(TypedDict, total=False):
         rate_limit: The maximum number of verified requests per second in each process.
             Further requests get status 429.
         max_event_age: The maximum age of an event, according to its signed timestamp.
+            A ``timedelta`` or seconds, at least one hour.
             An older event gets status 400 and is not stored. The value must exceed
             the provider's retry period. By default, events of any age are accepted.
         volatile: Dotted paths in ``event.body`` that may differ between deliveries of one
             event, such as ``["meta.attempt"]``. Any other difference opens an incident.
         catch_up: How often a worker fetches missed events from the provider's event list, from
-            one minute to one day. Only for Stripe. It needs ``NAME_API_KEY``.
+            one minute to one day, as a ``timedelta`` or seconds. Only for Stripe. It needs ``NAME_API_KEY``.
     """
 
     ignore: Iterable[str]
@@ -237,9 +239,9 @@ class WebhookOptions(TypedDict, total=False):
     owner: str | None
     max_body_bytes: int | None
     rate_limit: float | None
-    max_event_age: timedelta | None
+    max_event_age: timedelta | float | None
     volatile: Iterable[str]
-    catch_up: timedelta | None
+    catch_up: timedelta | float | None
 
 
 class Source:
@@ -259,9 +261,9 @@ class Source:
         owner: str | None = None,
         max_body_bytes: int | None = None,
         rate_limit: float | None = None,
-        max_event_age: timedelta | None = None,
+        max_event_age: timedelta | float | None = None,
         volatile: Iterable[str] = (),
-        catch_up: timedelta | None = None,
+        catch_up: timedelta | float | None = None,
     ) -> None:
         if isinstance(provider, type):
             raise ConfigurationError(
@@ -507,7 +509,7 @@ class Source:
             rate_per_s=self._rate_limit,
             webhook_origins=provider.origins,
             max_age_s=self._max_age_s,
-            retry_s=provider.retry_s,
+            retry_s=_retry_period_s(provider),
             module=self._module,
         )
         add_source(registry, source_config)
@@ -646,16 +648,20 @@ class Source:
         )
 
 
+def _retry_period_s(provider: Provider) -> float | None:
+    if provider.retry_period is None:
+        return None
+    return parse_duration(provider.name, "retry_period", provider.retry_period).total_seconds()
+
+
 def _max_age_s(provider: Provider, given: object) -> float:
-    if not isinstance(given, timedelta) or given <= timedelta(0):
-        raise ConfigurationError(
-            f"{provider.name}: max_event_age={given!r} must be a positive timedelta, such as timedelta(days=30)."
-        )
+    # A number that was meant as days would reject every retried delivery.
+    max_age = parse_duration(provider.name, "max_event_age", given, minimum=timedelta(hours=1))
     if not provider.time_member:
         raise ConfigurationError(
             f"{provider.name}: the provider signs no event time, so max_event_age cannot be applied. Remove it."
         )
-    return given.total_seconds()
+    return max_age.total_seconds()
 
 
 def check_sync_function(source: str, option: str, given: object) -> None:

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple, assert_never, cast
 
 from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, continue_trace, ignore_event
 from landed._internal.keys import UnreadablePayload
@@ -214,8 +215,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
             self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
         elif result.kind == "gone":  # the next claim reads the stored pause
             self._set_paused(self._paused | {self.queue})
-        elif result.kind == "failed" and result.retry_after_s is not None:
-            until_ms = ended_ms + result.retry_after_s * 1000
+        elif result.kind == "failed" and result.retry_after is not None:
+            until_ms = ended_ms + to_seconds(result.retry_after) * 1000
             self._paused_until_ms = max(self._paused_until_ms, until_ms)
         self._on_event("crash_point", {"point": "crash-10"})
         return _Sent(claim, row, result, (ended_ms - started_ms) / 1000, failure)
@@ -304,7 +305,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
                         self._park(db, row, error)
                         continue
                     is_queued = tasks.record_failure(db.conn, row.task_id, error)
-                    wait_s = result.retry_after_s
+                    wait_s = None if result.retry_after is None else to_seconds(result.retry_after)
                     task_queue.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
                     if is_queued and row.attempts + 1 >= self._settings.report_after:
                         cause = incidents.cause_digest("publisher_failing", self.queue)

@@ -14,7 +14,7 @@ from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Final, Literal, Protocol, get_args
 from urllib.parse import urlsplit
 
@@ -22,6 +22,7 @@ import httpx
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import prepare_error, redacted
+from landed._internal.durations import store_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
@@ -105,7 +106,8 @@ class NotDelivered:
 
     Attributes:
         error: A description of the failure, shown to operators.
-        retry_after_s: With ``"failed"``, the worker sends nothing to this destination for this many seconds.
+        retry_after: With ``"failed"``, the worker sends nothing to this destination for this long.
+            A ``timedelta`` or seconds, which the attribute holds as seconds.
         kind: What Landed does next.
 
             - ``"failed"``: It sends the message again later.
@@ -119,8 +121,11 @@ class NotDelivered:
     """
 
     error: str
-    retry_after_s: float | None = None
+    retry_after: timedelta | float | None = None
     kind: FailureKind = "failed"
+
+    def __post_init__(self) -> None:
+        store_seconds(self, "retry_after", minimum=timedelta.min, is_optional=True)
 
 
 SendResult = Delivered | NotDelivered

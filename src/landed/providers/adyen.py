@@ -6,7 +6,7 @@ import json
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Final
 
 import msgspec
@@ -85,7 +85,7 @@ class Adyen(Provider):
     name = "adyen"
     id_member = ""
     object_path = ("data",)
-    retry_s = 30 * 86_400.0  # webhooks/troubleshoot
+    retry_period = timedelta(days=30)  # webhooks/troubleshoot
     subjects = ("{merchantReference}", "{reference}")
     # webhooks/handle-webhook-events: "the eventDate and other fields can be different". Adyen advises
     # using the latest details, so a repeat with other ones is stored and reported.

@@ -7,7 +7,7 @@ import hashlib
 import json
 from contextlib import suppress
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Final
 from urllib.parse import unquote, urlencode
 from xml.etree import ElementTree as ET
@@ -39,7 +39,7 @@ class Braintree(Provider):
     type_member = "kind"
     time_member = "timestamp"
     object_path = ("subject",)
-    retry_s = 86_400.0
+    retry_period = timedelta(days=1)
     subjects = ("{transaction.order_id}", "{transaction.id}", "{subscription.id}", "{dispute.id}")
     ignored = ("check",)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Final
 from urllib.parse import urlencode
 
@@ -35,7 +35,7 @@ class Mollie(Provider):
     name = "mollie"
     time_member = "createdAt"
     object_path = ("_embedded", "entity")
-    retry_s = 26 * 3600.0  # reference/webhooks
+    retry_period = timedelta(hours=26)  # reference/webhooks
     subjects = ("{metadata.order_id}", "{entityId}", "{id}")
     ignored = ("hook.ping",)
     sends_notices = True

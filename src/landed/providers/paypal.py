@@ -11,7 +11,7 @@ import threading
 import zlib
 from collections.abc import Callable
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any, Final, NamedTuple
 
 import httpx
@@ -155,7 +155,7 @@ class PayPal(Provider):
     version_member = "resource_version"
     time_member = "create_time"
     object_path = ("resource",)
-    retry_s = 3 * 86_400.0  # webhooks/rest
+    retry_period = timedelta(days=3)  # webhooks/rest
     subjects = ("{invoice_id}", "{custom_id}")
     volatile_paths = (("links",),)
     secret_parameter = _TOKEN

@@ -6,7 +6,7 @@ import base64
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any, Final, Literal
 from urllib.parse import urlencode, urlsplit
 
@@ -46,7 +46,7 @@ class Stripe(Provider):
     object_path = ("data", "object")
     version_member = "api_version"
     time_member = "created"
-    retry_s = 3 * 86_400.0
+    retry_period = timedelta(days=3)
     subjects = ("{client_reference_id}", "{metadata.order_id}")
     volatile_paths = (("pending_webhooks",),)
     has_modes = True
@@ -116,7 +116,7 @@ class Paddle(Provider):
     version_header = "paddle-version"
     stored_headers = (version_header,)
     object_path = ("data",)
-    retry_s = 3 * 86_400.0
+    retry_period = timedelta(days=3)
     subjects = ("{custom_data.order_id}", "{id}")
     volatile_paths = (("notification_id",),)
     has_modes = True

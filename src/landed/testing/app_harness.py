@@ -28,6 +28,7 @@ from sqlalchemy import Connection, delete, false, func, select, true, update
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from landed._internal.clock import MonotonicMs, SystemClock, WallMs
+from landed._internal.durations import parse_delay
 from landed._internal.errors import ConfigurationError
 from landed.app import Landed
 from landed.db import migrations
@@ -193,16 +194,17 @@ class Harness:
         )
         assert not isinstance(receipt, RejectedDelivery), receipt.detail
 
-    async def settle(self, *, after: timedelta = timedelta(0)) -> None:
+    async def settle(self, *, after: timedelta | float = 0) -> None:
         """Run all due handlers, jobs and effects, then advance the simulated clock by ``after``.
 
         Delayed jobs, retries and cron jobs that become due in that time run too. An exception
-        in a handler or job is raised here.
+        in a handler or job is raised here. ``after`` is a ``timedelta`` or seconds, up to 50 years.
 
         Raises:
             AssertionError: An effect tried to use the network.
         """
-        end_us, step_us = self._clock.us + after // _MICROSECOND, _STEP_US
+        end_us = self._clock.us + parse_delay("settle", "after", after) // _MICROSECOND
+        step_us = _STEP_US
         async with self._initial_schemas():
             await self._work(self._loops)
             while self._clock.us < end_us:

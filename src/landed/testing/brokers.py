@@ -6,16 +6,18 @@ import asyncio
 import json
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
+from datetime import timedelta
 from itertools import count
 from uuid import uuid4
 
+from landed._internal.durations import parse_wait_s
 from landed._internal.times import to_datetime
 from landed.inbox.reader import SILENCE_S, Message, MessageBatch, Reader
 from landed.outbox.sinks import CustomSink, Delivered, OutgoingMessage, Sink, kind_of
 
 
 async def check_broker(
-    reader: Reader, sink: Sink, *, is_down: bool = False, timeout: float = 60.0
+    reader: Reader, sink: Sink, *, is_down: bool = False, timeout: timedelta | float = 60.0
 ) -> None:
     """Test that a message broker adapter loses no messages and keeps their order.
 
@@ -28,58 +30,59 @@ async def check_broker(
         sink: The adapter's publisher, for the same queue or topic.
         is_down: Pass ``True`` with an adapter whose broker is unreachable, to test instead that it reports
             the outage. The reader must raise an exception, and the sink must return ``kind="unavailable"``.
-        timeout: The time limit in seconds for each step of the test. It must exceed the
-            broker's redelivery delay.
+        timeout: The time limit for each step of the test, as a ``timedelta`` or seconds.
+            It must exceed the broker's redelivery delay.
 
     Raises:
         AssertionError: The adapter broke a guarantee. The error says which one.
     """
+    timeout_s = parse_wait_s("check_broker", "timeout", timeout)
     if is_down:
-        await _check_outage(reader, sink, timeout)
+        await _check_outage(reader, sink, timeout_s)
         return
     sender, numbers = CustomSink(sink, threads=1), count(1)
 
     async def send(amount: int) -> list[OutgoingMessage]:
         sent = [_example(next(numbers)) for _ in range(amount)]
         for message in sent:
-            result = await asyncio.wait_for(sender.send(message), timeout)
+            result = await asyncio.wait_for(sender.send(message), timeout_s)
             assert isinstance(result, Delivered), f"The sink returned {result}."
         return sent
 
     try:
         first = await send(6)
         async with aclosing(reader.read("conformance")) as batches:
-            held = await _read(batches, first, timeout, "No message arrived.", batches_max=1)
+            held = await _read(batches, first, timeout_s, "No message arrived.", batches_max=1)
         second = await send(6)
         async with aclosing(reader.read("conformance")) as batches:
             problem = "Messages were lost. Acknowledge a batch only after its yield returns."
-            received = await _read(batches, first + second, timeout, problem)
+            received = await _read(batches, first + second, timeout_s, problem)
             _check_order(received, first + second)
             again = {message.body: (message.id, message.position) for message in received}
             assert all(again[one.body] == (one.id, one.position) for one in held), (
                 "A redelivered message has another id or position."
             )
-            await _read_until_idle(batches, timeout)
+            await _read_until_idle(batches, timeout_s)
         third = await send(1)
         async with aclosing(reader.read("conformance")) as batches:
-            received = await _read(batches, third, timeout, "A message did not arrive.")
-            received += await _read_until_idle(batches, timeout)
+            received = await _read(batches, third, timeout_s, "A message did not arrive.")
+            received += await _read_until_idle(batches, timeout_s)
         repeated = {message.body for message in received} & {one.cloudevent() for one in second}
         assert not repeated, "Messages were redelivered although the reader was resumed after them."
     finally:
         await sender.close()
 
 
-async def _check_outage(reader: Reader, sink: Sink, timeout: float) -> None:
+async def _check_outage(reader: Reader, sink: Sink, timeout_s: float) -> None:
     sender = CustomSink(sink, threads=1)
     try:
-        result = await asyncio.wait_for(sender.send(_example(1)), timeout)
+        result = await asyncio.wait_for(sender.send(_example(1)), timeout_s)
     finally:
         await sender.close()
     assert kind_of(result) == "unavailable", (
         f'The sink returned {result} instead of kind="unavailable".'
     )
-    limit = asyncio.timeout(timeout)
+    limit = asyncio.timeout(timeout_s)
     try:
         async with limit, aclosing(reader.read("conformance")) as found:
             await anext(found)
@@ -107,19 +110,19 @@ def _example(number: int) -> OutgoingMessage:
 async def _read(
     batches: AsyncGenerator[MessageBatch, None],
     expected: Sequence[OutgoingMessage],
-    timeout: float,
+    timeout_s: float,
     problem: str,
     batches_max: int | None = None,
 ) -> list[Message]:
     """Read messages from a broker until all ``expected`` ones have arrived, and return them.
 
-    Reading stops early after ``batches_max`` non-empty batches. After ``timeout`` seconds,
+    Reading stops early after ``batches_max`` non-empty batches. After ``timeout_s`` seconds,
     ``AssertionError(problem)`` is raised.
     """
     received: list[Message] = []
     missing, non_empty = {message.cloudevent() for message in expected}, 0
     try:
-        async with asyncio.timeout(timeout):
+        async with asyncio.timeout(timeout_s):
             while missing and non_empty != batches_max:
                 messages = (await anext(batches)).messages
                 received += messages
@@ -131,11 +134,11 @@ async def _read(
 
 
 async def _read_until_idle(
-    batches: AsyncGenerator[MessageBatch, None], timeout: float
+    batches: AsyncGenerator[MessageBatch, None], timeout_s: float
 ) -> list[Message]:
     received: list[Message] = []
     try:
-        async with asyncio.timeout(min(timeout, SILENCE_S)):
+        async with asyncio.timeout(min(timeout_s, SILENCE_S)):
             while messages := (await anext(batches)).messages:
                 received += messages
     except TimeoutError:

@@ -21,7 +21,7 @@ from decimal import Context, Decimal
 from enum import Enum
 from functools import cached_property
 from string import Formatter
-from typing import Any, Final, NamedTuple, TypeAlias, TypedDict
+from typing import Any, Final, NamedTuple, TypedDict
 from uuid import UUID
 
 import msgspec
@@ -34,6 +34,7 @@ from landed._internal.annotations import (
     signature_of,
     undefined_type,
 )
+from landed._internal.durations import POSITIVE, parse_duration
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json
 from landed._internal.json_values import accepts_field_names, is_model, to_plain
@@ -243,9 +244,6 @@ def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
 
 # --- Limits
 
-Duration: TypeAlias = timedelta | float
-"""A ``timedelta``, or a number of seconds."""
-
 TIMEOUT_S: Final = 30.0
 """The default timeout of a function that runs in Landed's transaction."""
 NON_ATOMIC_TIMEOUT_S: Final = 3600.0
@@ -272,8 +270,8 @@ class LimitOptions(TypedDict, total=False):
     """
 
     retries: int | None
-    backoff: Duration | None
-    timeout: Duration | None
+    backoff: timedelta | float | None
+    timeout: timedelta | float | None
     concurrency: int | None
 
 
@@ -354,21 +352,12 @@ def _parse_count(owner: str, keyword: str, value: object, *, minimum: int) -> in
 
 
 def parse_seconds(owner: str, keyword: str, value: object, *, allow_zero: bool) -> float | None:
-    """Return a duration option in seconds, or raise ``ConfigurationError`` if it is invalid."""
+    """Return a worker's time limit or delay in seconds, or raise ``ConfigurationError`` if it is invalid."""
     if value is None:
         return None
-    seconds = value.total_seconds() if isinstance(value, timedelta) else value
-    if (
-        isinstance(seconds, bool)
-        or not isinstance(seconds, int | float)
-        or not 0 <= seconds <= _DURATION_MAX.total_seconds()
-        or (seconds == 0 and not allow_zero)
-    ):
-        raise ConfigurationError(
-            f"{owner}: {keyword}={value!r} is invalid. Pass a timedelta or a number of seconds, "
-            f"{'0 or more' if allow_zero else 'more than 0'} and at most {_DURATION_MAX.days} days."
-        )
-    return float(seconds)
+    minimum = timedelta(0) if allow_zero else POSITIVE
+    duration = parse_duration(owner, keyword, value, minimum=minimum, maximum=_DURATION_MAX)
+    return duration.total_seconds()
 
 
 # --- Signatures. They are checked at registration, so that a mistake fails at startup
@@ -743,13 +732,6 @@ def changed_arguments(stored: bytes | None, given: bytes | None) -> list[str]:
     second = json.loads(comparable(given))
     names = sorted(first.keys() | second.keys())
     return [name for name in names if json.dumps(first.get(name)) != json.dumps(second.get(name))]
-
-
-def check_delay(after: object) -> timedelta | None:
-    """Return the option ``after``, or raise ``TypeError`` if it is not a ``timedelta``."""
-    if after is None or isinstance(after, timedelta):
-        return after
-    raise TypeError(f"after={after!r} is not a timedelta. Write after=timedelta(minutes=10).")
 
 
 class _NoKey:

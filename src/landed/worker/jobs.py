@@ -28,6 +28,7 @@ from typing import (
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
+from landed._internal.durations import parse_delay
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import canonical_json
 from landed._internal.keys import if_readable
@@ -46,7 +47,6 @@ from landed.worker.functions import (
     FunctionSpec,
     TaskOptions,
     changed_arguments,
-    check_delay,
     comparable,
     list_names,
     normalize_key,
@@ -166,16 +166,17 @@ class Task(ABC, Generic[S]):
 
     @overload
     def reschedule(
-        self, db: AsyncSession, key: object, /, *, after: timedelta
+        self, db: AsyncSession, key: object, /, *, after: timedelta | float
     ) -> Awaitable[bool]: ...
     @overload
-    def reschedule(self, db: Session, key: object, /, *, after: timedelta) -> bool: ...
+    def reschedule(self, db: Session, key: object, /, *, after: timedelta | float) -> bool: ...
     @overload
-    def reschedule(self, key: object, /, *, after: timedelta) -> bool: ...
-    def reschedule(self, /, *args: Any, after: timedelta) -> Any:
+    def reschedule(self, key: object, /, *, after: timedelta | float) -> bool: ...
+    def reschedule(self, /, *args: Any, after: timedelta | float) -> Any:
         """Reschedule a waiting job or effect to run ``after`` from now.
 
-        Pass the session, then the key. With an ``AsyncSession``, await the call.
+        Pass the session, then the key. With an ``AsyncSession``, await the call. ``after`` is a
+        ``timedelta`` or seconds, up to 50 years.
 
         Returns ``False``, and changes nothing, unless the state is ``pending`` or ``retry``. If the
         job is running, the call waits for its transaction to end. With ``atomic=False``, it returns
@@ -185,7 +186,8 @@ class Task(ABC, Generic[S]):
             PayloadMismatchError: A job tried to reschedule itself.
         """
         db, args = self._runtime.split_session(f"{self.name}.reschedule", args)
-        stored, wait = self._stored_key(*args), check_delay(after) or timedelta(0)
+        stored = self._stored_key(*args)
+        wait = parse_delay(self.name, "after", after)
         tenant = self._tenant("reschedule", db)
 
         def reschedule(tx: Tx) -> bool:
@@ -343,15 +345,16 @@ class Job(Task[JobStatus], Generic[P]):
         """Run the job's function immediately instead of enqueuing it, as in a unit test."""
         return self.function.function(*args, **kwargs)
 
-    def options(self, *, after: timedelta | None = None) -> Self:
+    def options(self, *, after: timedelta | float | None = None) -> Self:
         """Return the job with options for ``later`` and ``later_many``. The job itself is unchanged.
 
         Write ``remind.options(after=timedelta(days=1)).later(db, order)``.
 
         Args:
-            after: The time to wait before the first attempt.
+            after: The time to wait before the first attempt, as a ``timedelta`` or seconds, up to 50 years.
         """
-        return self._with_options(CallOptions(check_delay(after)))
+        delay = None if after is None else parse_delay(self.name, "after", after)
+        return self._with_options(CallOptions(delay))
 
     @overload
     def later(  # type: ignore[overload-overlap]

@@ -129,9 +129,9 @@ assert http.get("missing.js").status_code == 404
 with DeviceQueue.open(f"{folder}/till.db", user="ann") as queue:
     for one in Redeemed(1), Redeemed(2), Issued(1_000):
         queue.add("gift", one)
-    assert queue.sync(http, timeout_s=30).needs_login
+    assert queue.sync(http, timeout=30).needs_login
     http.headers["user"] = "ann"
-    synced = queue.sync(http, timeout_s=30)
+    synced = queue.sync(http, timeout=30)
 assert (synced.landed, [one.code for one in synced.blocked]) == (2, ["event_not_allowed"]), synced
 
 event = {"id": str(uuid4()), "type": "redeemed", "ms": 1, "data": {"cents": 4}}

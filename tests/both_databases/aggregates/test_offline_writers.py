@@ -51,7 +51,7 @@ async def send_from_device(store: Store, path, *encoded) -> None:
     async def send(log) -> None:
         async with await AsyncQueue.open(path) as queue:
             await queue.enqueue(*encoded, event_ms=SAVED_MS)
-            await queue.sync(log, timeout_s=30)
+            await queue.sync(log, timeout=30)
 
     await store._log.run_on_log(send)
 

@@ -7,6 +7,7 @@ import json
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from datetime import timedelta
 from typing import Any
 from unittest.mock import patch
 
@@ -190,7 +191,7 @@ def test_claimed_outbox_messages_are_released_unsent_on_shutdown_retry_after_or_
     def respond(_message: OutgoingMessage) -> SendResult:
         loop.set_stopping(is_stopping=cause == "shutdown")
         return {
-            "retry after": NotDelivered("busy", 60.0),
+            "retry after": NotDelivered("busy", timedelta(minutes=1)),
             "gone": NotDelivered("410", kind="gone"),
         }.get(cause, Delivered())
 

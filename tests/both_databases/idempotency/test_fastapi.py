@@ -162,7 +162,7 @@ def test_an_invalid_option_or_function_raises_when_it_is_decorated(shop):
         "StreamingResponse": lambda: shop.once(stream),
         "must know the caller": lambda: Landed("tests", shop.engine).once(print),
         "need your sessionmaker": lambda: Landed("tests", caller="anonymous").once(stream),
-        "86400 seconds": lambda: Landed("tests", unknown_after=-1),
+        "at most 1 day": lambda: Landed("tests", unknown_after=-1),
     }
     for fix, mistake in mistakes.items():
         with pytest.raises(ConfigurationError, match=fix):

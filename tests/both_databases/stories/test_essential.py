@@ -221,8 +221,8 @@ async def test_an_event_redelivered_after_retention_deleted_its_receipt_is_rejec
 @pytest.mark.parametrize(
     ("provider", "age", "message"),
     [
-        (Stripe, 30, "must be a positive timedelta"),
-        (Stripe, timedelta(0), "must be a positive timedelta"),
+        (Stripe, 30, "1 hour or more"),
+        (Stripe, timedelta(0), "1 hour or more"),
         (GitHub, MAX_EVENT_AGE, "signs no event time"),
     ],
 )

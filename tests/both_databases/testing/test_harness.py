@@ -54,6 +54,27 @@ async def test_the_harness_runs_a_sync_application_and_raises_handler_errors_in_
     assert inspect(app_db.engine).has_table("notes")
 
 
+@pytest.mark.parametrize("hour", [3600, timedelta(hours=1)], ids=["seconds", "timedelta"])
+async def test_a_delay_is_the_same_in_seconds_and_as_a_timedelta(app_db: AppDb, hour):
+    sample_app = SampleApp(app_db)
+
+    @sample_app.landed.job(key="{order}")
+    def remind(db: Session, order: int) -> None: ...
+
+    with sample_app.sessions.kw["bind"].connect() as conn, conn.begin() as transaction:
+        async with harness(sample_app.landed, conn) as world:
+            with sample_app.sessions.begin() as db:
+                remind.options(after=hour).later(db, 1)
+                remind.later(db, 2)
+                remind.reschedule(db, 2, after=2 * hour)
+            await world.settle(after=timedelta(minutes=59))
+            assert [remind.get_sync(order).state for order in (1, 2)] == ["pending", "pending"]
+            await world.settle(after=hour)
+            assert [remind.get_sync(order).state for order in (1, 2)] == ["done", "pending"]
+        transaction.rollback()
+    sample_app.sessions.kw["bind"].dispose()
+
+
 async def test_advancing_the_harness_clock_runs_cron_ticks_delayed_jobs_and_publications_in_order(
     app_db: AppDb,
 ):

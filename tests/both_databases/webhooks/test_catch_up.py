@@ -153,7 +153,7 @@ async def test_an_invalid_catch_up_schedule_is_rejected(app_db, monkeypatch):
     shop = Shop(app_db)
     for provider, every, message in (
         (GitHub(), timedelta(hours=1), "no event list"),
-        (Stripe(), 15, "timedelta from"),
+        (Stripe(), 15, "1 minute or more and at most 1 day"),
     ):
         with pytest.raises(ConfigurationError, match=message):
             Landed("tests", shop.sessions).webhooks(provider, catch_up=every)

@@ -6,6 +6,7 @@ import asyncio
 import json
 from collections.abc import Iterator
 from dataclasses import astuple
+from datetime import timedelta
 from enum import StrEnum
 from typing import Any, Literal
 from uuid import UUID, uuid4
@@ -25,7 +26,7 @@ from landed.log.errors import RequestTooLargeError
 
 pytestmark = pytest.mark.real_loop
 
-FAST = {"backoff_first_s": 0.001, "backoff_max_s": 0.001}
+FAST = {"backoff_first": 0.001, "backoff_max": 0.001}
 
 
 class Till(StrEnum):
@@ -541,7 +542,7 @@ def test_the_flask_routes_accept_a_variable_in_their_prefix(shop):
 )
 def test_a_response_that_is_not_the_gateways_leaves_a_devices_event_queued(shop, queue, response):
     queue.add("a", Redeemed(1))
-    synced = queue.sync(shop.connect(lambda _: response), timeout_s=0.05)
+    synced = queue.sync(shop.connect(lambda _: response), timeout=timedelta(milliseconds=50))
     assert (synced.left, synced.blocked, synced.is_in_time) == (1, (), False)
 
 

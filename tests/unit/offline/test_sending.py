@@ -1,6 +1,7 @@
 """Every queued event lands once, in order, under the number it was saved with."""
 
 import asyncio
+from datetime import timedelta
 
 import pytest
 
@@ -25,7 +26,7 @@ async def test_three_events_queued_offline_commit_in_order_with_consecutive_sequ
     async with world() as (device, log):
         log.is_down = True
         assert await device.put("a", "b", "c") == [1, 2, 3]
-        synced = await device.queue.sync(log, timeout_s=5)
+        synced = await device.queue.sync(log, timeout=timedelta(seconds=5))
         assert (synced.landed, synced.left, synced.is_in_time) == (0, 3, False)
         log.is_down = False
         synced = await device.queue.sync(log)
@@ -49,7 +50,7 @@ async def test_a_resent_batch_with_added_events_skips_the_committed_events_and_s
     async with world() as (device, log):
         await device.put("1", "2", "3")
         log.on_write(LoseResponse())
-        await device.queue.sync(log, timeout_s=0.2)
+        await device.queue.sync(log, timeout=0.2)
         device.start()
         await device.put("4", "5")
         log.writes.clear()
@@ -172,7 +173,7 @@ async def test_sync_looks_up_an_event_with_a_lost_response_before_it_reports_a_r
     async with world() as (device, log):
         await device.put("a")
         log.on_write(LoseResponse())
-        await device.queue.sync(log, timeout_s=0.2)
+        await device.queue.sync(log, timeout=0.2)
         await device.put("b")
 
         class Revoked:
@@ -214,7 +215,7 @@ async def test_sync_resends_events_one_by_one_if_a_rejection_omits_the_highest_s
     async with world() as (device, log):
         await device.put("1", "2")
         log.on_write(LoseResponse())
-        await device.queue.sync(log, timeout_s=0.2)
+        await device.queue.sync(log, timeout=0.2)
         await device.put("3")
 
         class Silent:
@@ -252,7 +253,7 @@ async def test_sync_commits_earlier_events_even_if_sending_a_later_event_always_
         for _ in range(2):
             log.on_write(Respond(OutcomeUnknownError("eof")))
         log.on_write(Pass(), Pass(), *[Respond(OutcomeUnknownError("eof"))] * 20)
-        synced = await device.queue.sync(log, timeout_s=10)
+        synced = await device.queue.sync(log, timeout=10)
         assert await landed(log) == [(1, "1"), (2, "2")]
         assert (synced.landed, synced.left) == (2, 2)
         assert f"event 3 of {NOTES}, sent alone with 5 bytes" in synced.last_error
@@ -281,8 +282,8 @@ async def test_sync_forever_sends_events_that_are_saved_while_it_runs():
 
 
 def test_a_sync_policy_whose_first_backoff_exceeds_its_maximum_backoff_raises_value_error():
-    with pytest.raises(ValueError, match="backoff_max_s"):
-        QueueLimits(backoff_first_s=2, backoff_max_s=1)
+    with pytest.raises(ValueError, match="backoff_max"):
+        QueueLimits(backoff_first=2, backoff_max=1)
 
 
 async def test_two_syncs_of_one_queue_send_each_event_once_and_in_order():
@@ -330,6 +331,6 @@ async def test_an_event_whose_write_has_an_unknown_outcome_stays_queued():
     async with world() as (device, log):
         await device.put("a")
         log.on_write(*[Respond(OutcomeUnknownError(reason)) for reason in ("server", "closing")])
-        synced = await device.queue.sync(log, timeout_s=0.2)
+        synced = await device.queue.sync(log, timeout=0.2)
         assert (synced.landed, synced.left) == (0, 1)
         assert (await device.queue.status()).attempted == 1

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar
 
+from landed._internal.durations import POSITIVE, store_seconds, to_seconds
 from landed._internal.errors import ConfigurationError, LandedError, Outcome
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.limits import MIB
@@ -85,7 +87,10 @@ UNKNOWN_OUTCOME_REASON: Final = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QueueLimits:
-    """The options of ``DeviceQueue.open``: size limits, timeouts and retry delays. Retries are unlimited."""
+    """The options of ``DeviceQueue.open``: size limits, timeouts and retry delays. Retries are unlimited.
+
+    Each duration is a ``timedelta`` or seconds, more than 0.
+    """
 
     disk_bytes_max: int = 256 * MIB
     """Maximum file size. At the limit, saving fails, but syncing still works and frees space."""
@@ -107,11 +112,11 @@ class QueueLimits:
 
     At most one id is retained for each 512 bytes of ``disk_bytes_max``.
     """
-    attempt_timeout_s: float = 30.0
+    attempt_timeout: timedelta | float = 30.0
     """Timeout of each request to the log."""
-    backoff_first_s: float = 0.5
+    backoff_first: timedelta | float = 0.5
     """Upper bound of the first delay, doubled after each failure. A delay is 50 to 100% of the bound."""
-    backoff_max_s: float = 60.0
+    backoff_max: timedelta | float = 60.0
 
     def __post_init__(self) -> None:
         if self.disk_bytes_max < MIB // 4:
@@ -127,16 +132,21 @@ class QueueLimits:
             raise ConfigurationError(
                 f"upload_events_max must be 1 to {EVENTS_MAX}, not {self.upload_events_max}."
             )
-        if not 0 < self.backoff_first_s <= self.backoff_max_s or not self.attempt_timeout_s > 0:
+        for name in ("attempt_timeout", "backoff_first", "backoff_max"):
+            store_seconds(self, name, minimum=POSITIVE)
+        if to_seconds(self.backoff_max) < to_seconds(self.backoff_first):
             raise ConfigurationError(
-                "attempt_timeout_s and backoff_first_s must be above 0, and backoff_max_s must "
-                f"be at least backoff_first_s. Got attempt_timeout_s={self.attempt_timeout_s}, "
-                f"backoff_first_s={self.backoff_first_s} and backoff_max_s={self.backoff_max_s}."
+                f"backoff_max must be at least backoff_first, which is {self.backoff_first} seconds, "
+                f"not {self.backoff_max}."
             )
 
     def backoff_s(self, failures: int, jitter: float) -> float:
-        """Return the delay after a number of consecutive failures. ``jitter`` is between 0 and 1."""
-        bound_s = min(self.backoff_max_s, self.backoff_first_s * 2.0 ** min(failures - 1, 30))
+        """Return the delay after a number of consecutive failures. ``jitter`` is between 0 and 1.
+
+        :meta private:
+        """
+        doubled_s = to_seconds(self.backoff_first) * 2.0 ** min(failures - 1, 30)
+        bound_s = min(to_seconds(self.backoff_max), doubled_s)
         return bound_s * (0.5 + 0.5 * jitter)
 
 

@@ -7,6 +7,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from datetime import timedelta
 from pathlib import Path
 from random import Random
 from typing import Any, Final, Self, TypeVar
@@ -16,6 +17,7 @@ import httpx
 
 from landed._internal import blocking
 from landed._internal.clock import Clock, SystemClock
+from landed._internal.durations import parse_wait_s, to_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed._internal.process import run_coroutine
@@ -130,7 +132,7 @@ class AsyncQueue:
         return result
 
     async def sync(
-        self, to: httpx.AsyncClient | Log, /, *, timeout_s: float | None = None
+        self, to: httpx.AsyncClient | Log, /, *, timeout: timedelta | float | None = None
     ) -> Synced:
         """Send the queued events, and return how many were sent and how many remain.
 
@@ -140,8 +142,8 @@ class AsyncQueue:
         Args:
             to: A client with your authentication, whose ``base_url`` is the gateway's prefix. For direct
                 sync, an open log.
-            timeout_s: The time limit in seconds. Without one, network failures are retried indefinitely.
-                A failed login ends the sync at once.
+            timeout: The time limit, as a ``timedelta`` or seconds. Without one, network failures are
+                retried indefinitely. A failed login ends the sync at once.
 
         Raises:
             ConfigurationError: The queue was created for the other way of syncing.
@@ -150,27 +152,29 @@ class AsyncQueue:
         """
         self._store.check_route(is_gateway=isinstance(to, httpx.AsyncClient))
         sender = self._uploader(to) if isinstance(to, httpx.AsyncClient) else self._sender(to)
-        timeout = asyncio.timeout(timeout_s)
+        timeout_s = None if timeout is None else parse_wait_s("sync", "timeout", timeout)
+        time_limit = asyncio.timeout(timeout_s)
         try:
-            async with timeout, self._one_sender:
+            async with time_limit, self._one_sender:
                 await sender.run()
         except TimeoutError:
-            if not timeout.expired():
+            if not time_limit.expired():
                 raise
-        return _summarize(sender, await self.status(), is_in_time=not timeout.expired())
+        return _summarize(sender, await self.status(), is_in_time=not time_limit.expired())
 
     async def sync_forever(self, to: httpx.AsyncClient | Log, /) -> None:
         """Send the queued events now, and again whenever new ones are queued.
 
-        After a failed login or a deferred event, it tries again every ``backoff_max_s``. This runs until
+        After a failed login or a deferred event, it tries again every ``backoff_max``. This runs until
         it is cancelled, or until ``sync`` raises an error.
         """
         while True:
             self._has_work.clear()
             synced = await self.sync(to)
             is_held = synced.needs_login or synced.deferred
+            pause_s = to_seconds(self._store.limits.backoff_max) if is_held else None
             with suppress(TimeoutError):
-                async with asyncio.timeout(self._store.limits.backoff_max_s if is_held else None):
+                async with asyncio.timeout(pause_s):
                     await self._has_work.wait()
 
     def connected(self) -> None:
@@ -360,23 +364,28 @@ class DeviceQueue:
         return self._store.save(work)
 
     def sync(
-        self, to: httpx.Client | Callable[[], Awaitable[Log]], /, *, timeout_s: float | None = None
+        self,
+        to: httpx.Client | Callable[[], Awaitable[Log]],
+        /,
+        *,
+        timeout: timedelta | float | None = None,
     ) -> Synced:
         """Send the queued events, and return how many were sent and remain. See ``AsyncQueue.sync``.
 
         Args:
             to: A client with your authentication, whose ``base_url`` is the gateway's prefix. For direct
                 sync, a function that opens the log, such as ``lambda: connect("landed://host:10000")``.
-            timeout_s: The time limit in seconds.
+            timeout: The time limit, as a ``timedelta`` or seconds.
         """
         self._store.check_route(is_gateway=isinstance(to, httpx.Client))
+        timeout_s = None if timeout is None else parse_wait_s("sync", "timeout", timeout)
         if isinstance(to, httpx.Client):
             self._store.raise_if_inherited("this queue")
             with self._one_sender:
                 return blocking.run_blocking(self._upload(to, timeout_s))
 
         async def run(queue: AsyncQueue, log: Log) -> Synced:
-            return await queue.sync(log, timeout_s=timeout_s)
+            return await queue.sync(log, timeout=timeout_s)
 
         return self._with_log(to, run)
 

@@ -10,6 +10,7 @@ from functools import partial
 from random import Random
 from typing import Final, NamedTuple, Protocol, TypeVar
 
+from landed._internal.durations import to_seconds
 from landed._internal.errors import (
     ConfigurationError,
     LandedError,
@@ -397,7 +398,7 @@ class Sender:
         )
 
     async def _send(self, run: Run[AggregateKey]) -> ConfirmedRun | None:
-        timeout_s = self._limits.attempt_timeout_s
+        timeout_s = to_seconds(self._limits.attempt_timeout)
         try:
             found = await append_run(
                 self._log, run, client_id=self._store.client_id, timeout_s=timeout_s
@@ -460,7 +461,7 @@ class Sender:
         """
         self._failures += 1
         self.last_error = f"{error}{about}"
-        max_s = self._limits.backoff_max_s
+        max_s = to_seconds(self._limits.backoff_max)
         pause_s = self._limits.backoff_s(self._failures, self._rng.random())
         if isinstance(error, BusyError):
             pause_s = max(pause_s, min(error.retry_after_s or 0.0, max_s))

@@ -14,6 +14,7 @@ import httpx
 import msgspec
 
 from landed._internal import blocking
+from landed._internal.durations import to_seconds
 from landed._internal.instrumentation import EventCallback
 from landed.log.offline.models import Run
 from landed.log.offline.protocol import UploadResult
@@ -209,7 +210,7 @@ class Uploader:
         left_s = max(self._ends_s - blocking.now_s(), 0.001)
         try:
             response = await self._post(
-                msgspec.json.encode(body), min(store.limits.attempt_timeout_s, left_s)
+                msgspec.json.encode(body), min(to_seconds(store.limits.attempt_timeout), left_s)
             )
         except (httpx.RequestError, OSError) as error:
             return _Failure(_Step.RETRY_ALL, f"{type(error).__name__}: {error}")
@@ -234,7 +235,7 @@ class Uploader:
         self._deferred.clear()  # a name that keeps failing would otherwise hold them back forever
         self._failures += 1
         pause_s = limits.backoff_s(self._failures, self._rng.random())
-        pause_s = max(pause_s, min(self._retry_after_s, limits.backoff_max_s))
+        pause_s = max(pause_s, min(self._retry_after_s, to_seconds(limits.backoff_max)))
         self._retry_after_s = 0.0
         self._on_event("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
         await self._sleep(max(0.0, min(pause_s, self._ends_s - blocking.now_s())))
