@@ -7,6 +7,7 @@ tombstone it so that a delayed request never runs.
 """
 
 import asyncio
+from datetime import timedelta
 from typing import Annotated
 
 import httpx
@@ -35,7 +36,7 @@ landed = Landed("payments", engine, caller=account)
 app = FastAPI()
 install(landed, app)
 app.include_router(
-    key_router(landed, Capabilities(key_retention_s=30 * 24 * 3600, rejections=(402,)))
+    key_router(landed, Capabilities(key_retention=timedelta(days=30), rejections=(402,)))
 )
 
 

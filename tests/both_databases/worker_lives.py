@@ -35,7 +35,7 @@ API = "acme"
 
 REPLAYS = Contract(
     key=KeySupport(
-        same_key="replays_first_result", payload_equality="rejects_difference", retention_s=86_400.0
+        same_key="replays_first_result", payload_equality="rejects_difference", retention=86_400.0
     ),
     statuses=StatusMap(
         success=(200, 201),
@@ -47,15 +47,15 @@ REPLAYS = Contract(
         key_conflict=(422,),
         gone=(410,),
     ),
-    lookup=Lookup(lag_s=0.0),
-    retry_window_s=3600.0,
+    lookup=Lookup(lag=0.0),
+    retry_window=3600.0,
 )
 """A payment-style API: the same key replays the first result for a day."""
 FENCED = replace(REPLAYS, fence=Fence(is_key_consulted_first=True))
 TOMBSTONED = replace(REPLAYS, tombstone=Tombstone())
 LOOKUP_ONLY = Contract(
     statuses=StatusMap(success=(200,), is_success_durable=True, rejections=(402,)),
-    lookup=Lookup(lag_s=0.0),
+    lookup=Lookup(lag=0.0),
 )
 NOTHING = Contract(
     statuses=StatusMap(success=(200,), is_success_durable=True),

@@ -17,7 +17,7 @@ from landed.worker.registry import ReceivedEvent
 landed = Landed("shop", async_sessionmaker(create_async_engine(os.environ["DATABASE_URL"])))
 stripe = landed.webhooks(Stripe())
 api = Api("bank", os.environ["BANK_URL"], idempotency_ttl=timedelta(days=1))
-api.contract = replace(api.contract, timeout_s=3.0)
+api.contract = replace(api.contract, timeout=3.0)
 
 
 @stripe.on("order.paid")

@@ -16,7 +16,7 @@ from typing import Any, Final, Literal, TypeVar
 import httpx
 
 from landed._internal.config import clean_credential, prepare_error, printable, unwrap_setting
-from landed._internal.durations import parse_duration
+from landed._internal.durations import parse_duration, to_seconds
 from landed._internal.errors import ConfigurationError
 from landed.effects.contracts import Contract, KeySupport, StatusMap
 from landed.effects.recording import Observer, observe
@@ -134,11 +134,11 @@ class Api:
                 f"Api {name}: its contract has no success status, so no effect could succeed. Add one, "
                 "such as StatusMap(success=(200,), is_success_durable=True)"
             )
-        if self.contract.sends_max is not None and not self.contract.is_same_key_safe:
+        if self.contract.max_sends is not None and not self.contract.is_same_key_safe:
             raise ConfigurationError(
-                f"Api {name}: sends_max limits retries at an API that deduplicates by "
+                f"Api {name}: max_sends limits retries at an API that deduplicates by "
                 "idempotency key, but this API has no idempotency_ttl. Set idempotency_ttl, "
-                "or remove sends_max."
+                "or remove max_sends."
             )
         self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
         """Replaces the network in tests and in development."""
@@ -338,7 +338,7 @@ def apply_limits(
             f"Api {name}: rate_limit={rate_limit!r} is invalid. Pass requests per second, more than 0."
         )
     Limits.parse(f"Api {name}", {"concurrency": concurrency})
-    given: dict[str, Any] = {"rate_per_s": rate_limit, "concurrency": concurrency}
+    given: dict[str, Any] = {"rate_limit": rate_limit, "concurrency": concurrency}
     changes = {field: value for field, value in given.items() if value is not None}
     for field, value in changes.items():
         if getattr(contract, field) not in (value, getattr(_DEFAULT_CONTRACT, field)):
@@ -385,19 +385,19 @@ def _adjust_contract(given: Contract) -> Contract:
 def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
     ttl_s = parse_duration(f"Api {name}", "idempotency_ttl", ttl, minimum=_TTL_MIN).total_seconds()
     key = contract.key or KeySupport()
-    if key.retention_s not in (None, ttl_s):
+    if key.retention not in (None, ttl_s):
         raise ConfigurationError(
             f"Api {name}: idempotency_ttl is {ttl_s:g} s, but the contract's key has "
-            f"retention_s={key.retention_s:g}. Remove one of them."
+            f"retention={key.retention:g}. Remove one of them."
         )
     same_key = "replays_first_result" if key.same_key == "unsafe" else key.same_key
-    is_series_set = contract.retry_window_s != _DEFAULT_CONTRACT.retry_window_s
+    is_series_set = contract.retry_window != _DEFAULT_CONTRACT.retry_window
     return replace(
         contract,
-        key=replace(key, same_key=same_key, retention_s=ttl_s),
-        retry_window_s=contract.retry_window_s
+        key=replace(key, same_key=same_key, retention=ttl_s),
+        retry_window=contract.retry_window
         if is_series_set
-        else min(contract.retry_window_s, ttl_s / 2),
+        else min(to_seconds(contract.retry_window), ttl_s / 2),
     )
 
 

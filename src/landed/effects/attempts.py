@@ -31,6 +31,7 @@ from sqlalchemy import (
 )
 
 from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
 from landed._internal.task_errors import RetryTransactionError
 from landed.db import lineage
 from landed.db.connection import AppConnection, is_postgres
@@ -232,7 +233,7 @@ def begin_all(
             "state": effect.state.value,
             "attempt_no": effect.attempt_no,
             "begin_before": _begin_before(effect, contract),
-            "timeout_us": int(contract.timeout_s * 1_000_000),
+            "timeout_us": int(to_seconds(contract.timeout) * 1_000_000),
             "worker": worker,
             "pinned_key": restores.pinned_key_of(effect, history),
             **lineage.seen_values(seen),

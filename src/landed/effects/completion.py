@@ -11,6 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from sqlalchemy import ColumnElement, Connection, func, select, update
 
+from landed._internal.durations import to_seconds
 from landed._internal.task_errors import NotReplaceableError
 from landed.db.connection import AppConnection
 from landed.db.lineage import is_sending_blocked, read_restores
@@ -616,9 +617,9 @@ def _requeue(
 def _count_failed_attempts(conn: Connection, effect_id: UUID, contract: Contract) -> int:
     """Count an effect's failed attempts since an operator last retried it.
 
-    A 429 counts only after ``retry_window_s``, so that an exhausted quota still opens an incident.
+    A 429 counts only after ``retry_window``, so that an exhausted quota still opens an incident.
     """
-    window_us = int(contract.retry_window_s * 1_000_000)
+    window_us = int(to_seconds(contract.retry_window) * 1_000_000)
     is_late = attempts.c.started_at - effects.c.first_started_at > window_us
     return conn.execute(
         select(func.count())

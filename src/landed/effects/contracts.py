@@ -7,9 +7,11 @@ every error is an unknown outcome.
 
 from __future__ import annotations
 
+import dataclasses
 import hashlib
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
+from datetime import timedelta
 from enum import StrEnum
 from functools import lru_cache
 from itertools import combinations
@@ -17,6 +19,7 @@ from types import MappingProxyType
 from typing import Any, Final, Literal, get_args
 from uuid import UUID
 
+from landed._internal.durations import POSITIVE, store_seconds, to_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, digest_parts, parse_json
 from landed._internal.idempotency_key import KEY_LENGTH_MAX
@@ -83,9 +86,9 @@ class KeySupport:
         payload_equality: What the API does when a key is reused with another body: ``"not_checked"``,
             ``"ignores_difference"`` or ``"rejects_difference"``. Documentation that ``landed doctor``
             shows. Whatever the API does, Landed rejects changed arguments when the effect is enqueued.
-        retention_s: Seconds for which the API remembers a key after its first request, or ``None``
-            if that is not known.
-        length_max: The longest key that the API accepts. Landed's keys have 36 characters, and
+        retention: How long the API remembers a key after its first request, as a ``timedelta`` or
+            seconds, more than 0. ``None`` if that is not known.
+        max_length: The longest key that the API accepts. Landed's keys have 36 characters, and
             startup fails if they do not fit.
     """
 
@@ -94,11 +97,12 @@ class KeySupport:
     scope: str = ""
     same_key: SameKey = "unsafe"
     payload_equality: PayloadEquality | None = None
-    retention_s: float | None = None
-    length_max: int = 255
+    retention: timedelta | float | None = None
+    max_length: int = 255
 
     def __post_init__(self) -> None:
         _check_words(self, same_key=SameKey, payload_equality=PayloadEquality)
+        store_seconds(self, "retention", minimum=POSITIVE, is_optional=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -108,8 +112,8 @@ class Lookup:
     Register the function that makes this request with ``@effect.lookup``.
     """
 
-    lag_s: float | None = 0.0
-    """Seconds until an executed effect is visible to the lookup.
+    lag: timedelta | float | None = 0.0
+    """The time until an executed effect is visible to the lookup, as a ``timedelta`` or seconds.
 
     Use 0 if the lookup is strongly consistent, and ``None`` if the delay has no known bound.
     """
@@ -120,13 +124,15 @@ class Lookup:
     a newer write to the same object. ``"quiescence"``: no request can be delayed any longer. ``"none"``:
     nothing, because a delayed request may still be executed.
     """
-    quiescence_s: float | None = None
-    """For ``"quiescence"``, the seconds after the last possible send when no request can still
-    arrive.
+    quiescence: timedelta | float | None = None
+    """For ``"quiescence"``, the time after the last possible send when no request can still
+    arrive, as a ``timedelta`` or seconds, 0 or more.
     """
 
     def __post_init__(self) -> None:
         _check_words(self, absence=Finality)
+        store_seconds(self, "lag", is_optional=True)
+        store_seconds(self, "quiescence", is_optional=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -142,17 +148,18 @@ class Fence:
         rejected_by: The HTTP status codes with which the API rejects an outdated request.
         is_key_consulted_first: Whether the API checks the idempotency key before the version
             number. A rejection then proves that no earlier attempt was executed.
-        retention_s: Seconds for which the API remembers a version number, or ``None`` if not
-            known.
+        retention: How long the API remembers a version number, as a ``timedelta`` or seconds,
+            more than 0. ``None`` if that is not known.
     """
 
     header: str = "Landed-Fence"
     rejected_by: tuple[int, ...] = (412,)
     is_key_consulted_first: bool = False
-    retention_s: float | None = None
+    retention: timedelta | float | None = None
 
     def __post_init__(self) -> None:
         _store_statuses(self, "rejected_by")
+        store_seconds(self, "retention", minimum=POSITIVE, is_optional=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -160,10 +167,14 @@ class Tombstone:
     """An API's support for blocking an idempotency key, so that its request is never executed.
 
     Attributes:
-        retention_s: Seconds for which the API keeps a key blocked, or ``None`` if not known.
+        retention: How long the API keeps a key blocked, as a ``timedelta`` or seconds, more than 0.
+            ``None`` if that is not known.
     """
 
-    retention_s: float | None = None
+    retention: timedelta | float | None = None
+
+    def __post_init__(self) -> None:
+        store_seconds(self, "retention", minimum=POSITIVE, is_optional=True)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -172,11 +183,14 @@ class Expiry:
 
     Attributes:
         header: The request header that carries the deadline, in milliseconds since the Unix epoch.
-        tolerance_s: The allowance for clock skew, in seconds.
+        tolerance: The allowance for clock skew, as a ``timedelta`` or seconds, 0 or more.
     """
 
     header: str = "Landed-Expires"
-    tolerance_s: float = 5.0
+    tolerance: timedelta | float = 5.0
+
+    def __post_init__(self) -> None:
+        store_seconds(self, "tolerance")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -229,7 +243,8 @@ _STATUS_LISTS: Final = (
 class Contract:
     """An API's guarantees, which determine how outcomes are classified and resolved.
 
-    Pass it as ``Api(contract=...)``. All durations are in seconds.
+    Pass it as ``Api(contract=...)``. Each duration, here and in its parts, takes a ``timedelta`` or
+    seconds. The attribute holds seconds.
     """
 
     source: str = ""
@@ -246,18 +261,20 @@ class Contract:
     fence: Fence | None = None
     tombstone: Tombstone | None = None
     expiry: Expiry | None = None
-    timeout_s: float = 30.0
-    """The time limit for one attempt."""
+    timeout: timedelta | float = 30.0
+    """The time limit for one attempt, more than 0."""
     concurrency: int | None = None
-    rate_per_s: float | None = None
-    retry_window_s: float = 24 * 3600.0
-    """How long an outcome may stay unresolved before an incident is opened.
+    """Attempts in progress per host across all workers, 1 or more."""
+    rate_limit: float | None = None
+    """Attempts and lookups per second across all workers, more than 0."""
+    retry_window: timedelta | float = 24 * 3600.0
+    """How long an outcome may stay unresolved before an incident is opened, more than 0.
 
-    It also limits retries with the same key if ``key.retention_s`` is not set.
+    It also limits retries with the same key if ``key.retention`` is not set.
     """
-    failed_attempts_max: int = 20
+    max_attempts: int = 20
     """The number of attempts that were not executed, after which the effect becomes an incident."""
-    sends_max: int | None = None
+    max_sends: int | None = None
     """Attempts after which an unknown outcome is not resent, although the API deduplicates."""
     ambiguity: Ambiguity = "manual"
     """What to do with an unknown outcome that cannot be resolved safely.
@@ -269,6 +286,8 @@ class Contract:
 
     def __post_init__(self) -> None:
         _check_words(self, stores_errors=StoredErrors, ambiguity=Ambiguity)
+        store_seconds(self, "timeout", minimum=POSITIVE)
+        store_seconds(self, "retry_window", minimum=POSITIVE)
 
     @classmethod
     def from_document(cls, document: Mapping[str, Any], *, source: str) -> Contract:
@@ -296,8 +315,8 @@ class Contract:
                 header=document["key"]["header"],
                 same_key="replays_first_result",
                 payload_equality="rejects_difference",
-                retention_s=document["key"]["retention_s"],
-                length_max=KEY_LENGTH_MAX,
+                retention=document["key"]["retention_s"],
+                max_length=KEY_LENGTH_MAX,
             ),
             statuses=StatusMap(
                 success=tuple(document["success"]),
@@ -315,7 +334,7 @@ class Contract:
             stores_errors="none",
             lookup=None
             if lookup is None
-            else Lookup(lag_s=0.0, absence="expiry" if expiry else "none"),
+            else Lookup(lag=0.0, absence="expiry" if expiry else "none"),
             fence=None
             if fence is None
             else Fence(
@@ -326,9 +345,9 @@ class Contract:
             tombstone=None if document["tombstone"] is None else Tombstone(),
             expiry=None
             if expiry is None
-            else Expiry(header=expiry["header"], tolerance_s=expiry["tolerance_s"]),
-            timeout_s=document["timeout_s"],
-            retry_window_s=document["key"]["retention_s"] / 2,
+            else Expiry(header=expiry["header"], tolerance=expiry["tolerance_s"]),
+            timeout=document["timeout_s"],
+            retry_window=document["key"]["retention_s"] / 2,
         )
 
     def declaration(self) -> bytes:
@@ -356,7 +375,7 @@ class Contract:
             "key scope": key and key.scope,
             "same key": key.same_key if key else "unsafe",
             "payload equality": key and key.payload_equality,
-            "key retention": key and key.retention_s and f"{key.retention_s:g} s",
+            "key retention": key and key.retention and f"{key.retention:g} s",
             "stored errors": self.stores_errors,
             "lookup": f"absence is final by {lookup.absence}" if lookup else "none",
             "durable success": "yes" if self.statuses.is_success_durable else "no",
@@ -436,8 +455,11 @@ def _declaration(contract: Contract) -> bytes:
 def contract_of(declaration: bytes) -> Contract:
     """Rebuild a ``Contract`` from the JSON that is stored in the database.
 
+    An unknown field is ignored at any level, because a compatible newer release may have stored it. A
+    field that is unsafe to ignore therefore needs an incompatible schema version.
+
     Raises:
-        ValueError: The JSON has a field or value that this version does not support.
+        ValueError: The JSON has a value that this version does not support.
     """
     document = parse_json(declaration)
     if not isinstance(document, dict):
@@ -462,12 +484,9 @@ _PARTS: Final[Mapping[str, type]] = MappingProxyType(
 )
 
 
-def _rebuilt(part: type, fields: Any) -> Any:
-    values = {name: tuple(one) if isinstance(one, list) else one for name, one in fields.items()}
-    try:
-        return part(**values)
-    except TypeError as e:
-        raise ValueError(f"The contract has an unsupported field: {e}") from None
+def _rebuilt(part: type, stored: Any) -> Any:
+    known = {declared.name for declared in dataclasses.fields(part)}
+    return part(**{name: value for name, value in stored.items() if name in known})
 
 
 _KEY_LENGTH: Final = 36
@@ -480,7 +499,7 @@ def resend_margin_s(contract: Contract) -> float:
 
     The margin allows for clock skew and the duration of one attempt.
     """
-    return RESEND_MARGIN_S + contract.timeout_s
+    return RESEND_MARGIN_S + to_seconds(contract.timeout)
 
 
 def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
@@ -498,8 +517,8 @@ def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
             fields["key"] = replace(stored.key, same_key="unsafe")
         else:
             both = (stored, stored.key), (current, current.key)
-            retention_s = min(key.retention_s or one.retry_window_s for one, key in both)
-            fields["key"] = replace(stored.key, retention_s=retention_s)
+            retention_s = min(to_seconds(key.retention or one.retry_window) for one, key in both)
+            fields["key"] = replace(stored.key, retention=retention_s)
     if stored.statuses.not_executed != current.statuses.not_executed:
         codes = set(stored.statuses.not_executed) & set(current.statuses.not_executed)
         fields["statuses"] = replace(stored.statuses, not_executed=tuple(sorted(codes)))
@@ -510,12 +529,12 @@ def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
 
 def _stricter_lookup(stored: Lookup, current: Lookup | None) -> Lookup:
     if current is None or current.absence != stored.absence:
-        return Lookup(lag_s=None)  # "not found" proves nothing
-    lag_s = (
-        None if stored.lag_s is None or current.lag_s is None else max(stored.lag_s, current.lag_s)
-    )
-    quiescence_s = max(stored.quiescence_s or 0.0, current.quiescence_s or 0.0)
-    return replace(stored, lag_s=lag_s, quiescence_s=quiescence_s)
+        return Lookup(lag=None)  # "not found" proves nothing
+    lag = None
+    if stored.lag is not None and current.lag is not None:
+        lag = max(stored.lag, current.lag, key=to_seconds)
+    quiescence = max(stored.quiescence or 0.0, current.quiescence or 0.0, key=to_seconds)
+    return replace(stored, lag=lag, quiescence=quiescence)
 
 
 def check_contract(contract: Contract, *, api: str) -> tuple[str, ...]:
@@ -549,60 +568,54 @@ def _faults(contract: Contract) -> list[str]:
             "success is not durable, and no lookup can confirm it later. "
             "Add one, or set is_success_durable=True"
         )
-    retention = contract.key.retention_s if contract.key is not None else None
+    retention = contract.key.retention if contract.key is not None else None
     if (
         contract.is_same_key_safe
         and retention is not None
-        and contract.retry_window_s > retention - resend_margin_s(contract)
+        and to_seconds(contract.retry_window) > to_seconds(retention) - resend_margin_s(contract)
         and not contract.lookup
         and not contract.tombstone
     ):
         faults.append(
-            f"retries may continue for {contract.retry_window_s:g} s, but the idempotency key "
+            f"retries may continue for {contract.retry_window:g} s, but the idempotency key "
             f"expires after {retention:g} s (less a margin of {resend_margin_s(contract):g} s), "
-            "and there is no lookup or tombstone. Shorten retry_window_s"
+            "and there is no lookup or tombstone. Shorten retry_window"
         )
     if (
         contract.lookup is not None
-        and contract.lookup.lag_s is None
+        and contract.lookup.lag is None
         and contract.lookup.absence != "none"
     ):
         faults.append(
-            "a lookup without a bound on its lag cannot make an absence final. Set lookup.lag_s"
+            "a lookup without a bound on its lag cannot make an absence final. Set lookup.lag"
         )
     if (
         contract.lookup is not None
         and contract.lookup.absence == "quiescence"
-        and contract.lookup.quiescence_s is None
+        and contract.lookup.quiescence is None
     ):
-        faults.append('absence="quiescence" needs a time bound. Set lookup.quiescence_s')
+        faults.append('absence="quiescence" needs a time bound. Set lookup.quiescence')
     return [*faults, *_unusable_fields(contract)]
 
 
 def _unusable_fields(contract: Contract) -> Iterator[str]:
     """Yield an error message for each contract field that is out of range or inconsistent."""
     key, lookup, statuses = contract.key, contract.lookup, contract.statuses
-    for name, value, is_zero_allowed in (
-        ("timeout_s", contract.timeout_s, False),
-        ("concurrency", contract.concurrency, False),
-        ("rate_per_s", contract.rate_per_s, False),
-        ("retry_window_s", contract.retry_window_s, False),
-        ("failed_attempts_max", contract.failed_attempts_max, False),
-        ("sends_max", contract.sends_max, False),
-        ("key.retention_s", key.retention_s if key else None, False),
-        ("lookup.lag_s", lookup.lag_s if lookup else None, True),
-        ("lookup.quiescence_s", lookup.quiescence_s if lookup else None, True),
-        ("expiry.tolerance_s", contract.expiry.tolerance_s if contract.expiry else None, True),
+    for name, value in (
+        ("concurrency", contract.concurrency),
+        ("rate_limit", contract.rate_limit),
+        ("max_attempts", contract.max_attempts),
+        ("max_sends", contract.max_sends),
     ):
-        if value is not None and not (value >= 0 if is_zero_allowed else value > 0):
-            yield f"{name}={value!r} is invalid. Pass {'0 or more' if is_zero_allowed else 'more than 0'}"
+        if value is not None and not value > 0:
+            yield f"{name}={value!r} is invalid. Pass more than 0"
     if key is not None:
         if key.format.count("{key}") != 1 or not (
             key.format.isascii() and key.format.isprintable()
         ):
             yield f"key.format={key.format!r} must be printable ASCII that contains {{key}} once"
-        if key.length_max < (length := _KEY_LENGTH + len(key.format.replace("{key}", ""))):
-            yield f"key.length_max={key.length_max} is too short. Idempotency keys have {length} characters"
+        if key.max_length < (length := _KEY_LENGTH + len(key.format.replace("{key}", ""))):
+            yield f"key.max_length={key.max_length} is too short. Idempotency keys have {length} characters"
     meanings = {name: set(getattr(statuses, name)) for name in _STATUS_LISTS}
     for first, second in combinations(_STATUS_LISTS, 2):
         for code in sorted(meanings[first] & meanings[second]):
@@ -614,13 +627,13 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
     control = {"expiry": "expiry", "fence": "fence"}.get(lookup.absence)
     if control is not None and getattr(contract, control) is None:
         yield f"lookup.absence relies on {control}=, which the contract does not set"
-    if lookup.quiescence_s is not None and lookup.absence != "quiescence":
-        yield 'lookup.quiescence_s has no effect without absence="quiescence"'
+    if lookup.quiescence is not None and lookup.absence != "quiescence":
+        yield 'lookup.quiescence has no effect without absence="quiescence"'
 
 
 def _warnings(contract: Contract) -> list[str]:
     warnings = []
-    if contract.key is not None and contract.key.retention_s is None:
+    if contract.key is not None and contract.key.retention is None:
         warnings.append("the retention period of idempotency keys is not known")
     if contract.lookup is not None and contract.lookup.absence == "quiescence":
         warnings.append(

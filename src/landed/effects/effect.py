@@ -17,7 +17,7 @@ from typing import Any, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, U
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
-from landed._internal.durations import parse_delay, parse_duration, parse_wait_s
+from landed._internal.durations import parse_delay, parse_duration, parse_wait_s, to_seconds
 from landed._internal.errors import (
     ConfigurationError,
     StorageError,
@@ -93,7 +93,7 @@ _LOG: Final = logging.getLogger("landed")
 _MICROSECOND: Final = timedelta(microseconds=1)
 _TIMEOUT_SHARE: Final = 0.97
 """The function times out just before its attempt does, so that the outcome table still applies."""
-_SHARED_FIELDS: Final = ("concurrency", "rate_per_s")
+_SHARED_FIELDS: Final = ("concurrency", "rate_limit")
 """Contract fields that apply to an API as a whole, and not to one effect."""
 
 P = ParamSpec("P")
@@ -640,9 +640,9 @@ class Effect(Task[Result], Generic[P]):
                 ambiguity_reason='on_unknown="retry"',
             )
         if self._lookup is not None and contract.lookup is None:
-            lookup = Lookup(lag_s=None)
+            lookup = Lookup(lag=None)
             if self._final_after_s is not None:
-                lookup = Lookup(lag_s=self._final_after_s, absence="quiescence", quiescence_s=0.0)
+                lookup = Lookup(lag=self._final_after_s, absence="quiescence", quiescence=0.0)
             contract = replace(contract, lookup=lookup)
         if self._tombstone is not None and contract.tombstone is None:
             contract = replace(contract, tombstone=Tombstone())
@@ -701,9 +701,9 @@ class Effect(Task[Result], Generic[P]):
         """
         limits, fields = self.limits, dict[str, Any]()
         if limits.timeout_s is not None:
-            fields["timeout_s"] = limits.timeout_s
+            fields["timeout"] = limits.timeout_s
         if limits.retries is not None:
-            fields["failed_attempts_max"] = fields["sends_max"] = limits.retries + 1
+            fields["max_attempts"] = fields["max_sends"] = limits.retries + 1
         if contract.lookup is None and self.contract.lookup is not None:
             fields["lookup"] = self.contract.lookup
         if contract.tombstone is None and self.contract.tombstone is not None:
@@ -818,7 +818,7 @@ class Effect(Task[Result], Generic[P]):
                 recorder.close()
                 raise
             if timeout.expired() and isinstance(e, TimeoutError) and not e.args:
-                e.args = (f"the attempt reached its timeout of {contract.timeout_s:g} s",)
+                e.args = (f"the attempt reached its timeout of {contract.timeout:g} s",)
             error, declared = e, self._declaration.classify(e)
             scope.report(partial(log_error, effect, e, is_expected=declared is not None))
             on_error(e)
@@ -883,7 +883,7 @@ class Effect(Task[Result], Generic[P]):
                 "The effect's arguments cannot be decrypted. Check LANDED_ENCRYPTION_KEYS."
             )
         clock = self._runtime.clock
-        deadline = SendDeadline(clock, clock.monotonic_ms() + contract.timeout_s * 1000)
+        deadline = SendDeadline(clock, clock.monotonic_ms() + to_seconds(contract.timeout) * 1000)
         recorder = Unrestricted(
             self._api,
             contract,

@@ -14,6 +14,7 @@ from typing import Any, Final, TypeGuard, TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
+from landed._internal.durations import to_seconds
 from landed._internal.errors import StorageError
 from landed._internal.keys import UnreadablePayload, if_readable
 from landed.db import lineage
@@ -118,7 +119,7 @@ class ApiLoop(QueueRunner[W]):
             scope_of("function", name): one.limits.concurrency
             for name, one in self._definitions.items()
         }
-        scope, rate = scope_of("api", api), declared.rate_per_s
+        scope, rate = scope_of("api", api), declared.rate_limit
         if any(definition.api is not None for definition in self._definitions.values()):
             limits[scope] = declared.concurrency
         self._attempt_limits = self.create_limits(limits)
@@ -127,7 +128,8 @@ class ApiLoop(QueueRunner[W]):
         self._worker_context = worker_context
         self._is_stopping = False
         self._timeout_max_s = max(
-            (effect.contract.timeout_s for effect in self._definitions.values()), default=0.0
+            (to_seconds(effect.contract.timeout) for effect in self._definitions.values()),
+            default=0.0,
         )
         """The longest timeout so far. A stored effect keeps that of the release that enqueued it."""
         self._hosts = hosts
@@ -192,7 +194,7 @@ class Executor(ApiLoop[AttemptToSend]):
         self.limits = self._attempt_limits
         self._total_max = self.slots * HOSTS_MAX if slots is None else slots
         declared = effects_of(worker_context.registry).apis[api]
-        self._takes_turns = bool(declared.rate_per_s or declared.concurrency)
+        self._takes_turns = bool(declared.rate_limit or declared.concurrency)
         self._turns_by_start: dict[str, int] = {}
         """The place of each function in the order of their last starts, from 1."""
         hosts.on_moved = lambda: self.on_capacity()  # noqa: PLW0108  # replaced later
@@ -298,7 +300,7 @@ class Executor(ApiLoop[AttemptToSend]):
         if attempt.begun is None:
             await worker_context.database.transact(lambda db: self._reschedule(db, attempt, effect))
             return
-        self._timeout_max_s = max(self._timeout_max_s, attempt.contract.timeout_s)
+        self._timeout_max_s = max(self._timeout_max_s, to_seconds(attempt.contract.timeout))
         await self._attempts.finish(
             attempt.begun,
             attempt.contract,

@@ -238,14 +238,14 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
         is_outage = attempt.is_read_outage or attempt.is_network_error or attempt.declared
         is_explained = attempt.sends or is_outage
         is_own_error = not is_explained or outcome is attempt.claim
-        limit = contract.failed_attempts_max if is_own_error else contract.sends_max
+        limit = contract.max_attempts if is_own_error else contract.max_sends
         if limit is None and contract.tolerates_duplicates:  # no expiring key ends these retries
-            limit = contract.failed_attempts_max
+            limit = contract.max_attempts
         if limit is None or attempt.number < limit:
             return _mark_own_error(attempt, outcome) if contract.tolerates_duplicates else outcome
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if contract.ambiguity == "duplicates_tolerated":
-        if attempt.number < contract.failed_attempts_max:
+        if attempt.number < contract.max_attempts:
             return _mark_own_error(attempt, outcome)
         return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
     if attempt.sends or stays_unknown:

@@ -16,6 +16,7 @@ from uuid import UUID
 from sqlalchemy import ColumnElement, exists, select
 
 from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
 from landed._internal.instrumentation import continue_trace
 from landed.db import lineage
 from landed.db.connection import AppConnection
@@ -219,7 +220,7 @@ class Reconciler(ApiLoop[queue.Claim]):
         effect = unresolved.effect
         try:
             with continue_trace(effect.traceparent, "landed.lookup", effect=effect.effect_id):
-                async with asyncio.timeout(unresolved.contract.timeout_s):
+                async with asyncio.timeout(to_seconds(unresolved.contract.timeout)):
                     return sanitize(await run(effect, unresolved.contract))
         except TimeoutError:
             return Inconclusive("no response in time")
@@ -285,7 +286,7 @@ class Reconciler(ApiLoop[queue.Claim]):
             return False
         # The row may have changed since it was read. The start's conditions guard against that.
         lease = claim if self._attempt_limits.apply_to(claim) else None
-        self._timeout_max_s = max(self._timeout_max_s, unresolved.contract.timeout_s)
+        self._timeout_max_s = max(self._timeout_max_s, to_seconds(unresolved.contract.timeout))
         return await self._attempts.resend(
             effect, unresolved.contract, unresolved.definition, permit=permit, lease=lease
         )

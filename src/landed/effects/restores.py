@@ -21,6 +21,7 @@ from uuid import UUID
 
 from sqlalchemy import insert, update
 
+from landed._internal.durations import to_seconds
 from landed._internal.task_errors import RetryTransactionError
 from landed.db import lineage
 from landed.db.connection import AppConnection
@@ -167,7 +168,8 @@ def recheck(
         "key_known_since": effect.key_known_since or suspicion.since_us,
         "last_started_at": suspicion.until_us,
         "send_deadline": max(
-            effect.send_deadline or 0, suspicion.until_us + int(contract.timeout_s * 1_000_000)
+            effect.send_deadline or 0,
+            suspicion.until_us + int(to_seconds(contract.timeout) * 1_000_000),
         ),
         "is_absence_final": False,
     }

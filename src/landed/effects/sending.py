@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from sqlalchemy import Connection, select
 
 from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
 from landed._internal.errors import StorageError
 from landed._internal.fences import FenceText, expires_text, fence_text
 from landed._internal.instrumentation import SpanUpdater, continue_trace
@@ -347,7 +348,7 @@ class Attempts:
                 self._late.add(task)
                 task.add_done_callback(self._late.discard)
 
-        slot = Slot(self._hosts, effect.effect_id, contract.timeout_s, self._admit)
+        slot = Slot(self._hosts, effect.effect_id, to_seconds(contract.timeout), self._admit)
         with continue_trace(
             effect.traceparent,
             "landed.attempt",
@@ -518,8 +519,8 @@ class Attempts:
 
         The outcome is unknown if the call times out or raises an unhandled exception.
         """
-        margin_s = min(_MARGIN_MAX_S, contract.timeout_s * _MARGIN)
-        until_ms = started_ms + (contract.timeout_s - margin_s) * 1000
+        margin_s = min(_MARGIN_MAX_S, to_seconds(contract.timeout) * _MARGIN)
+        until_ms = started_ms + (to_seconds(contract.timeout) - margin_s) * 1000
         deadline = SendDeadline(self._worker_context.database.context.clock, until_ms, on_write)
         left_s = deadline.left_s
         if left_s <= 0:

@@ -76,7 +76,7 @@ def next_step(
         return Step.CANCEL
     if effect.state is EffectState.PARKED:
         return Step.REVIEW
-    is_exhausted = contract is not None and failed_attempts >= contract.failed_attempts_max
+    is_exhausted = contract is not None and failed_attempts >= contract.max_attempts
     if is_exhausted or effect.awaits_operator:
         return Step.PARK
     return Step.TOMBSTONE if is_overtaken else Step.SEND

@@ -7,12 +7,14 @@ with one conditional update.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import timedelta
 from enum import Enum, StrEnum
 from types import MappingProxyType
 from typing import Final
 
 from msgspec import Struct
 
+from landed._internal.durations import to_seconds
 from landed.effects.contracts import Contract, resend_margin_s, resend_until_us
 from landed.effects.models import (
     TERMINAL,
@@ -343,7 +345,7 @@ def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
     """Return the latest safe time to retry an effect, in microseconds since the Unix epoch.
 
     After that time, the API may have forgotten the effect's idempotency key. If the API's
-    retention period for keys is not known, ``contract.retry_window_s`` is used instead. Return
+    retention period for keys is not known, ``contract.retry_window`` is used instead. Return
     ``None`` if there is no limit, because no request can have reached the API or duplicates
     are tolerated.
     """
@@ -363,11 +365,11 @@ def may_have_forgotten_key(history: AttemptHistory, contract: Contract, *, at_us
 def _key_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
     if history.key_known_since_us is None:
         return None
-    retention_s = contract.key.retention_s if contract.key is not None else None
-    if retention_s is None:
-        return history.key_known_since_us + _us(contract.retry_window_s)
+    retention = contract.key.retention if contract.key is not None else None
+    if retention is None:
+        return history.key_known_since_us + _us(contract.retry_window)
     return resend_until_us(
-        history.key_known_since_us, _us(retention_s), _us(resend_margin_s(contract))
+        history.key_known_since_us, _us(retention), _us(resend_margin_s(contract))
     )
 
 
@@ -459,8 +461,8 @@ def weakest(*certainties: Certainty | None) -> Certainty:
     return max((c for c in certainties if c is not None), key=order.index, default=Certainty.PROVEN)
 
 
-def _us(seconds: float) -> int:
-    return int(seconds * 1_000_000)
+def _us(duration: timedelta | float) -> int:
+    return int(to_seconds(duration) * 1_000_000)
 
 
 # --- Final absence
@@ -477,7 +479,7 @@ def final_absence(
 
     It is proof in two cases. Either the API rejects old versions and a newer version has
     succeeded, or the API's time limit for executing the last request has passed. In both cases
-    the lookup must have started at least ``contract.lookup.lag_s`` seconds later.
+    the lookup must have started at least ``contract.lookup.lag`` seconds later.
 
     Return the reason, such as ``expiry``. Return ``none`` if a delayed request
     could still be executed.
@@ -490,9 +492,9 @@ def final_absence(
             succeeded at this API, or ``None``.
     """
     lookup = contract.lookup
-    if lookup is None or lookup.lag_s is None:
+    if lookup is None or lookup.lag is None:
         return "none"
-    shown_us = checked_us - _us(lookup.lag_s)
+    shown_us = checked_us - _us(lookup.lag)
     if (
         contract.fence is not None
         and newer_confirmed_us is not None
@@ -503,12 +505,12 @@ def final_absence(
         return "none"
     if lookup.absence == "expiry" and contract.expiry is not None:
         # The request carries its deadline as its expiry, and the API enforces it.
-        if shown_us >= last_send_deadline_us + _us(contract.expiry.tolerance_s):
+        if shown_us >= last_send_deadline_us + _us(contract.expiry.tolerance):
             return "expiry"
     elif (
         lookup.absence == "quiescence"
-        and lookup.quiescence_s is not None
-        and shown_us >= last_send_deadline_us + _us(lookup.quiescence_s)
+        and lookup.quiescence is not None
+        and shown_us >= last_send_deadline_us + _us(lookup.quiescence)
     ):
         return "quiescence"
     return "none"

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any, Final
 
+from landed._internal.durations import POSITIVE, store_seconds
 from landed.effects.contracts import (
     DOCUMENT_VERSION,
 )
@@ -17,11 +19,12 @@ WELL_KNOWN: Final = "/.well-known/landed-api"
 class Capabilities:
     """The idempotency guarantees that a service publishes, such as how long it stores responses.
 
-    Clients read them to decide when a retry is safe. Times are in seconds.
+    Clients read them to decide when a retry is safe. Each duration takes a ``timedelta`` or seconds,
+    and the attribute holds seconds.
     """
 
-    key_retention_s: float
-    """How long a retry receives the full stored response.
+    key_retention: timedelta | float
+    """How long a retry receives the full stored response, more than 0.
 
     After that, it is still not executed again.
     """
@@ -33,9 +36,15 @@ class Capabilities:
     """Whether the routes enforce ``Landed-Fence``. ``landed.run`` does, and ``@landed.once`` cannot."""
     has_tombstone: bool = True
     has_lookup: bool = True
-    expiry_tolerance_s: float | None = 5.0
-    """The maximum error of the service's clock, or ``None`` if deadlines are not enforced."""
-    timeout_s: float = 30.0
+    expiry_tolerance: timedelta | float | None = 5.0
+    """The maximum error of the service's clock, 0 or more, or ``None`` if deadlines are not enforced."""
+    timeout: timedelta | float = 30.0
+    """The time limit that clients give one attempt, more than 0."""
+
+    def __post_init__(self) -> None:
+        store_seconds(self, "key_retention", minimum=POSITIVE)
+        store_seconds(self, "expiry_tolerance", is_optional=True)
+        store_seconds(self, "timeout", minimum=POSITIVE)
 
 
 def describe(capabilities: Capabilities) -> dict[str, Any]:
@@ -45,7 +54,7 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
     """
     return {
         "version": DOCUMENT_VERSION,
-        "key": {"header": "Idempotency-Key", "retention_s": capabilities.key_retention_s},
+        "key": {"header": "Idempotency-Key", "retention_s": capabilities.key_retention},
         "success": list(capabilities.success),
         "rejections": list(capabilities.rejections),
         "lookup": {"consistency": "strong"} if capabilities.has_lookup else None,
@@ -53,9 +62,9 @@ def describe(capabilities: Capabilities) -> dict[str, Any]:
         "tombstone": {"retention_s": None} if capabilities.has_tombstone else None,
         "expiry": (
             None
-            if capabilities.expiry_tolerance_s is None
-            else {"header": "Landed-Expires", "tolerance_s": capabilities.expiry_tolerance_s}
+            if capabilities.expiry_tolerance is None
+            else {"header": "Landed-Expires", "tolerance_s": capabilities.expiry_tolerance}
         ),
         "statuses": {code.value: status for code, status in STATUS_OF.items()},
-        "timeout_s": capabilities.timeout_s,
+        "timeout_s": capabilities.timeout,
     }

@@ -12,6 +12,7 @@ from uuid import UUID
 
 from sqlalchemy import ColumnElement, exists
 
+from landed._internal.durations import to_seconds
 from landed.db import migrations
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
@@ -140,7 +141,7 @@ class Housekeeper(ConditionalLoop):
         if is_over and completion.report_expired_key(db, effect, contract):
             return True
         since_us = effect.key_known_since or effect.created_at
-        if now_us - since_us < int(contract.retry_window_s * 1_000_000):
+        if now_us - since_us < int(to_seconds(contract.retry_window) * 1_000_000):
             return False
         definition = find_effect(worker_context.registry, effect)
         can_run = definition is not None and mismatch_of(effect, definition) is None

@@ -27,6 +27,7 @@ from sqlalchemy import (
 )
 
 from landed._internal.config import log_exception
+from landed._internal.durations import to_seconds
 from landed._internal.errors import ConfigurationError
 from landed.db import markers
 from landed.db.connection import AppConnection, is_among, is_postgres, uuid_text
@@ -115,7 +116,8 @@ def minimums_of(registry: Registry) -> Iterator[tuple[float, str]]:
         if source.retry_s is not None:
             yield source.retry_s, f"{name} retries a delivery for {days(source.retry_s)}"
     for name, contract in sorted(effects_of(registry).apis.items()):
-        if contract.key is not None and (key_s := contract.key.retention_s) is not None:
+        if contract.key is not None and contract.key.retention is not None:
+            key_s = to_seconds(contract.key.retention)
             yield key_s, f"{name} remembers an idempotency key for {days(key_s)}"
 
 

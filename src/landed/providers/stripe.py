@@ -32,10 +32,10 @@ _CONTRACT: Final = Contract(
         scope="account",
         same_key="replays_first_result",
         payload_equality="rejects_difference",
-        retention_s=86_400.0,
+        retention=86_400.0,
     ),
     stores_errors="after_execution_began",
-    retry_window_s=43_200.0,
+    retry_window=43_200.0,
     statuses=StatusMap(
         success=(200,),
         is_success_durable=True,

@@ -124,7 +124,7 @@ class FaultyApi:
     ) -> None:
         self.has_keys = has_keys
         self.capabilities = Capabilities(
-            key_retention_s=86_400.0,
+            key_retention=86_400.0,
             success=(200,),
             has_fence=has_fence,
             has_tombstone=has_tombstone,

@@ -101,7 +101,7 @@ class Shop:
 
         self.app.post("/orders")(place_async if self.is_async else place)
         self.app.post("/pings")(landed.once(lambda: None))
-        self.app.include_router(key_router(landed, Capabilities(key_retention_s=60)))
+        self.app.include_router(key_router(landed, Capabilities(key_retention=60)))
         install(landed, self.app)
         self.http = httpx.AsyncClient(transport=httpx.ASGITransport(self.app), base_url="http://x")
 

@@ -275,8 +275,8 @@ async def test_a_custom_api_contract_overrides_only_the_defaults_that_it_sets(
     async with app:
         states = await run(app, pay, 201, 404, 409, 429)
     assert states == ["confirmed", "rejected", "retry", "retry"]
-    with pytest.raises(ConfigurationError, match="retention_s"):
-        Api("bank", idempotency_ttl=DAY, contract=Contract(key=KeySupport(retention_s=3600)))
+    with pytest.raises(ConfigurationError, match="retention"):
+        Api("bank", idempotency_ttl=DAY, contract=Contract(key=KeySupport(retention=3600)))
 
 
 @on_sqlite

@@ -82,7 +82,7 @@ async def test_an_effect_answered_with_202_accepted_opens_an_incident_if_no_resu
             await acme.executor.run_once()
             await acme.housekeeper.run_once()
             assert acme.reviews() == []
-            acme.shift(effect_id, key_known_since=int(acme.contract.retry_window_s * 1e6) + 1)
+            acme.shift(effect_id, key_known_since=int(acme.contract.retry_window * 1e6) + 1)
             await acme.housekeeper.run_once()
             assert acme.reviews() == [("unknown_outcome", "warning")]
             assert acme.see(effect_id).state is EffectState.ACCEPTED

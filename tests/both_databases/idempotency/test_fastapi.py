@@ -208,7 +208,7 @@ def bank(shop):
 
     shop.route("/crash")(shop.once(lambda: 1 / 0))
     shop.app.include_router(
-        key_router(shop.landed, Capabilities(key_retention_s=60, rejections=(402,)))
+        key_router(shop.landed, Capabilities(key_retention=60, rejections=(402,)))
     )
     with TestClient(shop.app, raise_server_exceptions=False) as http:
         yield http

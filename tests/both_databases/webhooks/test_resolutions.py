@@ -155,7 +155,7 @@ def no_worker(conn: Connection, db: AppDb) -> None:
     conn.execute(update(task_rows).values(ready_at=1))
 
 
-SPENT = replace(NOTHING, failed_attempts_max=1)
+SPENT = replace(NOTHING, max_attempts=1)
 MADE: Final[dict[str, tuple[str, Make]]] = {
     "effect unknown": ("unknown_outcome", effect_after(Ambiguous("reset"))),
     **{

@@ -74,7 +74,7 @@ async def test_registration_after_startup_is_rejected(app_db: AppDb):
 
 async def test_api_contracts_are_stored_at_startup_and_old_versions_can_be_loaded(app_db: AppDb):
     known = []
-    for contract in (Contract(retry_window_s=3600.0), None):
+    for contract in (Contract(retry_window=3600.0), None):
         landed = create_app(app_db.url)
         api = Api("acme", "https://acme.example", contract=contract)
         landed.effect(api, key="{key}")(collect)

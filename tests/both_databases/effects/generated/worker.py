@@ -56,7 +56,7 @@ def provider(kind: str, url: str, timeout_s: float) -> Api:
         ttl = timedelta(days=1) if kind == "keyed" else None
         api = Api(name, url, idempotency_ttl=ttl)
     api.read_only = ("/token",)
-    api.contract = replace(api.contract, timeout_s=timeout_s)
+    api.contract = replace(api.contract, timeout=timeout_s)
     return api
 
 

@@ -15,21 +15,23 @@ from landed._internal.errors import ConfigurationError
 from landed.effects import models as results
 from landed.effects.contracts import (
     Contract,
+    Expiry,
     Fence,
     KeySupport,
     Lookup,
     StatusMap,
+    Tombstone,
     check_contract,
     contract_of,
     idempotency_key,
 )
 
-SAFE = Contract(key=KeySupport(same_key="replays_first_result", retention_s=7 * 86_400.0))
+SAFE = Contract(key=KeySupport(same_key="replays_first_result", retention=7 * 86_400.0))
 FINE = Contract(
     key=KeySupport(
         same_key="replays_first_result",
         payload_equality="rejects_difference",
-        retention_s=7 * 86_400.0,
+        retention=7 * 86_400.0,
     ),
     statuses=StatusMap(success=(200,), is_success_durable=True),
     stores_errors="none",
@@ -46,12 +48,12 @@ def check(contract):
         (Contract(), "the API does not deduplicate"),
         (replace(FINE, ambiguity="duplicates_tolerated"), "without a reason"),
         (replace(FINE, statuses=StatusMap(success=(200,))), "success is not durable"),
-        (replace(FINE, retry_window_s=8 * 86_400.0), "the idempotency key expires"),
+        (replace(FINE, retry_window=8 * 86_400.0), "the idempotency key expires"),
         (
-            replace(FINE, lookup=Lookup(lag_s=None, absence="expiry")),
+            replace(FINE, lookup=Lookup(lag=None, absence="expiry")),
             "without a bound on its lag",
         ),
-        (replace(FINE, lookup=Lookup(absence="quiescence")), "quiescence_s"),
+        (replace(FINE, lookup=Lookup(absence="quiescence")), "quiescence"),
         (replace(FINE, lookup=Lookup(absence="tombstone")), "rely on a tombstone"),
     ],
 )
@@ -67,7 +69,7 @@ def test_a_contract_with_weak_guarantees_produces_warnings():
             replace(
                 SAFE,
                 key=KeySupport(same_key="replays_first_result"),
-                lookup=Lookup(absence="quiescence", quiescence_s=5.0),
+                lookup=Lookup(absence="quiescence", quiescence=5.0),
             )
         )
     )
@@ -90,9 +92,9 @@ def test_a_contract_description_shows_given_documentation_fields_and_marks_other
     assert {default[name] for name in names} == {"not recorded"}
 
 
-def test_a_contract_that_allows_no_resends_rejects_the_sends_max_option():
-    with pytest.raises(ConfigurationError, match="sends_max"):
-        Api("acme", contract=Contract(sends_max=3))
+def test_a_contract_that_allows_no_resends_rejects_the_max_sends_option():
+    with pytest.raises(ConfigurationError, match="max_sends"):
+        Api("acme", contract=Contract(max_sends=3))
 
 
 @given(st.integers(0, 999))
@@ -139,9 +141,37 @@ def test_a_contract_classifies_each_http_status_as_its_status_map_specifies(code
         assert type(weak.classify_status(code)) is results.Accepted
 
 
-def test_parsing_a_stored_contract_with_an_unknown_field_raises():
-    with pytest.raises(ValueError, match="unsupported field"):
-        contract_of(FINE.declaration().replace(b'"source"', b'"sauce"'))
+def contract_with_every_part(duration):
+    return Contract(
+        key=KeySupport(retention=duration),
+        statuses=StatusMap(success=(200,)),
+        lookup=Lookup(lag=duration, quiescence=duration),
+        fence=Fence(retention=duration),
+        tombstone=Tombstone(retention=duration),
+        expiry=Expiry(tolerance=duration),
+        timeout=duration,
+        retry_window=duration,
+    )
+
+
+@given(st.integers(1, 10**9) | st.floats(0.001, 1e9))
+def test_equal_durations_give_equal_contracts_and_digests(seconds):
+    in_seconds = contract_with_every_part(seconds)
+    as_timedelta = contract_with_every_part(timedelta(seconds=seconds))
+    assert in_seconds == as_timedelta == contract_of(in_seconds.declaration())
+    assert in_seconds.digest() == as_timedelta.digest()
+
+
+def test_a_stored_contract_may_have_an_unknown_field_at_any_level():
+    contract = contract_with_every_part(60)
+    newer = contract.declaration().replace(b'{"', b'{"added":{"later":[1]},"')
+    assert newer.count(b'"added"') == 7
+    assert contract_of(newer) == contract
+
+
+def test_a_stored_contract_with_an_unknown_guarantee_is_rejected():
+    with pytest.raises(ValueError, match="same_key must be one of"):
+        contract_of(FINE.declaration().replace(b"replays_first_result", b"replays_sometimes"))
 
 
 @pytest.mark.parametrize(

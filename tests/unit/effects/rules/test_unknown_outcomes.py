@@ -51,9 +51,9 @@ from landed.effects.transitions import (
 S = 1_000_000
 WORST = Contract()
 REPLAYS = Contract(
-    key=KeySupport(same_key="replays_first_result", retention_s=86_400.0), timeout_s=30.0
+    key=KeySupport(same_key="replays_first_result", retention=86_400.0), timeout=30.0
 )
-ONCE = Contract(key=KeySupport(same_key="deduplicates_without_result", retention_s=86_400.0))
+ONCE = Contract(key=KeySupport(same_key="deduplicates_without_result", retention=86_400.0))
 KEY_FIRST = replace(WORST, fence=Fence(is_key_consulted_first=True))
 OUTCOMES = [
     Success(b""),
@@ -145,7 +145,7 @@ def test_resending_after_an_unknown_outcome_needs_a_valid_key_proven_absence_or_
 
 
 def test_resends_stop_after_the_retry_window_when_the_apis_key_retention_is_unknown():
-    contract = Contract(key=KeySupport(same_key="replays_first_result"), retry_window_s=3600.0)
+    contract = Contract(key=KeySupport(same_key="replays_first_result"), retry_window=3600.0)
     assert resend_limit_us(unknown(key_known_since_us=5), contract) == 5 + 3600 * S
     assert resend_limit_us(unknown(key_known_since_us=None), contract) is None
 
@@ -167,21 +167,21 @@ def absence(contract, *, checked_s, deadline_s=100.0, newer_s=None):
 
 
 def test_a_not_found_lookup_is_final_only_given_request_expiry_a_fence_or_a_declared_quiet_period():
-    plain = Contract(lookup=Lookup(lag_s=0.0))
+    plain = Contract(lookup=Lookup(lag=0.0))
     assert absence(plain, checked_s=10**9) == "none"
-    expiring = Contract(lookup=Lookup(lag_s=20.0, absence="expiry"), expiry=Expiry(tolerance_s=5.0))
+    expiring = Contract(lookup=Lookup(lag=20.0, absence="expiry"), expiry=Expiry(tolerance=5.0))
     assert absence(expiring, checked_s=124.9) == "none"
     assert absence(expiring, checked_s=125.0) == "expiry"
     assert absence(replace(expiring, expiry=None), checked_s=10**9) == "none"
     assert absence(expiring, checked_s=10**9, deadline_s=None) == "none"
-    quiet = Contract(lookup=Lookup(lag_s=20.0, absence="quiescence", quiescence_s=50.0))
+    quiet = Contract(lookup=Lookup(lag=20.0, absence="quiescence", quiescence=50.0))
     assert absence(quiet, checked_s=169.9) == "none"
     assert absence(quiet, checked_s=170.0) == "quiescence"
-    fenced = Contract(fence=Fence(), lookup=Lookup(lag_s=0.0))
+    fenced = Contract(fence=Fence(), lookup=Lookup(lag=0.0))
     assert absence(fenced, checked_s=7, newer_s=7) == "fence"
     assert absence(fenced, checked_s=7) == "none"
     assert absence(plain, checked_s=7, newer_s=7) == "none"
-    eventual = Contract(lookup=Lookup(lag_s=None, absence="expiry"), expiry=Expiry())
+    eventual = Contract(lookup=Lookup(lag=None, absence="expiry"), expiry=Expiry())
     assert absence(eventual, checked_s=10**9) == "none"
 
 
