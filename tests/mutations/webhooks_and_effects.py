@@ -155,7 +155,7 @@ def decode_outage_is_final(swap: Swap) -> None:
 
 @_rule("A redelivered tombstone is a duplicate", "it gets a new id", "task_commits_once")
 def tombstone_is_repeated(swap: Swap) -> None:
-    swap.edit(broker.Inbox._read_tombstone, "{message.sent_us}", "{secrets.token_hex()}")
+    swap.edit(broker.Inbox._read_tombstone, "{_sent_us(message)}", "{secrets.token_hex()}")
 
 
 @_rule("Catching up continues where it stopped", "it reads only the last minute", _ENDS)
@@ -255,7 +255,7 @@ def resent_after_the_key_was_forgotten(swap: Swap) -> None:
     _ONCE,
 )
 def absence_is_proof(swap: Swap) -> None:
-    swap.edit(transitions.final_absence, "checked_us - _us(lookup.lag_s)", "2**62")
+    swap.edit(transitions.final_absence, "checked_us - _us(lookup.lag)", "2**62")
 
 
 @_rule("An abandoned attempt has an unknown outcome", "it is retried", _ONCE)

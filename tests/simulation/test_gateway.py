@@ -15,6 +15,7 @@ import httpx
 import msgspec
 import pytest
 
+from landed._internal.times import to_datetime
 from landed.aggregates import Event
 from landed.aggregates.gateway import admission, gateway, journal
 from landed.log import DeviceQueue
@@ -46,13 +47,13 @@ class Device:
             tenant=login.tenant,
             upload_events_max=3,
             synced_events_max=2,
-            backoff_first_s=1e-5,
-            backoff_max_s=1e-5,
+            backoff_first=1e-5,
+            backoff_max=1e-5,
         )
 
     def save(self, name: str, event: Event, id: UUID, ms: int) -> None:
         with suppress(EventIdReusedError):  # another release has saved it, in another form
-            self.queue.add(name, event, event_id=id, event_ms=ms)
+            self.queue.add(name, event, event_id=id, saved_at=to_datetime(ms * 1000))
 
     def sync(self, network: Network) -> None:
         def send(request: httpx.Request) -> httpx.Response:
@@ -61,7 +62,7 @@ class Device:
             return httpx.Response(response[0], content=response[1])
 
         with httpx.Client(transport=httpx.MockTransport(send), base_url="http://shop") as http:
-            self.queue.sync(http, timeout_s=20)
+            self.queue.sync(http, timeout=20)
 
     def numbers(self) -> dict[int, int]:
         return {

@@ -16,6 +16,7 @@ from typing import Any, Final, Literal, TypeVar
 import httpx
 
 from landed._internal.config import clean_credential, prepare_error, printable, unwrap_setting
+from landed._internal.durations import parse_duration, to_seconds
 from landed._internal.errors import ConfigurationError
 from landed.effects.contracts import Contract, KeySupport, StatusMap
 from landed.effects.recording import Observer, observe
@@ -25,13 +26,13 @@ from landed.worker.functions import Limits
 C = TypeVar("C")
 
 READ_METHODS: Final = frozenset({"GET", "HEAD", "OPTIONS"})
-_RETRYABLE: Final = ("401", "403", "407", "425", "429")
+_RETRYABLE: Final = (401, 403, 407, 425, 429)
 """Not rejections: a wrong API key or a rate limit must not fail every effect."""
 _DEFAULT_CONTRACT: Final = Contract(
     statuses=StatusMap(
-        success=tuple(str(code) for code in range(200, 300)),
+        success=tuple(range(200, 300)),
         is_success_durable=True,
-        rejections=tuple(str(c) for c in range(400, 500) if str(c) not in (*_RETRYABLE, "408")),
+        rejections=tuple(code for code in range(400, 500) if code not in (*_RETRYABLE, 408)),
         not_executed=_RETRYABLE,
     ),
     ambiguity_reason="an operator decides when no retry or lookup is safe",
@@ -55,8 +56,9 @@ class Api:
         headers: Sent with every request to the origin of ``url``, such as ``{"authorization": "Bearer …"}``.
             Without ``url``, they go to every host. Pass a function to read secrets at startup
             instead of at import. Surrounding whitespace is removed.
-        idempotency_ttl: How long the API deduplicates by ``Idempotency-Key``; at least five
-            minutes. Unknown outcomes are retried within this time. Without it they become incidents.
+        idempotency_ttl: How long the API deduplicates by ``Idempotency-Key``, as a ``timedelta`` or
+            seconds, at least five minutes. Unknown outcomes are retried within this time.
+            Without it they become incidents.
         read_only: Paths or glob patterns where a POST changes nothing, such as ``"/oauth/token"``.
             For boto3, names of operations, such as ``"GetQueueUrl"``.
         rate_limit: Attempts and lookups per second across all workers, more than 0. Up to one
@@ -90,7 +92,7 @@ class Api:
         url: str | None = None,
         *,
         headers: Mapping[str, str] | Callable[[], Mapping[str, str]] | None = None,
-        idempotency_ttl: timedelta | None = None,
+        idempotency_ttl: timedelta | float | None = None,
         read_only: Sequence[str] = (),
         rate_limit: float | None = None,
         concurrency: int | None = None,
@@ -132,11 +134,11 @@ class Api:
                 f"Api {name}: its contract has no success status, so no effect could succeed. Add one, "
                 "such as StatusMap(success=(200,), is_success_durable=True)"
             )
-        if self.contract.sends_max is not None and not self.contract.is_same_key_safe:
+        if self.contract.max_sends is not None and not self.contract.is_same_key_safe:
             raise ConfigurationError(
-                f"Api {name}: sends_max limits retries at an API that deduplicates by "
+                f"Api {name}: max_sends limits retries at an API that deduplicates by "
                 "idempotency key, but this API has no idempotency_ttl. Set idempotency_ttl, "
-                "or remove sends_max."
+                "or remove max_sends."
             )
         self.transport: httpx.BaseTransport | httpx.AsyncBaseTransport | None = None
         """Replaces the network in tests and in development."""
@@ -336,7 +338,7 @@ def apply_limits(
             f"Api {name}: rate_limit={rate_limit!r} is invalid. Pass requests per second, more than 0."
         )
     Limits.parse(f"Api {name}", {"concurrency": concurrency})
-    given: dict[str, Any] = {"rate_per_s": rate_limit, "concurrency": concurrency}
+    given: dict[str, Any] = {"rate_limit": rate_limit, "concurrency": concurrency}
     changes = {field: value for field, value in given.items() if value is not None}
     for field, value in changes.items():
         if getattr(contract, field) not in (value, getattr(_DEFAULT_CONTRACT, field)):
@@ -367,9 +369,9 @@ def _adjust_contract(given: Contract) -> Contract:
         if getattr(given, field.name) != getattr(blank, field.name)
     }
     lists = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
-    listed = {name: tuple(map(str, getattr(given.statuses, name))) for name in lists}
+    listed = {name: getattr(given.statuses, name) for name in lists}
     taken = {code for codes in listed.values() for code in codes}
-    taken.update(map(str, given.fence.rejected_by if given.fence else ()))
+    taken.update(given.fence.rejected_by if given.fence else ())
     defaults = _DEFAULT_CONTRACT.statuses
     merged = {
         name: (*listed[name], *(code for code in getattr(defaults, name) if code not in taken))
@@ -381,25 +383,21 @@ def _adjust_contract(given: Contract) -> Contract:
 
 
 def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
-    if not isinstance(ttl, timedelta) or ttl < _TTL_MIN:
-        raise ConfigurationError(
-            f"Api {name}: idempotency_ttl must be a timedelta of at least five minutes, not {ttl!r}"
-        )
-    ttl_s = ttl.total_seconds()
+    ttl_s = parse_duration(f"Api {name}", "idempotency_ttl", ttl, minimum=_TTL_MIN).total_seconds()
     key = contract.key or KeySupport()
-    if key.retention_s not in (None, ttl_s):
+    if key.retention not in (None, ttl_s):
         raise ConfigurationError(
             f"Api {name}: idempotency_ttl is {ttl_s:g} s, but the contract's key has "
-            f"retention_s={key.retention_s:g}. Remove one of them."
+            f"retention={key.retention:g}. Remove one of them."
         )
     same_key = "replays_first_result" if key.same_key == "unsafe" else key.same_key
-    is_series_set = contract.retry_window_s != _DEFAULT_CONTRACT.retry_window_s
+    is_series_set = contract.retry_window != _DEFAULT_CONTRACT.retry_window
     return replace(
         contract,
-        key=replace(key, same_key=same_key, retention_s=ttl_s),
-        retry_window_s=contract.retry_window_s
+        key=replace(key, same_key=same_key, retention=ttl_s),
+        retry_window=contract.retry_window
         if is_series_set
-        else min(contract.retry_window_s, ttl_s / 2),
+        else min(to_seconds(contract.retry_window), ttl_s / 2),
     )
 
 

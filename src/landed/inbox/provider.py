@@ -11,14 +11,16 @@ import json
 import re
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
-from typing import Any, ClassVar, Final, Literal, NamedTuple, Protocol
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import Any, ClassVar, Final, Literal, Protocol
 from urllib.parse import parse_qsl
 
 from landed._internal.clock import SystemClock
 from landed._internal.config import ENVIRON, prepare_error, unwrap_setting
 from landed._internal.errors import ConfigurationError
 from landed._internal.signing_keys import SigningKey, check_secret
+from landed._internal.times import check_aware, to_datetime_or_none, to_unix_us
 from landed.db.types import is_storable
 from landed.inbox import signatures
 from landed.inbox.classification import BODY_BYTES_MAX, Paths
@@ -32,7 +34,8 @@ Headers = Mapping[str, Sequence[str]]
 Mode = Literal["live", "test"]
 
 
-class ProviderEvent(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class ProviderEvent:
     """One event that a provider's parser extracted from a webhook request."""
 
     id: str
@@ -45,12 +48,16 @@ class ProviderEvent(NamedTuple):
     """The name under which operators find the event, such as ``order/77``."""
     version: str | None = None
     """The schema version of the payload."""
-    occurred_us: int | None = None
-    """The sender's time of the event, in microseconds since 1970."""
+    occurred_at: datetime | None = None
+    """The sender's time of the event, with a time zone."""
     sequence: str | None = None
     """The sender's sequence number, for gap reports."""
     error: str | None = None
     """Why ``data`` could not be parsed as an event."""
+
+    def __post_init__(self) -> None:
+        if self.occurred_at is not None:
+            check_aware("occurred_at", self.occurred_at)
 
 
 class EventList(Protocol):
@@ -107,8 +114,8 @@ class Provider:
     time_header: ClassVar[str] = ""
     order_member: ClassVar[str] = ""
     """The body's member with the sender's order key, which applies without ``order_by=``."""
-    retry_s: ClassVar[float | None] = None
-    """Seconds for which the provider retries a delivery, if it documents that."""
+    retry_period: ClassVar[timedelta | float | None] = None
+    """How long the provider retries a delivery, as a ``timedelta`` or seconds, if it documents that."""
     stored_headers: tuple[str, ...] = ()
     """Request headers that handlers may need. Never a signature or a credential."""
     ignored: ClassVar[tuple[str, ...]] = ()
@@ -272,19 +279,19 @@ class Provider:
         return self._authentication
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Check a webhook's signature. Return ``Verified`` if it is valid, or else a rejection.
 
-        Set ``is_stale_approved`` to accept an old signed timestamp, as when importing past webhooks
-        from a file.
+        ``now`` is the current time, with a time zone. Set ``is_stale_approved`` to accept an old signed
+        timestamp, as when importing past webhooks from a file.
         """
         return signatures.verify(
             self.authentication,
             source=self.name,
             headers=headers,
             body=self._signed(body),
-            now_us=now_us,
+            now_us=to_unix_us(check_aware("now", now)),
             is_stale_approved=is_stale_approved,
             check_ed25519=self._check_ed25519,
         )
@@ -390,7 +397,7 @@ class Provider:
         return None
 
     def sign(
-        self, type: str, data: Any, id: str, *, now_s: int | None = None
+        self, type: str, data: Any, id: str, *, now: datetime | None = None
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed delivery for a test, and return its headers and body.
 
@@ -398,11 +405,11 @@ class Provider:
             type: The event type.
             data: The value of ``event.object``.
             id: The event id.
-            now_s: The signed timestamp in seconds since 1970. Defaults to the current time.
+            now: The signed time, with a time zone. Defaults to the current time.
         """
         for name in reversed(self.object_path):
             data = {name: data}
-        return self.sign_document(type, data, id, now_s=now_s)
+        return self.sign_document(type, data, id, now=now)
 
     def sign_document(
         self,
@@ -411,7 +418,7 @@ class Provider:
         id: str,
         *,
         body: bytes | None = None,
-        now_s: int | None = None,
+        now: datetime | None = None,
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed webhook request for a test, and return its headers and body.
 
@@ -420,15 +427,18 @@ class Provider:
         """
         headers, made = self._delivery(type, document, id)
         body = made if body is None else body
-        return headers | self.signature(body, id, now_s=now_s), body
+        return headers | self.signature(body, id, now=now), body
 
-    def signature(self, body: bytes, id: str = "", *, now_s: int | None = None) -> dict[str, str]:
+    def signature(
+        self, body: bytes, id: str = "", *, now: datetime | None = None
+    ) -> dict[str, str]:
         """Sign a webhook body as this provider would, and return the signature headers.
 
         For tests.
         """
-        now_s = int(SystemClock().wall_ms()) // 1000 if now_s is None else now_s
-        return signatures.sign(self.authentication, self._signed(body), id=id, now_s=now_s)
+        return signatures.sign(
+            self.authentication, self._signed(body), id=id, now_s=signing_time_s(now)
+        )
 
     # --- Hooks for subclasses
 
@@ -452,14 +462,14 @@ class Provider:
         event = self._identify(headers, data, document)
         version = _plain(document, self.version_member) or _first(headers, self.version_header)
         time = _plain(document, self.time_member) or _first(headers, self.time_header)
+        occurred_us = int(time) * 1_000_000 if _SECONDS.fullmatch(time) else timestamp_us(time)
         return [
-            event._replace(
+            replace(
+                event,
                 data=data,
                 subject=self.subject_of(document),
                 version=version or None,
-                occurred_us=int(time) * 1_000_000
-                if _SECONDS.fullmatch(time)
-                else timestamp_us(time),
+                occurred_at=to_datetime_or_none(occurred_us),
             )
         ]
 
@@ -484,6 +494,13 @@ class Provider:
         return {}, json.dumps({**document, **named}).encode()
 
 
+def signing_time_s(now: datetime | None) -> int:
+    """Return the Unix seconds that a test delivery is signed with, by default the current ones."""
+    if now is None:
+        return SystemClock().wall_ms() // 1000
+    return to_unix_us(check_aware("now", now)) // 1_000_000
+
+
 def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
     """Return a placeholder event for unparseable bytes, so that they can be stored for review.
 
@@ -504,7 +521,8 @@ def notice(event: ProviderEvent) -> ProviderEvent:
 
     A repeat cannot be told from the next change, so each delivery gets an id of its own.
     """
-    return event._replace(
+    return replace(
+        event,
         id=f"{event.id}/{secrets.token_hex(12)}",
         event_source=NOTICES,
         subject=event.subject or event.id,

@@ -9,12 +9,14 @@ import secrets
 from collections.abc import AsyncGenerator, Callable, Iterator, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass, field
+from datetime import datetime
 from functools import partial
-from typing import Any, Final, NamedTuple, Protocol
+from typing import Any, Final, Protocol
 
 from sqlalchemy import func, select
 
 from landed._internal.errors import ConfigurationError, StorageError
+from landed._internal.times import check_aware
 from landed.db.connection import AppConnection
 from landed.db.pools import Priority
 from landed.db.tables import tasks
@@ -51,7 +53,7 @@ class Message:
         key: The broker's ordering key.
         position: Where the broker stores the message, such as ``orders/3@1042``. It must be the same in a
             redelivery. Handlers receive it as ``event.transport_ref``.
-        sent_us: When the message was published, in microseconds since the Unix epoch. After a database
+        sent_at: When the message was published, with a time zone. After a database
             restore, it shows whether the message may have been handled before.
         data: The result of the inbox's ``decode=``, for its ``id=`` and ``type=``. A reader leaves it out.
     """
@@ -62,11 +64,16 @@ class Message:
     type: str | None = None
     key: str | None = None
     position: str | None = None
-    sent_us: int | None = None
+    sent_at: datetime | None = None
     data: Any = None
 
+    def __post_init__(self) -> None:
+        if self.sent_at is not None:
+            check_aware("sent_at", self.sent_at)
 
-class MessageBatch(NamedTuple):
+
+@dataclass(frozen=True, slots=True)
+class MessageBatch:
     """Messages that are acknowledged together.
 
     Attributes:
@@ -222,15 +229,16 @@ class ReaderLoop:
         async with aclosing(reader.read(self._group)) as batches:
             while True:
                 async with asyncio.timeout(SILENCE_S):
-                    messages, lag = await anext(batches)  # acknowledges the previous batch
+                    batch = await anext(batches)  # acknowledges the previous batch
+                messages = batch.messages
                 if messages:
                     await self._store(messages)
                     self._stored += len(messages)
                 # With a lag, the reader may still be starting. Or the messages belong to another worker.
                 empty_batches = 0 if messages else empty_batches + 1
-                is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if lag else 1)
-                self._report(brokers.Status(lag=lag), is_idle=is_idle)
-                if messages and lag != 0:
+                is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if batch.lag else 1)
+                self._report(brokers.Status(lag=batch.lag), is_idle=is_idle)
+                if messages and batch.lag != 0:
                     await self._wait_for_handlers()
 
     async def _wait_for_handlers(self) -> None:

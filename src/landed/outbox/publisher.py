@@ -15,9 +15,11 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple, assert_never, cast
 
 from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, continue_trace, ignore_event
 from landed._internal.keys import UnreadablePayload
+from landed._internal.times import to_datetime
 from landed.db.connection import AppConnection, jittered_us
 from landed.db.database import Database
 from landed.outbox.sinks import (
@@ -213,8 +215,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
             self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
         elif result.kind == "gone":  # the next claim reads the stored pause
             self._set_paused(self._paused | {self.queue})
-        elif result.kind == "failed" and result.retry_after_s is not None:
-            until_ms = ended_ms + result.retry_after_s * 1000
+        elif result.kind == "failed" and result.retry_after is not None:
+            until_ms = ended_ms + to_seconds(result.retry_after) * 1000
             self._paused_until_ms = max(self._paused_until_ms, until_ms)
         self._on_event("crash_point", {"point": "crash-10"})
         return _Sent(claim, row, result, (ended_ms - started_ms) / 1000, failure)
@@ -230,7 +232,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             except Exception as e:  # noqa: BLE001  # an error proves nothing
                 result, trace = NotDelivered(prepare_error(e)), format_traceback(e)
             if not isinstance(result, Delivered):  # a sink may quote an exception
-                result = result._replace(error=prepare_error(result.error))
+                result = replace(result, error=prepare_error(result.error))
             update_span(outcome=kind_of(result), error=getattr(result, "error", None))
             return result, trace
 
@@ -240,7 +242,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             type=row.type,
             event_source=f"{self.database.context.name}/{'alerts' if row.kind == 'alert' else 'events'}",
             data=bytes(row.body or b"null"),
-            created_us=row.created_at,
+            created_at=to_datetime(row.created_at),
             order_key=row.order_key,
             order_seq=row.order_seq,
             tenant=row.tenant,
@@ -296,13 +298,14 @@ class Publisher(QueueRunner[task_queue.Claim]):
                 history.record(db, row.task_id, failure)
             if isinstance(result, Delivered):
                 continue
-            error, wait_s, kind = result
-            match kind:
+            error = result.error
+            match result.kind:
                 case "failed":
                     if row.attempts + 1 >= self._settings.tries_max:
                         self._park(db, row, error)
                         continue
                     is_queued = tasks.record_failure(db.conn, row.task_id, error)
+                    wait_s = None if result.retry_after is None else to_seconds(result.retry_after)
                     task_queue.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
                     if is_queued and row.attempts + 1 >= self._settings.report_after:
                         cause = incidents.cause_digest("publisher_failing", self.queue)
@@ -318,7 +321,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
                     task_queue.requeue(db, claim, delay_us=0)
                     self._stop(db, error)
                 case _:
-                    assert_never(kind)
+                    assert_never(result.kind)
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings

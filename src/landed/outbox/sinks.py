@@ -13,15 +13,16 @@ import operator
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
-from typing import Any, Final, Literal, NamedTuple, Protocol, get_args
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from typing import Any, Final, Literal, Protocol, get_args
 from urllib.parse import urlsplit
 
 import httpx
 
 from landed._internal.clock import Clock, SystemClock
 from landed._internal.config import prepare_error, redacted
+from landed._internal.durations import store_seconds
 from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
@@ -37,7 +38,6 @@ from landed.effects.transport import (
 
 CLOUDEVENT: Final = "application/cloudevents+json"
 FailureKind = Literal["failed", "unavailable", "undeliverable", "gone"]
-_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,7 +49,7 @@ class OutgoingMessage:
         type: The event type passed to ``publish``, such as ``order.placed``.
         event_source: The CloudEvents source, ``APPLICATION/events``.
         data: The payload, as UTF-8 JSON.
-        created_us: The time of the ``publish`` call, in microseconds since 1970.
+        created_at: The time of the ``publish`` call, in UTC.
         order_key: The ``key`` passed to ``publish``, as a string. With tenants, it is ``TENANT/KEY``.
         order_seq: The sequence number among messages with the same ``order_key``.
             The numbers start at 1 and have no gaps.
@@ -60,7 +60,7 @@ class OutgoingMessage:
     type: str
     event_source: str
     data: bytes
-    created_us: int
+    created_at: datetime
     order_key: str | None = None
     order_seq: int | None = None
     tenant: str | None = None
@@ -76,7 +76,7 @@ class OutgoingMessage:
             "id": self.message_id,
             "source": self.event_source,
             "type": self.type,
-            "time": (_EPOCH + timedelta(microseconds=self.created_us)).isoformat(),
+            "time": self.created_at.isoformat(),
             "datacontenttype": "application/json",
             "data": parse_json(self.data),
         }
@@ -89,7 +89,8 @@ class OutgoingMessage:
         return canonical_json(envelope)
 
 
-class Delivered(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Delivered:
     """The result of ``Sink.send`` when the destination has durably stored the message.
 
     Attributes:
@@ -99,12 +100,14 @@ class Delivered(NamedTuple):
     proof: dict[str, Json] | None = None
 
 
-class NotDelivered(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class NotDelivered:
     """The result of ``Sink.send`` when delivery failed or may have failed.
 
     Attributes:
         error: A description of the failure, shown to operators.
-        retry_after_s: With ``"failed"``, the worker sends nothing to this destination for this many seconds.
+        retry_after: With ``"failed"``, the worker sends nothing to this destination for this long.
+            A ``timedelta`` or seconds, which the attribute holds as seconds.
         kind: What Landed does next.
 
             - ``"failed"``: It sends the message again later.
@@ -118,8 +121,11 @@ class NotDelivered(NamedTuple):
     """
 
     error: str
-    retry_after_s: float | None = None
+    retry_after: timedelta | float | None = None
     kind: FailureKind = "failed"
+
+    def __post_init__(self) -> None:
+        store_seconds(self, "retry_after", minimum=timedelta.min, is_optional=True)
 
 
 SendResult = Delivered | NotDelivered
@@ -202,7 +208,7 @@ class CustomSink:
         if isinstance(result, Delivered):
             # An unusual value in the proof must not fail the transaction that records a whole batch.
             return Delivered(json.loads(json.dumps(result.proof, default=str)))
-        return result._replace(error=str(result.error))  # nor must an exception as the error
+        return replace(result, error=str(result.error))  # nor must an exception as the error
 
     async def close(self) -> None:
         """Close the application's own ``Sink``, and shut down the thread pool that calls it."""

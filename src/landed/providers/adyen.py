@@ -6,12 +6,14 @@ import json
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from datetime import datetime, timedelta
 from typing import Any, Final
 
 import msgspec
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.signing_keys import SigningKey
+from landed._internal.times import to_datetime_or_none
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, text
 from landed.inbox.signatures import Authentication, HmacScheme, check_hmac_secret, unauthenticated
@@ -83,7 +85,7 @@ class Adyen(Provider):
     name = "adyen"
     id_member = ""
     object_path = ("data",)
-    retry_s = 30 * 86_400.0  # webhooks/troubleshoot
+    retry_period = timedelta(days=30)  # webhooks/troubleshoot
     subjects = ("{merchantReference}", "{reference}")
     # webhooks/handle-webhook-events: "the eventDate and other fields can be different". Adyen advises
     # using the latest details, so a repeat with other ones is stored and reported.
@@ -94,7 +96,7 @@ class Adyen(Provider):
     reply = ("text/plain", b"[accepted]")
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify the signature in the header, or else the one inside a standard webhook."""
         if _HEADER not in headers:
@@ -103,7 +105,7 @@ class Adyen(Provider):
                 headers, body = {_HEADER: [item.additional_data.hmac_signature]}, item.signed()
             except (ValueError, RecursionError):
                 return unauthenticated()
-        return super().verify(headers, body, now_us, is_stale_approved=is_stale_approved)
+        return super().verify(headers, body, now, is_stale_approved=is_stale_approved)
 
     def object_of(self, document: Any) -> Any:
         """Return the item of a standard webhook, or the ``data`` of another one."""
@@ -122,14 +124,14 @@ class Adyen(Provider):
         item = msgspec.to_builtins(msgspec.convert(event.object, _Item))
         del item["additionalData"]
         body = {_ITEMS: [{_ITEM: item}]}
-        return replace(event, body=body, object=item, data=item, subject=None, occurred_us=None)
+        return replace(event, body=body, object=item, data=item, subject=None, occurred_at=None)
 
     def sign(
-        self, type: str, data: Any, id: str, *, now_s: int | None = None
+        self, type: str, data: Any, id: str, *, now: datetime | None = None
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed delivery for a test. A type without a dot gives a standard webhook."""
         if "." in type:
-            return super().sign(type, data, id, now_s=now_s)
+            return super().sign(type, data, id, now=now)
         item = {
             "pspReference": id,
             "merchantAccountCode": "TestMerchant",
@@ -176,7 +178,8 @@ class Adyen(Provider):
             time = document.get("timestamp") or document.get("createdAt")
             event = ProviderEvent(digest(data), text(document["type"]))
         subject = self.subject_of(document)
-        return [event._replace(data=data, subject=subject, occurred_us=timestamp_us(str(time)))]
+        occurred_at = to_datetime_or_none(timestamp_us(str(time)))
+        return [replace(event, data=data, subject=subject, occurred_at=occurred_at)]
 
     def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
         if _ITEMS in document:

@@ -6,12 +6,14 @@ import base64
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from datetime import datetime, timedelta
 from typing import Any, Final, Literal
 from urllib.parse import urlencode, urlsplit
 
 from landed._internal.config import unwrap_setting
 from landed._internal.errors import ConfigurationError, require_package
 from landed._internal.signing_keys import SigningKey
+from landed._internal.times import check_aware, to_unix_us
 from landed.effects.api import Api
 from landed.inbox import signatures
 from landed.inbox.events import QUERY, RejectedDelivery, Verified
@@ -44,7 +46,7 @@ class Stripe(Provider):
     object_path = ("data", "object")
     version_member = "api_version"
     time_member = "created"
-    retry_s = 3 * 86_400.0
+    retry_period = timedelta(days=3)
     subjects = ("{client_reference_id}", "{metadata.order_id}")
     volatile_paths = (("pending_webhooks",),)
     has_modes = True
@@ -114,7 +116,7 @@ class Paddle(Provider):
     version_header = "paddle-version"
     stored_headers = (version_header,)
     object_path = ("data",)
-    retry_s = 3 * 86_400.0
+    retry_period = timedelta(days=3)
     subjects = ("{custom_data.order_id}", "{id}")
     volatile_paths = (("notification_id",),)
     has_modes = True
@@ -220,7 +222,7 @@ class Shopify(Provider):
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         # One action of a merchant triggers several topics with the same event id.
         event = super()._identify(headers, data, document)
-        return event._replace(event_source=f"{self.name}/{event.type[:200]}")
+        return replace(event, event_source=f"{self.name}/{event.type[:200]}")
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
@@ -342,7 +344,7 @@ class Twilio(Provider):
         return json.loads(data) if _is_json(data) else form(data)
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify a Twilio webhook's signature, as Twilio's SDK does.
 
@@ -366,7 +368,7 @@ class Twilio(Provider):
                 source=self.name,
                 headers=headers,
                 body=signed,
-                now_us=now_us,
+                now_us=to_unix_us(check_aware("now", now)),
                 is_stale_approved=is_stale_approved,
             )
 

@@ -5,9 +5,12 @@ from __future__ import annotations
 import base64
 import json
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime
 from typing import Any, Final
 
 from landed._internal.signing_keys import SigningKey
+from landed._internal.times import to_datetime_or_none
 from landed.inbox import events as cloudevents
 from landed.inbox import signatures
 from landed.inbox.events import RejectedDelivery, Verified
@@ -57,10 +60,10 @@ class StandardWebhooks(Provider):
         self._type_fields = _TYPE_FIELDS if type_field is None else (type_field,)
 
     def verify(
-        self, headers: Headers, body: bytes, now_us: int, *, is_stale_approved: bool = False
+        self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify a Standard Webhooks signature, sent in either ``webhook-*`` or ``svix-*`` headers."""
-        return super().verify(_standard(headers), body, now_us, is_stale_approved=is_stale_approved)
+        return super().verify(_standard(headers), body, now, is_stale_approved=is_stale_approved)
 
     def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         # Anyone could forge an HMAC whose secret is a public key.
@@ -182,7 +185,7 @@ class CloudEvents(StandardWebhooks):
                 data=data,
                 subject=subject or event.subject,
                 version=event.schema_version,
-                occurred_us=event.occurred_us,
+                occurred_at=to_datetime_or_none(event.occurred_us),
                 sequence=event.sequence,
             )
         ]
@@ -201,9 +204,9 @@ class Webhook(Provider):
         name: The source's name. It must not change after deployment.
         verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with
             status 401, and an exception with 503.
-        read: Returns the event's id and type, both taken from data that ``verify`` covers. For a
-            batch it returns a list of ``ProviderEvent``, each with its own ``data``. If it raises,
-            the delivery is quarantined.
+        read: Returns the event's id and type, both taken from data that ``verify`` covers, as a pair
+            or a ``ProviderEvent``. For a batch it returns a list of ``ProviderEvent``, each with its
+            own ``data``. If it raises, the delivery is quarantined.
         headers: Names of the request headers to store and to pass to handlers. Include those that
             ``read`` uses, so that a quarantined delivery can be parsed again.
         change_notices: The sender says only that an object has changed, with the same body each time.
@@ -216,7 +219,9 @@ class Webhook(Provider):
         name: str,
         *,
         verify: Callable[[Mapping[str, str], bytes], bool],
-        read: Callable[[Mapping[str, str], bytes], tuple[str, str] | list[ProviderEvent]],
+        read: Callable[
+            [Mapping[str, str], bytes], tuple[str, str] | ProviderEvent | list[ProviderEvent]
+        ],
         headers: Sequence[str] = (),
         change_notices: bool = False,
     ) -> None:
@@ -232,7 +237,7 @@ class Webhook(Provider):
         self,
         headers: Headers,
         body: bytes,
-        now_us: int,  # noqa: ARG002
+        now: datetime,  # noqa: ARG002
         *,
         is_stale_approved: bool = False,  # noqa: ARG002
     ) -> Verified | RejectedDelivery:
@@ -262,12 +267,14 @@ class Webhook(Provider):
 
     def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
         found = self._read(_joined(headers), data)
+        if isinstance(found, ProviderEvent):
+            found = [found]
         events = found if isinstance(found, list) else [ProviderEvent(*found)]
         return [self._checked(event, data) for event in events]
 
     def _checked(self, event: ProviderEvent, body: bytes) -> ProviderEvent:
         try:
-            event = event._replace(id=text(event.id), type=text(event.type))
+            event = replace(event, id=text(event.id), type=text(event.type))
         except ValueError as e:
             return unparseable(event.data or body, e)
         return notice(event) if self.sends_notices else event

@@ -162,7 +162,7 @@ def test_an_invalid_option_or_function_raises_when_it_is_decorated(shop):
         "StreamingResponse": lambda: shop.once(stream),
         "must know the caller": lambda: Landed("tests", shop.engine).once(print),
         "need your sessionmaker": lambda: Landed("tests", caller="anonymous").once(stream),
-        "86400 seconds": lambda: Landed("tests", unknown_after=-1),
+        "at most 1 day": lambda: Landed("tests", unknown_after=-1),
     }
     for fix, mistake in mistakes.items():
         with pytest.raises(ConfigurationError, match=fix):
@@ -208,7 +208,7 @@ def bank(shop):
 
     shop.route("/crash")(shop.once(lambda: 1 / 0))
     shop.app.include_router(
-        key_router(shop.landed, Capabilities(key_retention_s=60, rejections=(402,)))
+        key_router(shop.landed, Capabilities(key_retention=60, rejections=(402,)))
     )
     with TestClient(shop.app, raise_server_exceptions=False) as http:
         yield http
@@ -221,7 +221,7 @@ def test_a_service_responds_as_the_contract_that_it_publishes_describes(bank):
     def meaning(key, path="/charges", **headers):
         headers = {f"Landed-{name}": value for name, value in headers.items()}
         response = bank.post(path, headers={"Idempotency-Key": key, **headers})
-        return type(contract.classify_status(str(response.status_code), result=b"")).__name__
+        return type(contract.classify_status(response.status_code, result=b"")).__name__
 
     bank.post("/idempotency-keys/never/tombstone")
     assert [meaning("a", Fence="invoice/1/2") for _ in "ab"] == ["Success"] * 2

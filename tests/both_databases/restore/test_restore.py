@@ -108,7 +108,9 @@ async def test_a_broker_message_redelivered_after_a_restore_does_not_repeat_its_
             await asyncio.Event().wait()
 
     def publish(sale):
-        messages.append(Message(b"{}", id=sale, type="sold", sent_us=int(now() * 1_000_000)))
+        messages.append(
+            Message(b"{}", id=sale, type="sold", sent_at=datetime.fromtimestamp(now(), UTC))
+        )
 
     shop, messages = Shop(database.url, provider), []
 
@@ -445,7 +447,9 @@ async def test_after_a_restore_effects_of_undated_webhooks_wait_until_an_operato
     async def deliver(*ids):
         for id in ids:
             body = {"type": "sold", "data": {"id": id}}
-            signed = source.provider.sign_document("sold", body, id, now_s=int(now()) + 2)
+            signed = source.provider.sign_document(
+                "sold", body, id, now=datetime.fromtimestamp(now() + 2, UTC)
+            )
             assert (await source.receive(*signed)).status_code == 200
         await shop.work()
 

@@ -1,7 +1,7 @@
 """Catching up from Stripe's event list. tests/both_databases/restore has the command's tests."""
 
 import json
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from random import Random
 
 import pytest
@@ -56,7 +56,9 @@ class Shop(SampleApp):
 
     async def send(self, event, **changes):
         body = json.dumps(event | changes).encode()
-        headers = self.source.provider.signature(body, now_s=self.clock.now_s())
+        headers = self.source.provider.signature(
+            body, now=datetime.fromtimestamp(self.clock.now_s(), UTC)
+        )
         assert (await self.source.receive(headers, body)).status_code == 200
 
     async def read_list(self, after_s=EVERY_S, rounds=1000):
@@ -151,7 +153,7 @@ async def test_an_invalid_catch_up_schedule_is_rejected(app_db, monkeypatch):
     shop = Shop(app_db)
     for provider, every, message in (
         (GitHub(), timedelta(hours=1), "no event list"),
-        (Stripe(), 15, "timedelta from"),
+        (Stripe(), 15, "1 minute or more and at most 1 day"),
     ):
         with pytest.raises(ConfigurationError, match=message):
             Landed("tests", shop.sessions).webhooks(provider, catch_up=every)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Iterator
+from dataclasses import astuple
+from datetime import timedelta
 from enum import StrEnum
 from typing import Any, Literal
 from uuid import UUID, uuid4
@@ -24,7 +26,7 @@ from landed.log.errors import RequestTooLargeError
 
 pytestmark = pytest.mark.real_loop
 
-FAST = {"backoff_first_s": 0.001, "backoff_max_s": 0.001}
+FAST = {"backoff_first": 0.001, "backoff_max": 0.001}
 
 
 class Till(StrEnum):
@@ -412,8 +414,8 @@ def test_a_rejected_or_deferred_event_holds_only_the_later_events_of_its_name(sh
         for one in (first, Redeemed(2))
     ]
     synced = queue.sync(shop.connect())
-    assert [one[:3] for one in synced.blocked] == [("a", 1, "event_not_allowed")]
-    assert [one[:3] for one in synced.deferred] == [("b", 3, "newer_than_server")]
+    assert [astuple(held)[:3] for held in synced.blocked] == [("a", 1, "event_not_allowed")]
+    assert [astuple(held)[:3] for held in synced.deferred] == [("b", 3, "newer_than_server")]
     assert (synced.landed, synced.left, synced.is_in_time) == (2, 4, True)
     assert run(["incidents", "list", "--queue", queue._store._name]) == 1
     assert "till/1" in capsys.readouterr().out
@@ -463,7 +465,10 @@ def test_an_event_that_the_gateway_cannot_read_is_rejected_after_a_lookup(shop, 
     for note in "", "x" * 2_000, "":
         queue.add("a", Redeemed(1, note))
     synced = queue.sync(shop.connect())
-    assert (synced.landed, [one[1:3] for one in synced.blocked]) == (1, [(2, "too_large")])
+    assert (synced.landed, [astuple(held)[1:3] for held in synced.blocked]) == (
+        1,
+        [(2, "too_large")],
+    )
 
 
 class Mistyped(Event, name="redeemed", upcasts=[lambda old: {"amount": old["cent"]}]):
@@ -537,7 +542,7 @@ def test_the_flask_routes_accept_a_variable_in_their_prefix(shop):
 )
 def test_a_response_that_is_not_the_gateways_leaves_a_devices_event_queued(shop, queue, response):
     queue.add("a", Redeemed(1))
-    synced = queue.sync(shop.connect(lambda _: response), timeout_s=0.05)
+    synced = queue.sync(shop.connect(lambda _: response), timeout=timedelta(milliseconds=50))
     assert (synced.left, synced.blocked, synced.is_in_time) == (1, (), False)
 
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
 from random import Random
 from typing import Final, NamedTuple, Protocol, TypeVar
 
+from landed._internal.durations import to_seconds
 from landed._internal.errors import (
     ConfigurationError,
     LandedError,
@@ -309,7 +311,8 @@ class InThread(Protocol):
         """Run ``work`` and return its result."""
 
 
-class Synced(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Synced:
     """The result of sending a queue to the log: how many events were stored and how many remain."""
 
     landed: int
@@ -395,7 +398,7 @@ class Sender:
         )
 
     async def _send(self, run: Run[AggregateKey]) -> ConfirmedRun | None:
-        timeout_s = self._limits.attempt_timeout_s
+        timeout_s = to_seconds(self._limits.attempt_timeout)
         try:
             found = await append_run(
                 self._log, run, client_id=self._store.client_id, timeout_s=timeout_s
@@ -458,7 +461,7 @@ class Sender:
         """
         self._failures += 1
         self.last_error = f"{error}{about}"
-        max_s = self._limits.backoff_max_s
+        max_s = to_seconds(self._limits.backoff_max)
         pause_s = self._limits.backoff_s(self._failures, self._rng.random())
         if isinstance(error, BusyError):
             pause_s = max(pause_s, min(error.retry_after_s or 0.0, max_s))
