@@ -161,7 +161,7 @@ class Landed:
         /,
         *,
         caller: Caller | None = None,
-        key: Literal["required", "optional"] = "required",
+        require_key: bool = True,
         on_unknown: Literal["incident", "retry"] = "incident",
     ) -> Callable[[F], F]: ...
     def once(
@@ -170,7 +170,7 @@ class Landed:
         /,
         *,
         caller: Caller | None = None,
-        key: str = "required",
+        require_key: bool = True,
         on_unknown: str = "incident",
     ) -> Any:
         """Let a route start at most one time for each caller and key. Write it below the route's decorator.
@@ -184,7 +184,7 @@ class Landed:
         Args:
             function: A route of FastAPI, Flask, Django, DRF or django-ninja, sync or async.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
-            key: With ``"optional"``, a request without a key runs the route every time. FastAPI still
+            require_key: With ``False``, a request without a key runs the route every time. FastAPI still
                 resolves ``caller``, so a public route needs ``caller="anonymous"``.
             on_unknown: ``"retry"`` declares that the route is safe to repeat. A retry then runs it again after
                 an unhandled exception, a 5xx, a 409 or a 429, or after ``unknown_after`` without a response.
@@ -195,11 +195,14 @@ class Landed:
             ConfigurationError: An option is invalid, or the application has no ``caller`` or database.
         """
         decorate = create_once(
-            self._resources.use_once, self._resources.choose_caller(caller), key, on_unknown
+            self._resources.use_once,
+            self._resources.choose_caller(caller),
+            require_key=require_key,
+            on_unknown=on_unknown,
         )
         return decorate if function is None else decorate(function)
 
-    def release(self, request: object = None, /) -> None:
+    def release_key(self, request: object = None, /) -> None:
         """Declare that a request under :meth:`once` has done nothing, so that a retry runs it again.
 
         Call it in the route or in an error handler, for example before a 429. It does nothing in other
@@ -571,7 +574,7 @@ class Landed:
         *,
         auth: Callable[[Request], object] | None = None,
         only: Literal["webhooks", "dashboard"] | None = None,
-        queues: Sequence[str | Path] = (),
+        device_queues: Sequence[str | Path] = (),
     ) -> ASGIApp:
         """Create the ASGI application for the webhook endpoints and the dashboard.
 
@@ -582,12 +585,12 @@ class Landed:
                 gets a 403. Without it, the dashboard is closed.
             only: Serve only ``"webhooks"`` or only the ``"dashboard"``, for example to keep the
                 dashboard on an internal port.
-            queues: Paths of ``landed.log.DeviceQueue`` files on this machine. The dashboard
+            device_queues: Paths of ``landed.log.DeviceQueue`` files on this machine. The dashboard
                 lists their blocked events.
         """
         from landed.dashboard import Dashboard
 
-        return Dashboard(self.intake, auth=auth, only=only, queues=queues)
+        return Dashboard(self.intake, auth=auth, only=only, device_queues=device_queues)
 
     def metrics_collector(self) -> MetricsCollector:
         """Return a collector of Landed's metrics, for your own ``prometheus_client`` registry.

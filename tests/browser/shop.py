@@ -67,7 +67,7 @@ class Shop:
 
         self.app = FastAPI(lifespan=self._lifespan)
         self.till = Till(folder)
-        page = self.landed.asgi(auth=_staff, queues=[self.till.path])
+        page = self.landed.asgi(auth=_staff, device_queues=[self.till.path])
         self.app.mount("/landed", page)
 
     def _bank(self, request: httpx.Request) -> httpx.Response:

@@ -89,7 +89,7 @@ async def test_each_recipe_retries_a_lost_response_with_its_key_and_reports_a_de
 
 async def test_the_stripe_adyen_and_paypal_webhook_examples_run(shop, monkeypatch):
     page = open_page(shop, monkeypatch)
-    await page.run("catch_up=")
+    await page.run("catch_up_every=")
     await page.run("import Adyen")
     await page.run("import PayPal")
     async with shop.harness(Order(id=7), Order(id=8)) as running:

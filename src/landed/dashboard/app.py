@@ -198,10 +198,10 @@ class Dashboard:
         *,
         auth: Callable[[Request], object] | None,
         only: Literal["webhooks", "dashboard"] | None,
-        queues: Sequence[str | Path] = (),
+        device_queues: Sequence[str | Path] = (),
     ) -> None:
         check_auth(auth)
-        self._devices = open_device_queues(queues) if queues else None
+        self._devices = open_device_queues(device_queues) if device_queues else None
         self._name = intake.runtime.name
         self._intake = intake
         self._runtime = intake.runtime

@@ -29,7 +29,7 @@ from landed.idempotency.once import (
 
 
 def create_once(
-    get_store: Callable[[], KeyStore], caller: Caller, key: str, on_unknown: str
+    get_store: Callable[[], KeyStore], caller: Caller, *, require_key: object, on_unknown: str
 ) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """Return the decorator of ``@landed.once`` with these options."""
     if on_unknown not in ("incident", "retry"):
@@ -37,24 +37,21 @@ def create_once(
             f'on_unknown= must be "incident" or "retry", not {on_unknown!r}. Write on_unknown="retry" '
             "only if the route is safe to run again after a failure."
         )
-    if key not in ("required", "optional"):
-        raise ConfigurationError(
-            f'key= must be "required" or "optional", not {key!r}. For a key of your own, write '
-            "landed.run_sync(function, Key.shared(...), db)."
-        )
+    if not isinstance(require_key, bool):
+        raise ConfigurationError(f"require_key= must be True or False, not {require_key!r}.")
 
     def decorate(found: Callable[..., Any], /) -> Callable[..., Any]:
         if isinstance(found, type) or not callable(found):
             raise ConfigurationError(
                 f"@landed.once decorates a function or a method, not {found!r}. Pass options by "
-                'name, as in @landed.once(key="optional").'
+                "name, as in @landed.once(require_key=False)."
             )
         name = full_name(found if hasattr(found, "__qualname__") else type(found))
         route = Route(
             get_store(),
             name,
             caller,
-            is_key_optional=key == "optional",
+            is_key_optional=not require_key,
             is_repeatable=on_unknown == "retry",
         )
         return _protect(found, route)
@@ -197,7 +194,7 @@ def find_attempt(request: Any) -> Attempt | None:
     """Return the attempt of a Django or Starlette request, or of the current Flask request."""
     if request is None and not _has_flask_request():
         raise ConfigurationError(
-            "In FastAPI and Django, pass the request: landed.release(request)."
+            "In FastAPI and Django, pass the request: landed.release_key(request)."
         )
     request = sys.modules["flask"].request if request is None else request
     if (attempt := getattr(request, "landed_attempt", None)) is None:

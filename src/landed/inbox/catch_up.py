@@ -108,7 +108,7 @@ def _hold_if_other(arrival: NewReceipt, usual: str | None) -> NewReceipt:
 
 
 class Schedule:
-    """The ``catch_up`` option of one source."""
+    """The ``catch_up_every`` option of one source."""
 
     def __init__(self, provider: Provider, every: object, runtime: Runtime) -> None:
         self.source, self.events = provider.name, provider.create_event_list()
@@ -116,7 +116,7 @@ class Schedule:
             isinstance(every, timedelta) and timedelta(minutes=1) <= every <= timedelta(days=1)
         ):
             raise ConfigurationError(
-                f"{self.source}: catch_up={every!r} must be a timedelta from one minute to one day."
+                f"{self.source}: catch_up_every={every!r} must be a timedelta from one minute to one day."
             )
         self.every_s = int(every.total_seconds())
         self.runtime = runtime

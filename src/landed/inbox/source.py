@@ -226,7 +226,7 @@ class WebhookOptions(TypedDict, total=False):
             the provider's retry period. By default, events of any age are accepted.
         volatile: Dotted paths in ``event.body`` that may differ between deliveries of one
             event, such as ``["meta.attempt"]``. Any other difference opens an incident.
-        catch_up: How often a worker fetches missed events from the provider's event list, from
+        catch_up_every: How often a worker fetches missed events from the provider's event list, from
             one minute to one day. Only for Stripe. It needs ``NAME_API_KEY``.
     """
 
@@ -238,7 +238,7 @@ class WebhookOptions(TypedDict, total=False):
     rate_limit: float | None
     max_event_age: timedelta | None
     volatile: Iterable[str]
-    catch_up: timedelta | None
+    catch_up_every: timedelta | None
 
 
 class Source:
@@ -260,7 +260,7 @@ class Source:
         rate_limit: float | None = None,
         max_event_age: timedelta | None = None,
         volatile: Iterable[str] = (),
-        catch_up: timedelta | None = None,
+        catch_up_every: timedelta | None = None,
     ) -> None:
         if isinstance(provider, type):
             raise ConfigurationError(
@@ -299,7 +299,9 @@ class Source:
                 f'{name}: volatile= takes dotted paths in event.body, such as ["meta.attempt"].'
             )
         self._volatile = tuple(dict.fromkeys((*provider.volatile_paths, *paths)))
-        self._catch_up = None if catch_up is None else Schedule(provider, catch_up, intake.runtime)
+        self._catch_up = (
+            None if catch_up_every is None else Schedule(provider, catch_up_every, intake.runtime)
+        )
 
     def on(
         self,

@@ -154,7 +154,7 @@ class StripeEvents:
         if account:
             raise ConfigurationError(
                 f"{self._name} receives events of connected accounts, which Stripe's event list does not "
-                "have. Remove catch_up=, and have Stripe resend missed events. To catch up on your own "
+                "have. Remove catch_up_every=, and have Stripe resend missed events. To catch up on your own "
                 "account's events, give their endpoint a source of its own."
             )
 

@@ -276,7 +276,7 @@ class JobOptions(TaskOptions, total=False):
             across all workers. It may take that time as a ``datetime`` parameter.
         timezone: The time zone of ``cron``, such as ``"Europe/Berlin"``. Defaults to
             ``TIME_ZONE`` with Django, and otherwise to UTC.
-        catch_up: Make up for every scheduled run that was missed while no worker was
+        run_missed: Make up for every scheduled run that was missed while no worker was
             running, and not only for the latest. Defaults to whether the job takes that time.
     """
 
@@ -286,7 +286,7 @@ class JobOptions(TaskOptions, total=False):
     debounce: bool
     cron: str | None
     timezone: str | tzinfo | None
-    catch_up: bool | None
+    run_missed: bool | None
 
 
 class Job(Task[JobStatus], Generic[P]):
@@ -309,7 +309,7 @@ class Job(Task[JobStatus], Generic[P]):
         debounce: bool = False,
         cron: str | None = None,
         timezone: str | tzinfo | None = None,
-        catch_up: bool | None = None,
+        run_missed: bool | None = None,
         **options: Unpack[TaskOptions],
     ) -> None:
         self._names = list_names(function, name, aliases)
@@ -317,8 +317,8 @@ class Job(Task[JobStatus], Generic[P]):
         parameters = spec.parameters
         if cron is not None:
             timezone = runtime.default_timezone() if timezone is None else timezone
-            catch_up = bool(parameters) if catch_up is None else catch_up
-        schedule = CronSchedule.parse(spec.name, cron, timezone, catch_up=bool(catch_up))
+            run_missed = bool(parameters) if run_missed is None else run_missed
+        schedule = CronSchedule.parse(spec.name, cron, timezone, run_missed=bool(run_missed))
         self.schedule = schedule
         if debounce and (key is not None or schedule is not None):
             raise ConfigurationError(

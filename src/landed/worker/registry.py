@@ -34,12 +34,12 @@ class CronSchedule:
 
     expression: str
     timezone: tzinfo
-    catch_up: bool
+    run_missed: bool
     """Run every tick that was missed while no worker ran, instead of only the latest."""
 
     @classmethod
     def parse(
-        cls, job: str, expression: str | None, timezone: str | tzinfo | None, *, catch_up: bool
+        cls, job: str, expression: str | None, timezone: str | tzinfo | None, *, run_missed: bool
     ) -> CronSchedule | None:
         """Build a ``CronSchedule`` from the options of ``@landed.job``.
 
@@ -47,12 +47,12 @@ class CronSchedule:
 
         Raises:
             ConfigurationError: The expression or the time zone is invalid, or ``timezone``
-                or ``catch_up`` is set without an expression.
+                or ``run_missed`` is set without an expression.
         """
         if expression is None:
-            if timezone is not None or catch_up:
+            if timezone is not None or run_missed:
                 raise ConfigurationError(
-                    f"{job}: timezone= and catch_up= require cron=. Add a cron expression, or "
+                    f"{job}: timezone= and run_missed= require cron=. Add a cron expression, or "
                     "remove these options."
                 )
             return None
@@ -66,7 +66,7 @@ class CronSchedule:
                 f"{job}: cron={expression!r} is invalid ({str(e).lower() or 'it never matches'}). Pass "
                 'minute, hour, day of month, month and day of week, as in "30 9 * * MON-FRI".'
             ) from None
-        return cls(expression, _parse_timezone(job, timezone), catch_up)
+        return cls(expression, _parse_timezone(job, timezone), run_missed)
 
     def ticks_after(self, moment: datetime) -> Iterator[datetime]:
         """Yield the cron schedule's run times after a timezone-aware datetime, in UTC and in order."""

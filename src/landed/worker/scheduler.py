@@ -107,14 +107,14 @@ class Scheduler:
         first = next(schedule.ticks_after(start), now)
         if first <= now and scope_of("function", name) in read_pauses(db.conn):
             return _Position(start, now), 0  # after the pause, its ticks count as missed
-        if schedule.catch_up:
+        if schedule.run_missed:
             ticks = list(islice(due, _BATCH))
         else:
             ticks = list(deque(due, maxlen=2))
             if len(ticks) > 1:
                 _LOG.warning(
                     "Job %s missed several ticks since %s. Only the latest runs; "
-                    "set catch_up=True to run them all.",
+                    "set run_missed=True to run them all.",
                     name,
                     start.isoformat(timespec="seconds"),
                 )
@@ -124,7 +124,7 @@ class Scheduler:
         migrations.write(db.conn, _CURSOR + name, until.isoformat())
         for tick in ticks:
             # The latest tick also does the work of those that are skipped.
-            since_us = int((tick if schedule.catch_up else first).timestamp() * 1_000_000)
+            since_us = int((tick if schedule.run_missed else first).timestamp() * 1_000_000)
             enqueue_tick(Tx(db, cause=Cause(kind="cron", id=name, since_us=since_us)), name, tick)
         next_check = min([until + _CURSOR_EVERY, *islice(schedule.ticks_after(until), 1)])
         return _Position(until, next_check), len(ticks)

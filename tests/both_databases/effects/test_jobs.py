@@ -104,12 +104,12 @@ async def test_three_crashing_workers_run_each_cron_tick_once_across_a_daylight_
 
 
 @on_sqlite
-@pytest.mark.parametrize(("catch_up", "count"), [(False, 1), (True, 120), (None, 120)])
+@pytest.mark.parametrize(("run_missed", "count"), [(False, 1), (True, 120), (None, 120)])
 async def test_catch_up_decides_whether_a_cron_job_runs_the_latest_or_all_missed_ticks(
-    app_db, catch_up, count
+    app_db, run_missed, count
 ):
     app = SampleApp(app_db)
-    add_cron_job(app, "* * * * *", catch_up=catch_up)
+    add_cron_job(app, "* * * * *", run_missed=run_missed)
     async with app:
         await run_at(app, SPRING - DAY, SPRING - DAY + 2 * HOUR)
     assert len(set(app.notes())) == len(app.notes()) == count

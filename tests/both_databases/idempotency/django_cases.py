@@ -112,7 +112,7 @@ def test_a_missing_middleware_or_a_misplaced_decorator_is_reported(site):
 
 
 def test_a_request_without_an_optional_key_needs_no_middleware_and_keeps_its_body(site):
-    view = site.landed.once(key="optional")(lambda request: HttpResponse(request.body))
+    view = site.landed.once(require_key=False)(lambda request: HttpResponse(request.body))
     assert view(RequestFactory().get("/")).status_code == 200
     assert b"blue" in view(RequestFactory().post("/", {"color": "blue"})).content
 
@@ -127,7 +127,7 @@ async def test_under_asgi_a_disconnect_cancels_only_a_view_without_a_key(site, h
 
     started, resumed, ends = threading.Event(), threading.Event(), []
 
-    @site.landed.once(key="optional")
+    @site.landed.once(require_key=False)
     async def view(request):
         started.set()
         await asyncio.to_thread(resumed.wait, 30 if has_key else 2)

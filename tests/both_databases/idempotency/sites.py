@@ -135,7 +135,7 @@ class FastApiSite(Site):
             return await request.body()
 
         def route(request: fastapi.Request, body: Annotated[bytes, fastapi.Depends(read_body)]):
-            reply = handle(Incoming(body, lambda: self.landed.release(request), NotImplemented))
+            reply = handle(Incoming(body, lambda: self.landed.release_key(request), NotImplemented))
             is_whole = isinstance(reply.body, bytes)
             return (fastapi.Response if is_whole else fastapi.responses.StreamingResponse)(*reply)
 
@@ -180,7 +180,9 @@ class FlaskSite(Site):
     def add_route(self, path, handle, decorate):
         def view():
             landed = self.landed
-            incoming = Incoming(flask.request.get_data(), landed.release, landed.idempotency_key)
+            incoming = Incoming(
+                flask.request.get_data(), landed.release_key, landed.idempotency_key
+            )
             return flask.Response(*handle(incoming))
 
         async def async_view():
@@ -258,7 +260,9 @@ class DjangoSite(Site):
         landed = self.landed
         body = b"" if request.content_type.startswith("multipart") else request.body
         reply = handle(
-            Incoming(body, lambda: landed.release(request), lambda: landed.idempotency_key(request))
+            Incoming(
+                body, lambda: landed.release_key(request), lambda: landed.idempotency_key(request)
+            )
         )
         content = reply.body
         if self.is_async and not isinstance(content, bytes):

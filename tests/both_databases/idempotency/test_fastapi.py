@@ -157,7 +157,7 @@ def test_an_invalid_option_or_function_raises_when_it_is_decorated(shop):
         yield
 
     mistakes = {
-        "must be": lambda: shop.once(key=lambda order: order),
+        "must be": lambda: shop.once(require_key="optional"),
         "by name": lambda: shop.once("optional"),
         "StreamingResponse": lambda: shop.once(stream),
         "must know the caller": lambda: Landed("tests", shop.engine).once(print),

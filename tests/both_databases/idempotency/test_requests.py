@@ -298,7 +298,7 @@ def test_a_route_that_releases_its_key_runs_again(site):
 
 
 def test_a_get_request_and_a_request_without_an_optional_key_are_left_alone(site):
-    required, optional = Counted(site), Counted(site, key="optional")
+    required, optional = Counted(site), Counted(site, require_key=False)
     assert [required.send(key, method="GET").json() for key in ("k", "k", None)] == [1, 2, 3]
     assert [optional.send(key, user=None).json() for key in (None, None)] == [1, 2]
     assert [optional.send().json() for _ in "ab"] == [3, 3]
@@ -308,7 +308,7 @@ def test_a_get_request_and_a_request_without_an_optional_key_are_left_alone(site
 @pytest.mark.parametrize("kind", ["application/x-www-form-urlencoded", "application/octet-stream"])
 def test_a_route_can_still_read_its_raw_body(site, key, kind):
     send, body = (
-        site.once(lambda incoming: Reply(incoming.body), key="optional"),
+        site.once(lambda incoming: Reply(incoming.body), require_key=False),
         b"a=" + b"1" * 300_000,
     )
     assert send(key, content=body, headers=[("Content-Type", kind)]).content == body

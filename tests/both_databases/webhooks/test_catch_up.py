@@ -44,7 +44,9 @@ class Shop(SampleApp):
         super().__init__(db)
         self.clock = self.landed.runtime.clock = Clock()
         self.source = self.landed.webhooks(
-            Stripe(SECRET, name="eu"), catch_up=timedelta(seconds=EVERY_S), order_by="{customer}"
+            Stripe(SECRET, name="eu"),
+            catch_up_every=timedelta(seconds=EVERY_S),
+            order_by="{customer}",
         )
 
         @self.source.on(*types, versions=versions)
@@ -154,7 +156,7 @@ async def test_an_invalid_catch_up_schedule_is_rejected(app_db, monkeypatch):
         (Stripe(), 15, "timedelta from"),
     ):
         with pytest.raises(ConfigurationError, match=message):
-            Landed("tests", shop.sessions).webhooks(provider, catch_up=every)
+            Landed("tests", shop.sessions).webhooks(provider, catch_up_every=every)
     monkeypatch.setenv("STRIPE_API_KEY", "the key of another account")
     with pytest.raises(ConfigurationError, match="EU_API_KEY"):
         await shop.landed.start()

@@ -177,7 +177,7 @@ def _choose_sender(scenario: Scenario) -> Scenario:
     if sender == "webhooks" or (sender == "stripe" and "volatile" in app.source):
         source["volatile"] = ("data.note" if sender == "webhooks" else "data.object.note",)
     if sender == "stripe":
-        source["catch_up"] = 300
+        source["catch_up_every"] = 300
     has_times = {"notices": False, "stripe": True}.get(sender, app.has_event_times)
     app = replace(app, sender=sender, source=source, has_event_times=has_times)
     if sender == "broker" and rng.random() < 0.85:
@@ -362,7 +362,7 @@ class _Generator:
             options |= self._some(0.25, on_failure=("skip",))
             return Function(f"t{number}", options, is_sync=self._is_drawn(0.25))
         if kind == "cron":
-            options = self._some(0.5, timezone=("Europe/Berlin",), catch_up=(True,))
+            options = self._some(0.5, timezone=("Europe/Berlin",), run_missed=(True,))
             return Function(f"j{number}", {"cron": "0 3 * * *", **options})
         if kind == "job":
             options |= self._some(0.5, key=("{item}", "{user}/{item}"))

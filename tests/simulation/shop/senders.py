@@ -153,8 +153,8 @@ class Senders:
         elif app.sender == "stripe":
             provider = _Stripe(_SECRET.decode(), api_key="rk_test", name=SOURCE)
             provider.transport = httpx.MockTransport(self._list)
-        if "catch_up" in options:
-            options["catch_up"] = timedelta(seconds=options["catch_up"])
+        if "catch_up_every" in options:
+            options["catch_up_every"] = timedelta(seconds=options["catch_up_every"])
         tenant = "{tenant}" if has_tenants else None
         return landed.webhooks(provider, tenant=tenant, **options)
 
