@@ -11,8 +11,7 @@ Without arguments, it runs a short demonstration. Notes are stored in ./field-no
 import sys
 from uuid import UUID
 
-import landed.log
-from landed.log import AggregateKey, DeviceQueue, QueueTransaction
+from landed.log import AggregateKey, DeviceQueue, QueueTransaction, connect
 
 WEIR = AggregateKey(org=UUID(int=1), type=UUID(int=6), id=UUID(int=1))
 NOTED = 1
@@ -43,7 +42,7 @@ def show(queue: DeviceQueue) -> None:
 
 
 def sync(queue: DeviceQueue, url: str = "sqlite:///log.sqlite") -> None:
-    synced = queue.sync(lambda: landed.log.connect(url), timeout_s=30)
+    synced = queue.sync(lambda: connect(url), timeout_s=30)
     print(f"{synced.landed} landed, {synced.left} left")
 
 

@@ -10,16 +10,17 @@ import asyncio
 from typing import NoReturn
 from uuid import UUID, uuid4
 
-import landed.log
 from landed.log import (
     AggregateKey,
     Command,
     Done,
     Event,
     NewEvent,
+    OutcomeUnknownError,
     Reject,
     SafeLoop,
     ServiceIdentity,
+    connect,
     fingerprint,
 )
 
@@ -56,13 +57,13 @@ def book(person: str, event_id: UUID) -> Command[str | None, str]:
 
 
 async def main() -> None:
-    log = await landed.log.connect("memory:")
+    log = await connect("memory:")
     write = log.write
 
     async def write_and_lose_response(*args: object, **options: object) -> NoReturn:
         log.write = write  # type: ignore[method-assign]  # only the first response is lost
         await write(*args, **options)  # type: ignore[arg-type]
-        raise landed.log.OutcomeUnknownError("timeout")
+        raise OutcomeUnknownError("timeout")
 
     log.write = write_and_lose_response  # type: ignore[method-assign]
     loop = SafeLoop(log, identity=IDENTITY, domain=Theatre())

@@ -11,8 +11,7 @@ import sqlite3
 from collections.abc import Awaitable, Callable
 from uuid import UUID
 
-import landed.log
-from landed.log import AggregateKey, Log, Sequence, SequencedWriter, assert_restart_stable
+from landed.log import AggregateKey, Log, Sequence, SequencedWriter, assert_restart_stable, connect
 
 ORDERS = AggregateKey(org=UUID(int=1), type=UUID(int=8), id=UUID(int=1))
 SERVICE = UUID("c0013700-0000-4000-8000-000000000008")  # a fixed value from your configuration
@@ -44,7 +43,7 @@ async def send_all(sql: sqlite3.Connection, log: Log) -> None:
 
 async def main() -> None:
     sql = open_shop()
-    async with await landed.log.connect("memory:") as log:
+    async with await connect("memory:") as log:
         backup = sql.execute("SELECT * FROM outbox").fetchall()
         await send_all(sql, log)
         with sql:  # simulate a crash before the rows were deleted

@@ -12,9 +12,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from uuid import UUID
 
-import landed
-import landed.log
-from landed.log import AggregateKey, AsyncQueue, Event, Log, Read
+from landed.log import AggregateKey, AggregateMissingError, AsyncQueue, Event, Log, Read, connect
 
 TRIP = AggregateKey(org=UUID(int=1), type=UUID(int=7), id=UUID(int=1))
 RENAMED, PACKED, UNPACKED = 1, 2, 3
@@ -63,7 +61,7 @@ async def read(log: Log, queue: AsyncQueue) -> Trip:
             for event in batch.events:
                 seen.add(event.event_id)
                 trip = fold(trip, event, batch.client_id)
-    except landed.log.AggregateMissingError:
+    except AggregateMissingError:
         pass
     for _, entry in await queue.pending(TRIP):
         if entry.event_id not in seen:  # skip events that are committed but still queued
@@ -80,7 +78,7 @@ async def main() -> None:
     folder = Path()
     ann = await AsyncQueue.open(folder / "ann.db")
     ben = await AsyncQueue.open(folder / "ben.db")
-    async with await landed.log.connect("memory:") as log, ann, ben:
+    async with await connect("memory:") as log, ann, ben:
         rope = await edit(ann, PACKED, 1, item="rope")
         await ann.sync(log)  # both devices now go offline
         await edit(ann, RENAMED, 10, title="To the glacier")

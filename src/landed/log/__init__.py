@@ -1,6 +1,9 @@
 """An append-only event log, with a write loop for commands and a queue for offline devices.
 
 Start with :func:`connect`. ``SafeLoop`` is the specification's write loop.
+
+This module is provisional: a minor release may change it without a deprecation. The offline queues are
+stable: :class:`DeviceQueue`, :class:`AsyncQueue`, and their transactions, limits, results and errors.
 """
 
 from typing import TYPE_CHECKING

@@ -107,7 +107,7 @@ class EmbeddedLog(Log):
 
     def _raise_if_closed(self) -> None:
         if self._is_closed:
-            raise PoolClosedError("The log is closed. Open it again with landed.log.connect().")
+            raise PoolClosedError("The log is closed. Open it again with connect().")
 
 
 def _expire_request(
