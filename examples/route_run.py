@@ -37,7 +37,7 @@ class PlacedOrder(NewOrder):
     id: int
 
 
-def current_user(x_user: Annotated[str, Header()]) -> str:  # your own authentication
+def current_user_id(x_user: Annotated[str, Header()]) -> str:  # your own authentication
     return x_user
 
 
@@ -46,7 +46,7 @@ async def get_db():
         yield db
 
 
-landed = Landed("shop", sessions, caller=current_user)
+landed = Landed("shop", sessions, caller=current_user_id)
 
 
 @asynccontextmanager
@@ -70,7 +70,7 @@ async def create_order(db: AsyncSession, user: str, new: NewOrder) -> PlacedOrde
 async def place(
     new: NewOrder,
     key: Annotated[Key, landed.idempotency_key()],
-    user: Annotated[str, Depends(current_user)],
+    user: Annotated[str, Depends(current_user_id)],
     db: Annotated[AsyncSession, Depends(get_db)],
 ) -> PlacedOrder:
     return await landed.run(create_order, key, db, user, new)

@@ -56,7 +56,7 @@ class Seat(Base):
     order_id: Mapped[int | None] = mapped_column(ForeignKey("orders.id"), index=True)
 
 
-def current_user(x_user: Annotated[str, Header()]) -> str:  # your own authentication
+def current_user_id(x_user: Annotated[str, Header()]) -> str:  # your own authentication
     return x_user
 
 
@@ -69,10 +69,10 @@ async def get_db():
         yield db
 
 
-User = Annotated[str, Depends(current_user)]
+User = Annotated[str, Depends(current_user_id)]
 Db = Annotated[AsyncSession, Depends(get_db)]
 
-landed = Landed("tickets", sessions, caller=current_user)
+landed = Landed("tickets", sessions, caller=current_user_id)
 IdempotencyKey = Annotated[Key, landed.idempotency_key()]
 stripe = landed.webhooks(Stripe())
 stripe_api = Stripe.api()

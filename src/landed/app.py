@@ -85,10 +85,12 @@ class Landed:
         database: Your ``sessionmaker``, ``async_sessionmaker`` or engine, or Flask-SQLAlchemy's
             ``db``, on PostgreSQL or SQLite. Omit it with Django, and in an application that has only
             aggregates or ``run``.
-        caller: A function that returns the current user, so that users never share idempotency
+        caller: A function that identifies the current user, so that users never share idempotency
             keys. In FastAPI it is a dependency, in Django it takes the request, and in Flask it takes
-            no arguments. It returns a str, int, UUID, an object with an ``id``, or a tuple of them.
-            ``None`` results in a 401. Pass ``"anonymous"`` if all requests share one set of keys.
+            no arguments. It returns an id (a str, int or UUID) or a tuple of ids, such as
+            ``("user", user.id)``. That is part of every key, so its form must not change after deployment.
+            ``None``, also inside a tuple, results in a 401. Any other object raises ``ConfigurationError``.
+            Pass ``"anonymous"`` if all requests share one set of keys.
             Required for ``once`` and ``idempotency_key``.
         duplicate_wait: Seconds that a duplicate waits for the first call with its key, before it gets a 409.
         unknown_after: Seconds after which a request under ``once`` that has not ended is reported as

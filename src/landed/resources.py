@@ -293,7 +293,8 @@ class Resources:
             return caller
         raise ConfigurationError(
             "Landed must know the caller, so that one user never receives another's response. Write "
-            'Landed(..., caller=current_user), or caller="anonymous" if callers are not told apart.'
+            'Landed(..., caller=get_caller) with a function that returns ("user", user.id), or '
+            'caller="anonymous" if callers are not told apart.'
         )
 
     def use_once(self) -> KeyStore:

@@ -72,7 +72,7 @@ class Shop:
             "sessions": self.sessions,
             "landed": self.landed,
             "get_db": self.get_db,
-            "current_user": lambda: "ann",
+            "current_user_id": lambda: "ann",
         }
 
     async def get_db(self) -> AsyncIterator[AsyncSession]:

@@ -29,7 +29,7 @@ KEY = {"Idempotency-Key": "1"}
 NAMES = {
     value.__name__: value
     for value in (os, pytest, asynccontextmanager, AsyncIterator, Cookie, UUID, TestClient)
-} | {"current_user": lambda: "ann"}
+} | {"current_user_id": lambda: "ann", "get_caller": lambda: ("user", 7)}
 
 
 def test_the_readme_shop_example_runs_without_extra_imports():

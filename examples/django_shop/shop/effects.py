@@ -7,7 +7,12 @@ from landed import Landed, Rejected
 from landed.providers import Stripe
 from shop.models import Order
 
-landed = Landed("shop", caller=lambda request: request.user)
+
+def get_caller(request):
+    return ("user", request.user.pk) if request.user.is_authenticated else None
+
+
+landed = Landed("shop", caller=get_caller)
 stripe = landed.webhooks(Stripe())
 
 

@@ -1,5 +1,14 @@
+from typing import Annotated
+
+from fastapi import Depends
+
 from landed import Landed
 from store.auth import current_user
-from store.database import SessionLocal
+from store.database import SessionLocal, User
 
-landed = Landed("shop", SessionLocal, caller=current_user)
+
+def get_caller(user: Annotated[User, Depends(current_user)]) -> tuple[str, int]:
+    return ("user", user.id)
+
+
+landed = Landed("shop", SessionLocal, caller=get_caller)

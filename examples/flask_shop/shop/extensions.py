@@ -5,4 +5,10 @@ from landed import Landed
 
 db = SQLAlchemy()
 login_manager = LoginManager()
-landed = Landed("shop", db, caller=lambda: current_user)
+
+
+def get_caller():
+    return ("user", current_user.id) if current_user.is_authenticated else None
+
+
+landed = Landed("shop", db, caller=get_caller)

@@ -32,6 +32,10 @@ async def authenticate_account(
 CurrentAccount = Annotated[Account, Depends(authenticate_account)]
 
 
+async def get_caller(account: CurrentAccount) -> tuple[str, int]:
+    return ("account", account.id)
+
+
 async def authenticate_operator(request: Request) -> Operator:
     login = await HTTPBasic()(request)
     if not secrets.compare_digest(login.password.encode(), settings.OPERATOR_PASSWORD.encode()):

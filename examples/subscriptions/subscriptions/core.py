@@ -5,11 +5,11 @@ import stripe
 from landed import Landed
 from landed.providers import Stripe
 from subscriptions import settings
-from subscriptions.auth import authenticate_account
+from subscriptions.auth import get_caller
 from subscriptions.database import sessions
 
 # Alembic creates the tables.
-landed = Landed("subscriptions", sessions, caller=authenticate_account, auto_migrate=False)
+landed = Landed("subscriptions", sessions, caller=get_caller, auto_migrate=False)
 
 # For effects. Landed adds the idempotency keys, and retries.
 stripe_api = Stripe.api(settings.STRIPE_API_KEY, url=settings.STRIPE_API_URL)

@@ -40,7 +40,7 @@ class AggregateEvent(ReceivedEvent[T]):
         type: The stored names of the aggregate and the event, such as ``card.redeemed``.
         object: The event's fields as a dict of JSON values.
         tenant: The aggregate's tenant, as which a handler runs. None for a shared aggregate.
-        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or direct sync.
+        caller: The caller of the request, such as ``7`` or ``user,7``. None for a shared key or direct sync.
         saved_at: The time at which a device or a page queued the event, in UTC. It comes from that client's
             clock, so it may be wrong. None for an event of a command.
     """
@@ -67,7 +67,7 @@ class HistoryEntry(Generic[T]):
         type: The stored names of the aggregate and the event, such as ``card.redeemed``.
         data: The event, as an instance of its class, after any upcasts.
         at: The time at which the log stored the event, in UTC, truncated to milliseconds.
-        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or direct sync.
+        caller: The caller of the request, such as ``7`` or ``user,7``. None for a shared key or direct sync.
         saved_at: The time at which a device or a page queued the event, in UTC. It comes from that client's
             clock, so it may be wrong. None for an event of a command.
         id: A UUID string that is unique to the event. Handlers and projections get the same one.

@@ -502,6 +502,7 @@ class Store:
             events: The event classes that a client may send. Any other event is rejected.
             key: Maps ``(user, name)``, where the client chooses ``name``, to the aggregate that stores
                 the events, such as ``cards[name].existing()``. It returns ``None`` to deny access.
+                ``user`` is the id or tuple that ``caller`` returned.
             check: Validates ``(user, name, event, state)``, after any upcasts. ``state`` is the
                 aggregate's state just before the event, and the event commits only in that state. It
                 returns ``None`` to accept the event, and raises ``Rejected`` to reject it. Any other

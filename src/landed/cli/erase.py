@@ -52,7 +52,7 @@ def _erase(
         str | None,
         typer.Option(
             "--caller",
-            help="Erase all stored responses to this caller, such as 481, User:481, or acme,User:7 "
+            help="Erase all stored responses to this caller, such as 481, or user,481 "
             "for a tuple. With tenants, it needs --tenant.",
         ),
     ] = None,
@@ -231,7 +231,7 @@ def _in_responses(
     from landed.idempotency.tables import TABLES
     from landed.ops.audit import Details, perform
 
-    # A name such as "Customer:7" can be an object's, or a string that contains a colon.
+    # A name such as "user,7" can be a tuple's, or a string that contains a comma.
     scopes = {scope_of(application, name, tenant) for name in (caller, name_of(caller))}
     digests = db.read_sync(
         lambda tx: find_responses(tx.conn, scopes) if version(tx.conn, TABLES) else ()
@@ -251,8 +251,8 @@ def _in_responses(
 
     if not digests:
         remarks.append(
-            f"No stored response belongs to the caller {caller}. If caller= returns an object, "
-            "as in Django, add its class: --caller User:481. With tenants, pass --tenant"
+            f"No stored response belongs to the caller {caller}. If caller= returns a tuple, "
+            "join its ids with commas: --caller user,481. With tenants, pass --tenant"
         )
     elif is_confirmed:
         db.transact_sync(erase)

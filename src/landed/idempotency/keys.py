@@ -15,8 +15,6 @@ from typing import Any, Final, NamedTuple, final
 from uuid import UUID, uuid4
 
 import msgspec
-import sqlalchemy
-from sqlalchemy.orm import InstanceState
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.fences import FenceText
@@ -37,7 +35,7 @@ class Key:
 
     Attributes:
         value: The string that the client sent, or the name that was passed to ``shared``.
-        caller: The name of the request's caller, such as ``7`` or ``Customer:7``. ``None`` if shared.
+        caller: The name of the request's caller, such as ``7`` or ``user,7``. ``None`` if shared.
     """
 
     __slots__ = ("_call", "_is_decided", "_request", "caller", "value")
@@ -91,47 +89,37 @@ def _is_identifier(value: object) -> bool:
 
 
 def is_anonymous(caller: object) -> bool:
-    """Return whether ``caller`` stands for a request without a login, such as Django's ``AnonymousUser``."""
+    """Return whether ``caller`` stands for a request without a login, as ``("user", None)`` does."""
     if isinstance(caller, tuple):
         return not caller or any(map(is_anonymous, caller))
-    return _id_of(caller) is None
+    return caller is None
 
 
 def name_of(caller: object, *, is_label: bool = False) -> str:
     """Return a string that identifies the user who made a request, and is the same on a retry.
 
-    Examples are ``7`` for an id, ``Customer:7`` for an object, and ``acme,Customer:7`` for a tuple. With
-    ``is_label``, long strings are shortened for an operator.
+    Examples are ``7`` for an id, and ``user,7`` for a tuple. With ``is_label``, long strings are
+    shortened for an operator. It contains no class name, because a release may rename a class.
 
     Raises:
-        ConfigurationError: the value has no stable id, so a retry would look like another user's.
+        ConfigurationError: The value is neither an id nor a tuple of ids.
     """
-    if isinstance(caller, tuple) and caller:
-        kind = f"{type(caller).__name__}:" if hasattr(caller, "_fields") else ""
-        return kind + ",".join(name_of(part, is_label=is_label) for part in caller)
-    if _is_identifier(caller):
-        if is_label and isinstance(caller, str) and len(caller) > _LABEL_MAX:
-            caller = f"{caller[:4]}..."
-        # Escaped, so that a user named "Staff:1" is not that member of staff.
-        return re.sub(r"[\\:,]", r"\\\g<0>", str(caller))
-    id = _id_of(caller)
-    if id is caller or not all(map(_is_identifier, id if isinstance(id, tuple) else [id])):
+    # A named tuple is an object: only its class tells Staff(7) from Customer(7).
+    if type(caller) is tuple and caller:
+        return ",".join(name_of(part, is_label=is_label) for part in caller)
+    if not _is_identifier(caller):
+        # The value is not shown, because it may contain credentials.
+        kind = "a blank string" if isinstance(caller, str) else caller.__class__.__name__
         raise ConfigurationError(
-            f"caller= returned {type(caller).__name__}, which does not identify the same caller on a "
-            "retry. Return a string, an integer, a UUID, an object with an id attribute, or a tuple "
-            'of them. For a dict, return its identifying values, such as user["id"].'
+            "A caller must be an id (a string, an integer or a UUID) or a plain tuple of ids, not "
+            f'{kind}. Let caller= return ("user", user.id), or None if nobody is logged in.'
         )
-    return f"{caller.__class__.__name__}:{name_of(id, is_label=is_label)}"
-
-
-def _id_of(caller: object) -> object:
-    state = None if _is_identifier(caller) else sqlalchemy.inspect(caller, raiseerr=False)
-    if isinstance(state, InstanceState) and state.identity is not None:
-        return state.identity  # reading an expired attribute would run a query
-    if getattr(caller, "is_anonymous", False) is True:
-        return None  # all guests may have the same id, such as 0
-    pk = getattr(caller, "pk", caller)
-    return pk if isinstance(pk, tuple) else getattr(caller, "id", pk)  # an id may be part of a pk
+    if isinstance(caller, Enum):
+        caller = caller.value
+    if is_label and isinstance(caller, str) and len(caller) > _LABEL_MAX:
+        caller = f"{caller[:4]}..."
+    # Escaped, so that a user named "staff,1" is not that member of staff.
+    return re.sub(r"[\\:,]", r"\\\g<0>", str(caller))
 
 
 # --- The key of a request

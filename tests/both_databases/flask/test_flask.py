@@ -197,8 +197,7 @@ def test_secrets_and_settings_are_read_from_the_flask_config(small_shop, monkeyp
     assert b'"in_1"' not in stored
 
 
-@pytest.mark.parametrize("caller", [current_user, lambda: ("acme", current_user)], ids=["a", "b"])
-def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop, caller):
+def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop):
     class Member(UserMixin):
         def __init__(self, name):
             self.name = name
@@ -206,7 +205,8 @@ def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop, caller):
         def get_id(self):
             return self.name
 
-    shop, ids = new_shop("sqlite://", caller=caller), count()
+    shop = new_shop("sqlite://", caller=lambda: ("user", current_user.get_id()))
+    ids = count()
     shop.blueprint.post("/", endpoint="next")(shop.landed.once(lambda: str(next(ids))))
     app = shop.create_app()
     LoginManager(app).request_loader(
@@ -215,8 +215,13 @@ def test_idempotency_keys_are_scoped_to_the_flask_login_user(new_shop, caller):
     client = app.test_client()
     users = ("ada", "bob", "ada")
     assert [client.post("/", headers={**KEY, "User": u}).text for u in users] == ["0", "1", "0"]
-    if caller is current_user:
-        assert client.post("/", headers=KEY).status_code == 401
+    assert client.post("/", headers=KEY).status_code == 401
+    for mistake in (current_user, lambda: current_user):
+        with (
+            app.test_request_context(method="POST", headers={**KEY, "User": "ada"}),
+            pytest.raises(ConfigurationError, match="not Member"),
+        ):
+            shop.landed.idempotency_key(caller=mistake)
 
 
 def test_a_view_is_replayed_correctly_behind_wsgi_middleware_that_is_a_generator(small_shop):

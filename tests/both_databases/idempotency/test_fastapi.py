@@ -1,8 +1,9 @@
 """What only FastAPI has: dependencies, ASGI messages, OpenAPI, and the routes for key lookups."""
 
+from enum import Enum
 from itertools import count
 from types import SimpleNamespace
-from typing import Annotated
+from typing import Annotated, NamedTuple
 from urllib.parse import quote
 
 import pytest
@@ -169,27 +170,36 @@ def test_an_invalid_option_or_function_raises_when_it_is_decorated(shop):
             mistake()
 
 
+class User(NamedTuple):
+    id: int
+
+
 @on_sqlite
-@pytest.mark.parametrize("caller", [object(), True, " ", 1.5, {"id": 7, "tenant": "acme"}])
-async def test_a_caller_that_would_differ_on_a_retry_raises(shop, caller):
-    shop.route("/")(shop.once(caller=lambda: caller)(lambda: None))
-    with pytest.raises(ConfigurationError, match="does not identify"):
+@pytest.mark.parametrize(
+    "caller",
+    [SimpleNamespace(id=7), User(7), ("acme", User(7)), ("user", ""), True, " ", 1.5, {"id": 7}],
+)
+async def test_a_caller_that_is_no_id_raises(shop, caller):
+    shop.route("/")(shop.once(caller=lambda: caller)(lambda: pytest.fail("The route ran.")))
+    with pytest.raises(ConfigurationError, match=r'\("user", user.id\)'):
         await shop.post()
 
 
 @on_sqlite
-@pytest.mark.parametrize(("is_anonymous", "status"), [(True, 401), (False, 200)])
-async def test_an_anonymous_user_is_no_caller_even_with_an_id(shop, is_anonymous, status):
-    user = SimpleNamespace(id=0, is_anonymous=is_anonymous)
-    shop.route("/")(shop.once(caller=lambda: user)(lambda: None))
-    assert (await shop.post()).status_code == status
+@pytest.mark.parametrize("caller", [None, (), ("user", None), ("user", (1, None))])
+async def test_a_caller_without_an_id_is_unauthenticated(shop, caller):
+    shop.route("/")(shop.once(caller=lambda: caller)(lambda: None))
+    assert (await shop.post()).status_code == 401
 
 
 @on_sqlite
-async def test_users_with_one_id_and_different_composite_keys_share_no_response(shop):
-    users = [SimpleNamespace(id=7, pk=(tenant, 7)) for tenant in (1, 2)]
-    shop.route("/")(shop.once(caller=lambda: users[-1])(lambda: users.pop().pk[0]))
-    assert [(await shop.post()).json() for _ in range(2)] == [2, 1]
+async def test_only_callers_with_equal_ids_share_a_response(shop):
+    kinds = Enum("Kind", {"USER": "user"}, type=str)
+    different = [("user", 7), ("staff", 7), 7, "user,7", ("user", (1, 7))]
+    callers = iter([*different, (kinds.USER, 7)])
+    numbers = count()
+    shop.route("/")(shop.once(caller=lambda: next(callers))(lambda: next(numbers)))
+    assert [(await shop.post()).json() for _ in range(6)] == [0, 1, 2, 3, 4, 0]
 
 
 # --- What a service publishes

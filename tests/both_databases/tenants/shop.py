@@ -117,7 +117,7 @@ class Shop:
             # A request must not leave settings behind. That is the application's own job.
             (in_request if _IS_REQUEST.get() else in_task)(conn, tenant)
 
-        self.page = Page(GUIDE, sessions=self.sessions, current_user="anonymous")
+        self.page = Page(GUIDE, sessions=self.sessions, current_user_id="anonymous")
         self.page.run_sync("ContextVar(", select_tenant=select)
         self.landed: Landed = self.page["landed"]
         self.tenant = self.page["tenant_var"]

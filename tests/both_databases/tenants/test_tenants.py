@@ -362,7 +362,7 @@ async def test_the_tenant_guides_cron_webhook_and_api_credentials_examples_work(
     monkeypatch.setenv("STRIPE_WEBHOOK_SECRET", SECRET)
     create_tables(empty_postgres)
     engine, bank = create_engine(empty_postgres), Api("bank", "https://bank.test")
-    page = Page(GUIDE, sessions=sessionmaker(engine), current_user="anonymous", bank=bank)
+    page = Page(GUIDE, sessions=sessionmaker(engine), current_user_id="anonymous", bank=bank)
     page.run_sync("ContextVar(")
     page.run_sync("regnamespace")
     page.run_sync("Stripe()")

@@ -110,23 +110,15 @@ def _find_form() -> Form | None:
     return Form("{{ idempotency_key() }}", read_keys) if is_form else None
 
 
-def unwrap_proxy(value: object) -> Any:
-    """Return the object behind a proxy such as Flask-Login's ``current_user``."""
-    return value._get_current_object() if issubclass(type(value), LocalProxy) else value  # type: ignore[attr-defined]
-
-
 def resolve_caller(caller: Caller) -> object:
-    """Return the user who sent the current request, or ``None`` if it is anonymous."""
+    """Return the result of ``caller`` for the current request, without Werkzeug's proxies."""
     is_function = callable(caller) and not issubclass(type(caller), LocalProxy)
-    return _to_identity(caller() if is_function else caller)  # type: ignore[operator]
+    return _unwrap_proxies(caller() if is_function else caller)  # type: ignore[operator]
 
 
-def _to_identity(value: object) -> object:
-    user = unwrap_proxy(value)
-    if type(user) is tuple:
-        return tuple(map(_to_identity, user))
-    if getattr(user, "is_anonymous", False) is True:
-        return None
-    if hasattr(user, "get_id") and not hasattr(user, "id") and not hasattr(user, "__table__"):
-        return type(user).__name__, user.get_id()
-    return user
+def _unwrap_proxies(value: Any) -> object:
+    if issubclass(type(value), LocalProxy):
+        value = value._get_current_object()
+    if type(value) is tuple:
+        return tuple(map(_unwrap_proxies, value))
+    return value

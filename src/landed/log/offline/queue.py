@@ -83,7 +83,7 @@ class AsyncQueue:
 
         Args:
             path: The queue's SQLite file.
-            user: For the gateway, the name of the server's ``caller``, such as ``7``, ``"User:7"`` or
+            user: For the gateway, the name of the server's ``caller``, such as ``7``, ``"user,7"`` or
                 ``"anonymous"``. Omit it for direct sync. It is fixed when the file is created.
             tenant: For the gateway, the tenant of all events, if the application has tenants. It is
                 fixed too.

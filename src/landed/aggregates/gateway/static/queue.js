@@ -36,7 +36,7 @@ const STATUS_MS = 100;
 /**
  * Opens the queue of one user and tenant on this device.
  * @param {object} options
- * @param {string | number} options.user The name of the server's `caller`, such as `7` for an id, `"User:7"` for an object, or `"anonymous"`. A page that starts offline must have stored it.
+ * @param {string | number} options.user The name of the server's `caller`, such as `7` for an id, `"user,7"` for a tuple, or `"anonymous"`. A page that starts offline must have stored it.
  * @param {string | number} [options.tenant] The tenant that the page shows, if the application has tenants. The events are sent only while it is the server's current tenant.
  * @param {Record<string, number>} [options.versions] Each event type that this page saves, with the number of upcasts that its class had when the page was written. Without it, a queued event is rejected once its class has an upcast.
  * @param {string} [options.url] The gateway's URL. Defaults to the directory that this module was loaded from. An event is sent only to the URL that it was saved for.
