@@ -1,4 +1,4 @@
-"""pyright agrees with mypy about the calls of commands."""
+"""pyright agrees with mypy about the calls of commands, jobs and effects."""
 
 import subprocess
 import sys
@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 
-def test_pyright_rejects_exactly_the_marked_calls_of_commands() -> None:
+def test_pyright_rejects_exactly_the_marked_lines() -> None:
     pytest.importorskip("pyright", reason="`make test-slow` installs it")
-    checked = Path(__file__).with_name("typed_aggregates.py")
-    command = [sys.executable, "-m", "pyright", "--pythonpath", sys.executable, str(checked)]
+    checked = [Path(__file__).with_name(name) for name in ("typed_aggregates.py", "typed_app.py")]
+    command = [sys.executable, "-m", "pyright", "--pythonpath", sys.executable, *checked]
     done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=600)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,14 +1,16 @@
-"""Type checks of an application: mypy reads this file, and fails where an error that is marked here is none.
+"""Type checks of an application: mypy and pyright fail if a line with ``type: ignore`` has no error.
 
 Guards against ``later`` and ``now`` that take anything, and find out at a customer's request.
 """
+
+# pyright: reportUnnecessaryTypeIgnoreComment=true, reportUnnecessaryComparison=true
 
 from datetime import timedelta
 
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from landed import ApiClient, Landed, ReceivedEvent, Rejected, Result
-from landed.providers.services import Stripe
+from landed import ApiClient, Batch, Landed, ReceivedEvent, Rejected, Result
+from landed.providers import Stripe
 from landed.worker.jobs import Enqueued
 
 landed = Landed("shop", caller="anonymous")
@@ -47,3 +49,32 @@ async def send() -> None:
     await refund.now(1, cents="5")  # type: ignore[arg-type]
     await refund.options(wait=2).now(1, cents="5")  # type: ignore[arg-type]
     print(page)
+
+
+def compare_states(result: Result, enqueued: Enqueued) -> None:
+    print(result.state == "given_up", enqueued.state == "done")
+    print(result.state == "succeeded")  # type: ignore[comparison-overlap]
+    print(enqueued.state == "succeeded")  # type: ignore[comparison-overlap]
+
+
+@landed.job(atomic=False)
+def export(order: int) -> None: ...
+
+
+@landed.job(batch=10)
+async def index(db: AsyncSession, orders: Batch[int]) -> None: ...
+
+
+@landed.job(batch=10)
+async def count(orders: Batch[int], db: AsyncSession) -> None: ...
+
+
+async def call_jobs_directly(db: AsyncSession, orders: Batch[int]) -> None:
+    await expire(db, order=1)
+    await expire(db, "1")  # type: ignore[call-overload]
+    await expire(db)  # type: ignore[call-overload]
+    export(1)
+    export(id=1)  # type: ignore[call-overload]
+    await index(db, orders)
+    await count(orders, db)
+    await index(db, [1])  # type: ignore[call-overload]

@@ -21,7 +21,6 @@ RELATED: Final = {
         "landed.aggregates.gateway.gateway": ("Gateway",),
         "landed.aggregates.projections": ("TableProjection",),
     },
-    "landed.effects": {"landed.effects.models": ("EffectState",)},
     "landed.inbox": {
         "landed.inbox.source": ("Source", "WebhookOptions", "WebhookResponse"),
         "landed.inbox.broker": ("Inbox", "InboxOptions"),

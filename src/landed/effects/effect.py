@@ -81,7 +81,7 @@ from landed.worker.functions import (
     inspect_function,
     list_names,
 )
-from landed.worker.jobs import CallOptions, Enqueued, Task
+from landed.worker.jobs import CallOptions, Enqueued, ResultState, Task
 from landed.worker.registry import Handler, Registry
 from landed.worker.runtime import Runtime
 from landed.worker.subscriptions import Subscription, effect_topic
@@ -112,9 +112,11 @@ class Result:
         value: The function's return value. If the function returned ``None`` or an HTTP response,
             this is the JSON body of the API's response. ``None`` after the retention period.
         arguments: The arguments by name, as their annotated types. Empty after the retention period.
-        state: For a finished effect, ``confirmed``, ``rejected``, ``cancelled`` or ``fenced``
-            (superseded by a newer version). Otherwise ``pending``, ``sending``, ``retry``,
-            ``accepted``, ``unknown`` or ``parked``.
+        state: For a finished effect, ``confirmed``, ``rejected``, ``cancelled``, ``fenced`` (superseded by
+            a newer version) or ``given_up`` (it may have been executed). Otherwise ``pending`` (no attempt
+            has started), ``sending``, ``retry`` (not executed, and waiting for a retry), ``accepted`` (the
+            API has the request, and no result yet), ``unknown`` (an attempt may have been executed) or
+            ``parked`` (not executed, and waiting for an operator).
         status_code: The HTTP status of the response that ended the effect, such as 402. ``None`` if
             Landed saw no such response, and after the retention period.
     """
@@ -123,7 +125,7 @@ class Result:
     succeeded: bool | None
     value: Any
     arguments: Mapping[str, Any]
-    state: str
+    state: ResultState
     status_code: int | None = None
 
 
@@ -718,7 +720,7 @@ class Effect(Task[Result], Generic[P]):
             succeeded=ended.state is EffectState.CONFIRMED if is_over else None,
             value=_read(readable(ended.result)),
             arguments=self.arguments(readable(ended.payload) or b"{}"),
-            state=ended.state.value,
+            state=ended.reported_state,
             status_code=ended.status_code,
         )
 

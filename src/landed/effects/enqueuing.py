@@ -63,7 +63,7 @@ def add_with_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueu
     if found.state is EffectState.CANCELLED and tx.cause.ids and not request.returns_result:
         tx.cause.ids.check_not_lost(tx.db, name, scoped(key, request.tenant))
     record_effect_enqueued(found.effect_id, f"{name}/{key}")
-    return Enqueued(key=key, created=found.is_created, state=found.state.value)
+    return Enqueued(key=key, created=found.is_created, state=found.reported_state)
 
 
 def add_without_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueued:
@@ -93,12 +93,13 @@ def add_without_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enq
             find=find,
             add=lambda one: find(one) is None and add(one).created,
         )
+        if found is None:
+            return Enqueued(key=_key_of(id), created=True, state="pending")
         call = Call(name, scoped(_key_of(id), request.tenant), request.payload)
-        if found is None or found.state not in TERMINAL or not ids.replaces_cancelled(db, call):
-            state = EffectState.PENDING if found is None else found.state
-            if state is EffectState.CANCELLED:
+        if found.state not in TERMINAL or not ids.replaces_cancelled(db, call):
+            if found.state is EffectState.CANCELLED:
                 ids.check_not_lost(db, name, call.key)
-            return Enqueued(key=_key_of(id), created=found is None, state=state.value)
+            return Enqueued(key=_key_of(id), created=False, state=found.reported_state)
     return add(db.new_id())
 
 

@@ -63,6 +63,7 @@ from landed.effects.registry import effects_of
 from landed.effects.transitions import AttemptHistory, OrderPolicy
 from landed.worker import queue
 from landed.worker.functions import changed_arguments
+from landed.worker.jobs import ResultState
 from landed.worker.registry import Registry
 from landed.worker.transactions import Cause
 
@@ -141,6 +142,11 @@ class EffectView(Struct, frozen=True, gc=False):
     def is_given_up(self) -> bool:
         """Whether the effect was ended while its outcome was unknown."""
         return self.reason == EffectReason.GIVEN_UP.value
+
+    @property
+    def reported_state(self) -> ResultState:
+        """The state to show. A given-up effect is stored in a state that would suggest it was not executed."""
+        return "given_up" if self.is_given_up else self.state.value
 
     @property
     def is_given_up_automatically(self) -> bool:
@@ -433,6 +439,7 @@ class EffectRef(NamedTuple):
     state: EffectState
     is_created: bool
     """``False`` if an effect with this key already existed."""
+    reported_state: ResultState = "pending"
 
 
 def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
@@ -699,6 +706,7 @@ def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> Effec
         found.idempotency_key,
         found.state,
         is_created=False,
+        reported_state=found.reported_state,
     )
 
 

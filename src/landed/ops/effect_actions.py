@@ -350,5 +350,5 @@ def _states(effect: EffectView, to: EffectState) -> tuple[Details, Details]:
 
 def _rejection(effect: EffectView, verb: str, explanation: str) -> ActionRejectedError:
     return ActionRejectedError(
-        f"Cannot {verb} effect {effect.effect_id}: it is {effect.state.value}. {explanation}"
+        f"Cannot {verb} effect {effect.effect_id}: it is {effect.reported_state}. {explanation}"
     )

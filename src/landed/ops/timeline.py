@@ -381,7 +381,7 @@ class _TimelineLoader:
                 effect.tenant,
             ),
             tenant=effect.tenant,
-            state=effect.state.value,
+            state=effect.reported_state,
             explanation=_explain_effect(effect),
             lines=_in_order([*lines, *self._operator_entries(EFFECT, id)]),
             waits_for="the response or a timeout"
@@ -532,6 +532,8 @@ def _explain_receipt(receipt: RowMapping, quarantine_row: RowMapping | None) -> 
 
 
 def _explain_effect(effect: EffectView) -> str:
+    if effect.is_given_up:
+        return "it was given up, and may have been executed"
     reason = f" ({effect.reason.replace('_', ' ')})" if effect.reason else ""
     certainty = (effect.certainty or "").replace("_", " ")
     match effect.state:

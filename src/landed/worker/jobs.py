@@ -63,8 +63,22 @@ T = TypeVar("T")
 D = TypeVar("D", AsyncSession, Session)
 Calls = Collection[tuple[Any, ...] | dict[str, Any]]
 JobState = Literal["pending", "running", "done", "cancelled", "parked"]
+ResultState = Literal[
+    "pending",
+    "sending",
+    "retry",
+    "accepted",
+    "unknown",
+    "parked",
+    "confirmed",
+    "rejected",
+    "fenced",
+    "cancelled",
+    "given_up",
+]
+"""The states of an effect, as the application sees them."""
 
-_STATES: Final[dict[str, JobState]] = {
+_STATES: Final[dict[str, Literal["pending", "done", "cancelled", "parked"]]] = {
     "queued": "pending",
     "done": "done",
     "cancelled": "cancelled",
@@ -85,15 +99,12 @@ class Enqueued:
         key: The key of the job or effect as a string. Without a key, an id that starts with
             ``job_`` or ``effect_``. You can store it, and pass it instead of this object.
         created: ``False`` if it was enqueued before, so the call added no work.
-        state: For a job, see ``JobStatus``. A running job is ``pending`` here. For an effect,
-            ``pending``, ``sending``,
-            ``retry``, ``accepted``, ``unknown``, ``parked`` (waiting for an operator), or
-            one of the final states of ``Result``.
+        state: For a job, see ``JobStatus``. A running job is ``pending`` here. For an effect, see ``Result``.
     """
 
     key: str
     created: bool
-    state: str
+    state: ResultState | Literal["done"]
 
 
 class CallOptions(NamedTuple):
@@ -339,6 +350,14 @@ class Job(Task[JobStatus], Generic[P]):
         self._has_key = key is not None
         super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
 
+    @overload
+    def __call__(self, db: AsyncSession | Session, /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    @overload
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    @overload
+    def __call__(self, db: AsyncSession | Session, batch: Batch[Any], /) -> Any: ...
+    @overload
+    def __call__(self, batch: Batch[Any], db: AsyncSession | Session = ..., /) -> Any: ...
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         """Run the job's function immediately instead of enqueuing it, as in a unit test."""
         return self.function.function(*args, **kwargs)
@@ -550,7 +569,7 @@ class Job(Task[JobStatus], Generic[P]):
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
         # The attempt that parks a job is not in its counter, unless it killed the worker.
         failures = row.attempts + (row.state == "parked" and row.last_error != WORKER_DIED)
-        state = _STATES[row.state]
+        state: JobState = _STATES[row.state]
         timeout_s = self.function.limits.timeout_s or TIMEOUT_S
         if state == "pending" and is_running(
             db, row, is_atomic=self.function.is_atomic, timeout_s=timeout_s

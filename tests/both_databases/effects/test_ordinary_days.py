@@ -231,7 +231,9 @@ async def test_a_4xx_after_an_unknown_attempt_stays_unknown_and_alerts_only_if_u
         await shop.work()
         respond(shop, status)
         await shop.retry()
-        assert (await send.get(7)).succeeded is None
+        result = await send.get(7)
+        assert result.succeeded is None
+        assert result.state == ("given_up" if status == 410 else "unknown")
     kinds = [incident["kind"] for incident in app_db.incidents()]
     assert (kinds, len(shop.results)) == (([], 1) if status == 410 else (["rejected_repeat"], 0))
 

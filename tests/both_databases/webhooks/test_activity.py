@@ -205,6 +205,9 @@ async def test_bulk_retry_and_cancel_reject_work_that_may_have_been_executed(app
         await press(shop.page, found["incident"], "discard", "cannot find out", no_approver=True)
         before, sent, audited = await shop.states(), len(shop.requested), shop.audited()
         assert before["charge lost2"] == "given_up"
+        assert (await shop.charge.get("lost2")).state == "given_up"
+        with shop.sessions.begin() as db:
+            assert shop.charge.later(db, "lost2").state == "given_up"
         shop.is_fixed = True
         for action in ("retry", "cancel"):
             errors = await shop.act(action, "charge lost", "charge lost2", "charge ok", "ship ok")

@@ -667,7 +667,7 @@ class Oracle:
         cancels = self._find("cancelled", work)
         is_readable = report and report[0].state and self._deployment.app.get(work.function)
         if is_readable and report[0].succeeded is None:
-            return report[0].state == "cancelled" and self._may_give_up(work, report[0].at_s)
+            return report[0].state == "given_up" and self._may_give_up(work, report[0].at_s)
         if self._find("executed", work) or self._find("marked", work):
             return True
         if any(fact.number > enqueued.number for fact in cancels):
