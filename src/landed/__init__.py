@@ -16,11 +16,15 @@ from landed._internal.version import __version__ as __version__
 if TYPE_CHECKING:
     from landed._internal.errors import (
         ConfigurationError,
+        IncompatibleStorageError,
         KeyProblem,
         LandedError,
+        Outcome,
         Problem,
         Rejected,
+        RetryAction,
         StorageError,
+        TenantError,
     )
     from landed._internal.operators import Operator
     from landed._internal.task_errors import (
@@ -31,43 +35,61 @@ if TYPE_CHECKING:
     from landed.app import Landed
     from landed.effects.api import Api
     from landed.effects.client import ApiClient, SyncApiClient
+    from landed.effects.declaration import EffectOptions
     from landed.effects.effect import Effect, Result
     from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
+    from landed.effects.recording import BlockedWriteError
     from landed.idempotency.keys import Key
+    from landed.idempotency.records import KeyState, KeyStatus, StoredResponse
     from landed.worker.attempt_scope import Attempt
     from landed.worker.batches import Batch
-    from landed.worker.jobs import Job
-    from landed.worker.registry import ReceivedEvent
+    from landed.worker.functions import LimitOptions, TaskOptions
+    from landed.worker.jobs import Enqueued, Job, JobOptions, JobStatus
+    from landed.worker.registry import ReceivedEvent, TransportRef
     from landed.worker.tenants import Tenants
-
 
 __all__ = [
     "Api",
     "ApiClient",
     "Attempt",
     "Batch",
+    "BlockedWriteError",
     "ConfigurationError",
     "Effect",
+    "EffectOptions",
+    "Enqueued",
     "Found",
     "InProgress",
+    "IncompatibleStorageError",
     "Job",
+    "JobOptions",
+    "JobStatus",
     "Key",
     "KeyEndedError",
     "KeyProblem",
+    "KeyState",
+    "KeyStatus",
     "Landed",
     "LandedError",
+    "LimitOptions",
     "NotFound",
     "NotReplaceableError",
     "Operator",
+    "Outcome",
     "PayloadMismatchError",
     "Problem",
     "ReceivedEvent",
     "Rejected",
     "Result",
+    "RetryAction",
     "StorageError",
+    "StoredResponse",
     "SyncApiClient",
+    "TaskOptions",
+    "TenantError",
     "Tenants",
     "Tombstoned",
+    "TransportRef",
 ]
 
 __getattr__ = import_on_use(
@@ -75,11 +97,15 @@ __getattr__ = import_on_use(
     {
         "landed._internal.errors": [
             "ConfigurationError",
+            "IncompatibleStorageError",
             "KeyProblem",
             "LandedError",
+            "Outcome",
             "Problem",
             "Rejected",
+            "RetryAction",
             "StorageError",
+            "TenantError",
         ],
         "landed._internal.operators": ["Operator"],
         "landed._internal.task_errors": [
@@ -90,13 +116,17 @@ __getattr__ = import_on_use(
         "landed.app": ["Landed"],
         "landed.effects.api": ["Api"],
         "landed.effects.client": ["ApiClient", "SyncApiClient"],
+        "landed.effects.declaration": ["EffectOptions"],
         "landed.effects.effect": ["Effect", "Result"],
         "landed.effects.findings": ["Found", "InProgress", "NotFound", "Tombstoned"],
+        "landed.effects.recording": ["BlockedWriteError"],
         "landed.idempotency.keys": ["Key"],
+        "landed.idempotency.records": ["KeyState", "KeyStatus", "StoredResponse"],
         "landed.worker.attempt_scope": ["Attempt"],
         "landed.worker.batches": ["Batch"],
-        "landed.worker.jobs": ["Job"],
-        "landed.worker.registry": ["ReceivedEvent"],
+        "landed.worker.functions": ["LimitOptions", "TaskOptions"],
+        "landed.worker.jobs": ["Enqueued", "Job", "JobOptions", "JobStatus"],
+        "landed.worker.registry": ["ReceivedEvent", "TransportRef"],
         "landed.worker.tenants": ["Tenants"],
     },
 )

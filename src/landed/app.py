@@ -311,7 +311,7 @@ class Landed:
         Args:
             name: Part of each message's identity and of the consumer group, so it must not change.
             url_or_reader: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/QUEUE``, ``nats://HOST/SUBJECT``, or your own
-                :class:`landed.inbox.reader.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
+                :class:`landed.inbox.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
             options: See :class:`InboxOptions`.
 
         Raises:
@@ -328,7 +328,7 @@ class Landed:
             name: Stored with each message, so it must not change after deployment.
             url_or_sink: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/EXCHANGE``, ``nats://HOST/SUBJECT``, an HTTP URL
                 that receives CloudEvents signed as Standard Webhooks, or your own
-                :class:`landed.outbox.sinks.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
+                :class:`landed.outbox.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
             options: See :class:`OutboxOptions`.
 
         Raises:

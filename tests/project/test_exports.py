@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import inspect
+import pickle
 import re
+import traceback
 import typing
 from collections.abc import Iterator
 from functools import cache
@@ -80,9 +82,20 @@ def test_each_name_is_exported_from_one_module() -> None:
     assert len({*EXPORTS, *((one.__name__, one) for one in RELATED)}) == len(EXPORTS) + len(RELATED)
 
 
-def test_every_exception_that_the_documentation_names_is_in_the_reference() -> None:
+def test_every_exception_that_the_documentation_names_is_exported() -> None:
     assert {"PayloadMismatchError", "BoundaryError"} <= find_named_exceptions()
-    assert find_named_exceptions() - NAMES - {one.__name__ for one in RELATED} == set()
+    assert find_named_exceptions() - NAMES == set()
+
+
+def test_an_exception_has_its_public_name_in_tracebacks_and_survives_pickling() -> None:
+    for module in map(import_module, PUBLIC_MODULES):
+        for name in module.__all__:
+            value = getattr(module, name)
+            if inspect.isclass(value) and issubclass(value, BaseException):
+                (line,) = traceback.format_exception_only(value.__new__(value))
+                assert line.startswith(f"{module.__name__}.{name}")
+                assert pickle.loads(pickle.dumps(value)) is value
+                typing.get_type_hints(value)  # raises if an annotation needs the defining module
 
 
 def test_guides_and_examples_import_only_exported_names() -> None:

@@ -12,7 +12,6 @@ import pytest
 
 import landed
 import landed.log
-from landed.worker.jobs import Enqueued
 from tests.project.test_public_api import PUBLIC_MODULES
 
 
@@ -36,7 +35,7 @@ def test_every_public_name_has_a_docstring(module: ModuleType, name: str) -> Non
     assert not reported.startswith(f"{name}(")
 
 
-@pytest.mark.parametrize("kind", [landed.ReceivedEvent, landed.Result, Enqueued])
+@pytest.mark.parametrize("kind", [landed.ReceivedEvent, landed.Result, landed.Enqueued])
 def test_the_docstrings_of_received_event_result_and_enqueued_describe_every_field(
     kind: type,
 ) -> None:

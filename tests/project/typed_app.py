@@ -9,9 +9,8 @@ from datetime import timedelta
 
 from sqlalchemy.ext.asyncio import AsyncSession
 
-from landed import ApiClient, Batch, Landed, ReceivedEvent, Rejected, Result
+from landed import ApiClient, Batch, Enqueued, Landed, ReceivedEvent, Rejected, Result
 from landed.providers import Stripe
-from landed.worker.jobs import Enqueued
 
 landed = Landed("shop", caller="anonymous")
 stripe = landed.webhooks(Stripe())

@@ -18,8 +18,17 @@ from sphinx.util.inspect import stringify_signature
 from tools.docs import reference
 from tools.docs.related import related_types
 
+from landed._internal.exports import DEFINING_MODULES
+
 INTERNAL_ARGUMENTS = ("runtime", "intake", "recorder", "inner", "store", "sql", "*args")
 """A class that takes one of these first is created by Landed, so its constructor is not shown."""
+
+
+def restore_defining_modules(_app: Sphinx) -> None:
+    """Let autodoc find the source of each exception, which has the docstrings of its attributes."""
+    for value in reference.documented_names():
+        if value in DEFINING_MODULES:
+            value.__module__ = DEFINING_MODULES[value]
 
 
 def expand_markers(_app: Sphinx, docname: str, source: list[str]) -> None:
@@ -115,6 +124,7 @@ def resolve_name(
 
 def setup(app: Sphinx) -> None:
     app.setup_extension("tools.docs.links")
+    app.connect("builder-inited", restore_defining_modules)
     app.connect("source-read", expand_markers)
     app.connect("autodoc-process-signature", choose_signature)
     app.connect("autodoc-process-docstring", adapt_docstring)

@@ -105,7 +105,7 @@ def api(module: str) -> str:
     if related := [class_directive(*item, names) for item in related_types(module).items()]:
         parts += [
             "### Related types",
-            "Landed returns these, you implement them without inheriting, or you catch them by a base class.",
+            "Landed returns these, or you implement them without inheriting. Do not import them, because their modules may change.",
             "```{eval-rst}\n" + "\n\n".join(related) + "\n```",
         ]
     return "\n\n".join(parts)

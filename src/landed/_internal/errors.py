@@ -5,13 +5,15 @@ Every error has an ``outcome``, which states whether the request may have been a
 ``errors`` module.
 """
 
-from __future__ import annotations
+# Annotations are not postponed, because they would be resolved in the package of `exported_from`.
 
 from enum import Enum
 from importlib import import_module
-from typing import Any, ClassVar, Final
+from typing import Any, ClassVar, Final, Self
 
 import msgspec
+
+from landed._internal.exports import exported_from
 
 # --- Base exception classes.
 
@@ -41,6 +43,7 @@ class RetryAction(Enum):
     GIVE_UP = "do not retry; change the request or the configuration"
 
 
+@exported_from("landed")
 class LandedError(Exception):
     """Base class for all errors raised by Landed."""
 
@@ -68,10 +71,12 @@ def _unpickled(
     return error
 
 
+@exported_from("landed")
 class ConfigurationError(LandedError, ValueError):
     """A setting is invalid or a required extra is missing. Nothing was changed."""
 
 
+@exported_from("landed")
 class TenantError(ConfigurationError):
     """A tenant is missing or invalid, so nothing was enqueued or run."""
 
@@ -86,12 +91,13 @@ class ListenFailedError(LandedError):
         self.port = port
 
     @classmethod
-    def of(cls, host: str, port: int, error: OSError) -> ListenFailedError:
+    def of(cls, host: str, port: int, error: OSError) -> Self:
         """Build a ``ListenFailedError`` from the ``OSError`` raised when binding a host and port."""
         reason = (error.strerror or str(error)).rpartition(": ")[2]
         return cls(host, port, reason)
 
 
+@exported_from("landed.log")
 class NotSentError(LandedError):
     """The request was not sent. It is safe to retry."""
 
@@ -99,6 +105,7 @@ class NotSentError(LandedError):
     retry_action = RetryAction.SEND_AGAIN
 
 
+@exported_from("landed.log")
 class OutcomeUnknownError(LandedError):
     """The request was sent, but no reliable response arrived.
 
@@ -119,6 +126,7 @@ class OutcomeUnknownError(LandedError):
         self.code = code
 
 
+@exported_from("landed")
 class StorageError(LandedError):
     """A database operation failed. ``is_outcome_known`` is false if a commit may have succeeded."""
 
@@ -131,6 +139,7 @@ class StorageRejectedError(StorageError):
     """The database rejects writes until an operator fixes it, such as by granting a privilege."""
 
 
+@exported_from("landed.log")
 class StorageInUseError(StorageError):
     """The SQLite file is already open in another process.
 
@@ -142,6 +151,7 @@ class StorageDamagedError(StorageError):
     """Stored data failed its checksum."""
 
 
+@exported_from("landed")
 class IncompatibleStorageError(StorageError):
     """The database or file is not in the format that Landed expects.
 
@@ -159,6 +169,7 @@ _NOT_FINAL: Final = frozenset({401, 403, 408, 425, 429})
 """Statuses after which the same request may succeed, for example after logging in or waiting."""
 
 
+@exported_from("landed")
 class Problem(LandedError):  # noqa: N818  # the term of RFC 9457
     """An error that Landed's framework integrations send as a problem document (RFC 9457).
 
@@ -206,6 +217,7 @@ class Problem(LandedError):  # noqa: N818  # the term of RFC 9457
         return msgspec.json.encode({**self.extensions, **document})
 
 
+@exported_from("landed")
 class KeyProblem(Problem):
     """Landed's response about an idempotency key. It does not state that the operation failed.
 
@@ -214,6 +226,7 @@ class KeyProblem(Problem):
     """
 
 
+@exported_from("landed")
 class Rejected(Problem):
     """A business error that rejects the request. It takes the arguments of ``Problem``.
 
@@ -225,7 +238,7 @@ class Rejected(Problem):
     outcome = Outcome.REJECTED
 
     @classmethod
-    def from_document(cls, body: bytes, *, retryable: bool = False) -> Rejected:
+    def from_document(cls, body: bytes, *, retryable: bool = False) -> Self:
         """Build a ``Rejected`` exception from the JSON body of a stored error response."""
         document = msgspec.json.decode(body)
         document.pop("title")

@@ -1,8 +1,27 @@
-"""Lazy exports of a package."""
+"""The exports of a package: lazy imports, and the public names of exceptions."""
 
 from collections.abc import Callable, Iterable, Mapping
 from importlib import import_module
-from typing import Any
+from typing import Any, Final, TypeVar
+
+E = TypeVar("E", bound=type[BaseException])
+
+DEFINING_MODULES: Final[dict[type[BaseException], str]] = {}
+"""The module that contains each exported exception's source, for the API reference."""
+
+
+def exported_from(package: str) -> Callable[[E], E]:
+    """Return a decorator that makes tracebacks and pickles name an exception by its public package.
+
+    Other classes keep their module, in which tools look up their source and their annotations.
+    """
+
+    def rename(exception: E) -> E:
+        DEFINING_MODULES[exception] = exception.__module__
+        exception.__module__ = package
+        return exception
+
+    return rename
 
 
 def import_on_use(package: str, names: Mapping[str, Iterable[str]]) -> Callable[[str], Any]:

@@ -1,10 +1,12 @@
 """Exceptions raised by event handling, effects, jobs and operator actions."""
 
-from __future__ import annotations
+# Annotations are not postponed, because they would be resolved in the package of `exported_from`.
 
 from collections.abc import Mapping, Sequence
+from typing import Self
 
 from landed._internal.errors import ConfigurationError, LandedError, Outcome, RetryAction
+from landed._internal.exports import exported_from
 
 
 class HandlingError(LandedError):
@@ -21,11 +23,12 @@ class InvalidOptionError(ConfigurationError):
     """An inbox or an outbox has a wrong URL or option, as opposed to a missing one."""
 
 
+@exported_from("landed")
 class PayloadMismatchError(HandlingError):
     """A job, message or effect was enqueued again with the same identity but other arguments or another time."""
 
     @classmethod
-    def of_key(cls, name: str, key: str, changed: Sequence[str] = ()) -> PayloadMismatchError:
+    def of_key(cls, name: str, key: str, changed: Sequence[str] = ()) -> Self:
         """Build the error for a key of the job or effect ``name``. ``changed`` names the differing arguments."""
         names = f" (changed: {', '.join(changed)})" if changed else ""
         return cls(
@@ -34,6 +37,7 @@ class PayloadMismatchError(HandlingError):
         )
 
 
+@exported_from("landed")
 class KeyEndedError(HandlingError):
     """``later`` was called with the key of a job or effect that ended without being executed.
 
@@ -46,7 +50,7 @@ class KeyEndedError(HandlingError):
     states: Mapping[str, str]
 
     @classmethod
-    def of_keys(cls, name: str, states: Mapping[str, str]) -> KeyEndedError:
+    def of_keys(cls, name: str, states: Mapping[str, str]) -> Self:
         """Build the error for keys of the job or effect ``name``.
 
         :meta private:
@@ -65,7 +69,7 @@ class KeyEndedError(HandlingError):
         return error
 
     @classmethod
-    def of_replay(cls, name: str, key: str) -> KeyEndedError:
+    def of_replay(cls, name: str, key: str) -> Self:
         """Build the error for a repeated call whose job or effect a replay has cancelled.
 
         :meta private:
@@ -91,6 +95,7 @@ class OrderConflictError(HandlingError):
     """
 
 
+@exported_from("landed")
 class NotReplaceableError(HandlingError):
     """The effect passed as ``replaces=`` cannot be replaced.
 

@@ -20,6 +20,7 @@ from typing import Any, Final, NamedTuple, Protocol
 import httpx
 
 from landed._internal.errors import ConfigurationError, LandedError
+from landed._internal.exports import exported_from
 from landed.effects.transport import SendDeadline, proves_unsent, sending_through
 
 
@@ -94,6 +95,7 @@ def is_generated_key(key: str) -> bool:
     return _GENERATED_KEY.fullmatch(key.strip('"')) is not None
 
 
+@exported_from("landed")
 class BlockedWriteError(LandedError):
     """An effect function tried to send a request that is unsafe, such as a second write.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from landed._internal.errors import LandedError, NotSentError, Outcome, RetryAction
+from landed._internal.exports import exported_from
 
 if TYPE_CHECKING:
     from landed.log.ids import AggregateKey
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
 # --- Rejected: the attempt changed nothing ---
 
 
+@exported_from("landed.log")
 class LogRejectedError(LandedError):
     """The log rejected the request, and this attempt changed nothing.
 
@@ -28,6 +30,7 @@ class LogRejectedError(LandedError):
             self.code = code
 
 
+@exported_from("landed.log")
 class VersionConflictError(LogRejectedError):
     """A write or delete was rejected because the aggregate is not at the expected version.
 
@@ -56,6 +59,7 @@ class VersionConflictError(LogRejectedError):
         self.others: tuple[tuple[AggregateKey, int, int], ...] = ()
 
 
+@exported_from("landed.log")
 class SequenceTakenError(LogRejectedError):
     """A write was rejected as a possible duplicate, based on its sequence number (code 2002).
 
@@ -82,6 +86,7 @@ class SequenceTakenError(LogRejectedError):
         self.key = key
 
 
+@exported_from("landed.log")
 class SequenceInFlightError(LogRejectedError):
     """A write was rejected because it may duplicate one that is still committing (code 2013).
 
@@ -108,6 +113,7 @@ class SequenceInFlightError(LogRejectedError):
         self.key = key
 
 
+@exported_from("landed.log")
 class TrimmedError(LogRejectedError):
     """The requested events were removed from the start of the aggregate's history (code 1000).
 
@@ -125,16 +131,19 @@ class TrimmedError(LogRejectedError):
         self.first_version = first_version
 
 
+@exported_from("landed.log")
 class AggregateMissingError(LogRejectedError):
     """The aggregate does not exist or was deleted (codes 1001, 2005, 3000, 4000, 7001)."""
 
 
+@exported_from("landed.log")
 class AggregateClosedError(LogRejectedError):
     """The aggregate was permanently deleted and cannot be recreated (code 2006)."""
 
     code = 2006
 
 
+@exported_from("landed.log")
 class InvalidWriteError(LogRejectedError):
     """The request is invalid. Retrying it unchanged will fail again.
 
@@ -148,16 +157,19 @@ class InvalidWriteError(LogRejectedError):
         self.fields = fields or {}
 
 
+@exported_from("landed.log")
 class MalformedWriteError(InvalidWriteError):
     """The write names no aggregates, or has no events for one of them. Nothing was sent."""
 
     outcome = Outcome.NOT_SENT
 
 
+@exported_from("landed.log")
 class NotAllowedError(LogRejectedError):
     """The client's identity or access level does not permit the request (codes 10001 to 10007)."""
 
 
+@exported_from("landed.log")
 class BusyError(LogRejectedError):
     """The node is overloaded and did not accept the request (codes 11000, 2012, 3006, 4007)."""
 
@@ -169,6 +181,7 @@ class BusyError(LogRejectedError):
         self.retry_after_s = retry_after_s
 
 
+@exported_from("landed.log")
 class NotLeaderError(LogRejectedError):
     """A write was sent to a server that is not the cluster's leader.
 
@@ -186,6 +199,7 @@ class NotLeaderError(LogRejectedError):
         self.leader_address = leader_address
 
 
+@exported_from("landed.log")
 class NoFeedError(LogRejectedError):
     """The server does not support the change feed, which lists changes to all aggregates.
 
@@ -193,6 +207,7 @@ class NoFeedError(LogRejectedError):
     """
 
 
+@exported_from("landed.log")
 class NodeFailedError(LogRejectedError):
     """The server hit an internal error, such as a failed disk read, and changed nothing.
 
@@ -205,10 +220,12 @@ class NodeFailedError(LogRejectedError):
 # --- Not sent ---
 
 
+@exported_from("landed.log")
 class PoolUnavailableError(NotSentError):
     """The connection pool could not provide a connection, so the request was not sent."""
 
 
+@exported_from("landed.log")
 class PoolClosedError(PoolUnavailableError):
     """A request was made after the log client, or its connection pool, was closed."""
 
@@ -226,14 +243,19 @@ class CircuitOpenError(PoolUnavailableError):
     """
 
 
+@exported_from("landed.log")
 class ConnectFailedError(NotSentError):
-    """The connection was refused, the node is unreachable, or the handshake failed."""
+    """The connection was refused, the node is unreachable, or the handshake failed.
+
+    If the server rejected the credentials, this is an :class:`IdentityRejectedError`.
+    """
 
 
 class ConnectTimeoutError(ConnectFailedError, TimeoutError):
     """The connection attempt or handshake timed out."""
 
 
+@exported_from("landed.log")
 class IdentityRejectedError(ConnectFailedError):
     """The server rejected the client's credentials. Check the API key or client certificate."""
 
@@ -251,6 +273,7 @@ class LeaderNotFoundError(ConnectFailedError):
         self.tried = tried
 
 
+@exported_from("landed.log")
 class RequestTooLargeError(NotSentError):
     """The request exceeds a size limit of the protocol, the client or the log.
 
@@ -267,6 +290,7 @@ class RequestTooLargeError(NotSentError):
 # --- Failed reads ---
 
 
+@exported_from("landed.log")
 class ReadFailedError(LandedError):
     """A read received no usable response. It is safe to retry."""
 
@@ -282,6 +306,7 @@ class ConnectionLostError(ReadFailedError):
     """The connection was lost during a read."""
 
 
+@exported_from("landed.log")
 class UndecodableEventError(LandedError):
     """The application cannot decode a stored event, so its aggregate cannot be loaded.
 

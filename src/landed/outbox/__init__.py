@@ -1,8 +1,22 @@
 """The transactional outbox: topics, the publisher and sinks.
 
-Start with topic.py. The exported types are for writing your own sink.
+Start with topic.py. To write your own sink, implement ``Sink``.
 """
 
-from landed.outbox.sinks import Delivered, NotDelivered, OutgoingMessage
+from typing import TYPE_CHECKING
 
-__all__ = ["Delivered", "NotDelivered", "OutgoingMessage"]
+from landed._internal.exports import import_on_use
+
+if TYPE_CHECKING:
+    from landed.outbox.sinks import Delivered, NotDelivered, OutgoingMessage, Sink
+    from landed.outbox.topic import OutboxOptions, Topic
+
+__all__ = ["Delivered", "NotDelivered", "OutboxOptions", "OutgoingMessage", "Sink", "Topic"]
+
+__getattr__ = import_on_use(
+    __name__,
+    {
+        "landed.outbox.sinks": ["Delivered", "NotDelivered", "OutgoingMessage", "Sink"],
+        "landed.outbox.topic": ["OutboxOptions", "Topic"],
+    },
+)

@@ -8,15 +8,20 @@ from typing import TYPE_CHECKING
 from landed._internal.exports import import_on_use
 
 if TYPE_CHECKING:
-    from landed.testing.app_harness import deliver, harness, settle
-    from landed.testing.boundaries import crash_test
+    from landed.testing.app_harness import Harness, Published, deliver, harness, settle
+    from landed.testing.boundaries import Boundary, BoundaryError, crash_test
     from landed.testing.brokers import check_broker
     from landed.testing.checks import invariants
     from landed.testing.faulty_api import FaultyApi
-    from landed.testing.sync_harness import harness_sync
+    from landed.testing.sync_harness import SyncHarness, harness_sync
 
 __all__ = [
+    "Boundary",
+    "BoundaryError",
     "FaultyApi",
+    "Harness",
+    "Published",
+    "SyncHarness",
     "check_broker",
     "crash_test",
     "deliver",
@@ -29,11 +34,11 @@ __all__ = [
 __getattr__ = import_on_use(
     __name__,
     {
-        "landed.testing.app_harness": ["deliver", "harness", "settle"],
-        "landed.testing.boundaries": ["crash_test"],
+        "landed.testing.app_harness": ["Harness", "Published", "deliver", "harness", "settle"],
+        "landed.testing.boundaries": ["Boundary", "BoundaryError", "crash_test"],
         "landed.testing.brokers": ["check_broker"],
         "landed.testing.checks": ["invariants"],
         "landed.testing.faulty_api": ["FaultyApi"],
-        "landed.testing.sync_harness": ["harness_sync"],
+        "landed.testing.sync_harness": ["SyncHarness", "harness_sync"],
     },
 )

@@ -27,6 +27,7 @@ from sqlalchemy import URL, Engine, event, select
 from sqlalchemy.engine.default import DefaultDialect
 
 import landed as package
+from landed._internal.exports import exported_from
 from landed.app import Landed
 from landed.db.connection import AppConnection
 from landed.db.tables import tasks
@@ -91,6 +92,7 @@ class Boundary(NamedTuple):
         return f"{self.description}, {self.location}" if self.location else self.description
 
 
+@exported_from("landed.testing")
 class BoundaryError(AssertionError):
     """The first failure of a crash test.
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar
 
 from landed._internal.errors import ConfigurationError, LandedError, Outcome
+from landed._internal.exports import exported_from
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.limits import MIB
 from landed.log.model import Event
@@ -15,10 +16,12 @@ from landed.log.offline.protocol import EVENTS_MAX
 # --- Exceptions specific to the device queue.
 
 
+@exported_from("landed.log")
 class QueueError(LandedError):
     """Base class for errors of the local queue that holds a device's events while it is offline."""
 
 
+@exported_from("landed.log")
 class QueueFullError(QueueError):
     """The queue reached its size limit, or its disk is full. The transaction was rolled back.
 
@@ -43,10 +46,12 @@ class QueueFullError(QueueError):
         self.limit_bytes = limit_bytes
 
 
+@exported_from("landed.log")
 class EventIdReusedError(QueueError):
     """An event id is already queued with different content. Nothing was saved."""
 
 
+@exported_from("landed.log")
 class SequenceOrderError(QueueError):
     """An event was not written, because its sequence number is too low.
 
@@ -65,6 +70,7 @@ class SequenceOrderError(QueueError):
         self.client_seq = client_seq
 
 
+@exported_from("landed.log")
 class SendingFaultError(QueueError):
     """Sending queued events stopped because the log's response violates the protocol.
 
