@@ -86,10 +86,12 @@ class Landed:
         database: Your ``sessionmaker``, ``async_sessionmaker`` or engine, or Flask-SQLAlchemy's
             ``db``, on PostgreSQL or SQLite. Omit it with Django, and in an application that has only
             aggregates or ``run``.
-        caller: A function that returns the current user, so that users never share idempotency
+        caller: A function that identifies the current user, so that users never share idempotency
             keys. In FastAPI it is a dependency, in Django it takes the request, and in Flask it takes
-            no arguments. It returns a str, int, UUID, an object with an ``id``, or a tuple of them.
-            ``None`` results in a 401. Pass ``"anonymous"`` if all requests share one set of keys.
+            no arguments. It returns an id (a str, int or UUID) or a tuple of ids, such as
+            ``("user", user.id)``. That is part of every key, so its form must not change after deployment.
+            ``None``, also inside a tuple, results in a 401. Any other object raises ``ConfigurationError``.
+            Pass ``"anonymous"`` if all requests share one set of keys.
             Required for ``once`` and ``idempotency_key``.
         duplicate_wait: How long a duplicate waits for the first call with its key, before it gets a 409.
             A ``timedelta`` or seconds, from 0 to 1 day.
@@ -172,7 +174,7 @@ class Landed:
         /,
         *,
         caller: Caller | None = None,
-        key: Literal["required", "optional"] = "required",
+        require_key: bool = True,
         on_unknown: Literal["incident", "retry"] = "incident",
     ) -> Callable[[F], F]: ...
     def once(
@@ -181,7 +183,7 @@ class Landed:
         /,
         *,
         caller: Caller | None = None,
-        key: str = "required",
+        require_key: bool = True,
         on_unknown: str = "incident",
     ) -> Any:
         """Let a route start at most one time for each caller and key. Write it below the route's decorator.
@@ -195,7 +197,7 @@ class Landed:
         Args:
             function: A route of FastAPI, Flask, Django, DRF or django-ninja, sync or async.
             caller: Overrides the application's ``caller``. Use ``"anonymous"`` on a public route.
-            key: With ``"optional"``, a request without a key runs the route every time. FastAPI still
+            require_key: With ``False``, a request without a key runs the route every time. FastAPI still
                 resolves ``caller``, so a public route needs ``caller="anonymous"``.
             on_unknown: ``"retry"`` declares that the route is safe to repeat. A retry then runs it again after
                 an unhandled exception, a 5xx, a 409 or a 429, or after ``unknown_after`` without a response.
@@ -206,11 +208,14 @@ class Landed:
             ConfigurationError: An option is invalid, or the application has no ``caller`` or database.
         """
         decorate = create_once(
-            self._resources.use_once, self._resources.choose_caller(caller), key, on_unknown
+            self._resources.use_once,
+            self._resources.choose_caller(caller),
+            require_key=require_key,
+            on_unknown=on_unknown,
         )
         return decorate if function is None else decorate(function)
 
-    def release(self, request: object = None, /) -> None:
+    def release_key(self, request: object = None, /) -> None:
         """Declare that a request under :meth:`once` has done nothing, so that a retry runs it again.
 
         Call it in the route or in an error handler, for example before a 429. It does nothing in other
@@ -317,7 +322,7 @@ class Landed:
         Args:
             name: Part of each message's identity and of the consumer group, so it must not change.
             url_or_reader: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/QUEUE``, ``nats://HOST/SUBJECT``, or your own
-                :class:`landed.inbox.reader.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
+                :class:`landed.inbox.Reader`. By default, the inbox ``orders`` reads ``ORDERS_URL`` at startup.
             options: See :class:`InboxOptions`.
 
         Raises:
@@ -334,7 +339,7 @@ class Landed:
             name: Stored with each message, so it must not change after deployment.
             url_or_sink: ``kafka://HOST:PORT/TOPIC``, ``amqp://HOST/EXCHANGE``, ``nats://HOST/SUBJECT``, an HTTP URL
                 that receives CloudEvents signed as Standard Webhooks, or your own
-                :class:`landed.outbox.sinks.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
+                :class:`landed.outbox.Sink`. By default, the outbox ``stock`` reads ``STOCK_URL`` at startup.
             options: See :class:`OutboxOptions`.
 
         Raises:
@@ -586,7 +591,7 @@ class Landed:
         *,
         auth: Callable[[Request], object] | None = None,
         only: Literal["webhooks", "dashboard"] | None = None,
-        queues: Sequence[str | Path] = (),
+        device_queues: Sequence[str | Path] = (),
     ) -> ASGIApp:
         """Create the ASGI application for the webhook endpoints and the dashboard.
 
@@ -597,12 +602,12 @@ class Landed:
                 gets a 403. Without it, the dashboard is closed.
             only: Serve only ``"webhooks"`` or only the ``"dashboard"``, for example to keep the
                 dashboard on an internal port.
-            queues: Paths of ``landed.log.DeviceQueue`` files on this machine. The dashboard
+            device_queues: Paths of ``landed.log.DeviceQueue`` files on this machine. The dashboard
                 lists their blocked events.
         """
         from landed.dashboard import Dashboard
 
-        return Dashboard(self.intake, auth=auth, only=only, queues=queues)
+        return Dashboard(self.intake, auth=auth, only=only, device_queues=device_queues)
 
     def metrics_collector(self) -> MetricsCollector:
         """Return a collector of Landed's metrics, for your own ``prometheus_client`` registry.

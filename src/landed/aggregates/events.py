@@ -41,7 +41,7 @@ class AggregateEvent(ReceivedEvent[T]):
         object: The event's fields as a dict of JSON values.
         occurred_at: The time at which the log stored the event, in UTC, truncated to milliseconds.
         tenant: The aggregate's tenant, as which a handler runs. None for a shared aggregate.
-        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or direct sync.
+        caller: The caller of the request, such as ``7`` or ``user,7``. None for a shared key or direct sync.
         saved_at: The time at which a device or a page queued the event, in UTC. It comes from that client's
             clock, so it may be wrong. None for an event of a command.
     """
@@ -64,7 +64,7 @@ class HistoryEntry(Generic[T]):
         type: The stored names of the aggregate and the event, such as ``card.redeemed``.
         data: The event, as an instance of its class, after any upcasts.
         occurred_at: The time at which the log stored the event, in UTC, truncated to milliseconds.
-        caller: The caller of the request, such as ``7`` or ``Customer:7``. None for a shared key or direct sync.
+        caller: The caller of the request, such as ``7`` or ``user,7``. None for a shared key or direct sync.
         saved_at: The time at which a device or a page queued the event, in UTC. It comes from that client's
             clock, so it may be wrong. None for an event of a command.
         id: A UUID string that is unique to the event. Handlers and projections get the same one.

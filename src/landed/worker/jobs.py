@@ -63,8 +63,22 @@ T = TypeVar("T")
 D = TypeVar("D", AsyncSession, Session)
 Calls = Collection[tuple[Any, ...] | dict[str, Any]]
 JobState = Literal["pending", "running", "done", "cancelled", "parked"]
+ResultState = Literal[
+    "pending",
+    "sending",
+    "retry",
+    "accepted",
+    "unknown",
+    "parked",
+    "confirmed",
+    "rejected",
+    "fenced",
+    "cancelled",
+    "given_up",
+]
+"""The states of an effect, as the application sees them."""
 
-_STATES: Final[dict[str, JobState]] = {
+_STATES: Final[dict[str, Literal["pending", "done", "cancelled", "parked"]]] = {
     "queued": "pending",
     "done": "done",
     "cancelled": "cancelled",
@@ -85,15 +99,12 @@ class Enqueued:
         key: The key of the job or effect as a string. Without a key, an id that starts with
             ``job_`` or ``effect_``. You can store it, and pass it instead of this object.
         created: ``False`` if it was enqueued before, so the call added no work.
-        state: For a job, see ``JobStatus``. A running job is ``pending`` here. For an effect,
-            ``pending``, ``sending``,
-            ``retry``, ``accepted``, ``unknown``, ``parked`` (waiting for an operator), or
-            one of the final states of ``Result``.
+        state: For a job, see ``JobStatus``. A running job is ``pending`` here. For an effect, see ``Result``.
     """
 
     key: str
     created: bool
-    state: str
+    state: ResultState | Literal["done"]
 
 
 class CallOptions(NamedTuple):
@@ -278,7 +289,7 @@ class JobOptions(TaskOptions, total=False):
             across all workers. It may take that time as a ``datetime`` parameter.
         timezone: The time zone of ``cron``, such as ``"Europe/Berlin"``. Defaults to
             ``TIME_ZONE`` with Django, and otherwise to UTC.
-        catch_up: Make up for every scheduled run that was missed while no worker was
+        run_missed: Make up for every scheduled run that was missed while no worker was
             running, and not only for the latest. Defaults to whether the job takes that time.
     """
 
@@ -288,7 +299,7 @@ class JobOptions(TaskOptions, total=False):
     debounce: bool
     cron: str | None
     timezone: str | tzinfo | None
-    catch_up: bool | None
+    run_missed: bool | None
 
 
 class Job(Task[JobStatus], Generic[P]):
@@ -311,7 +322,7 @@ class Job(Task[JobStatus], Generic[P]):
         debounce: bool = False,
         cron: str | None = None,
         timezone: str | tzinfo | None = None,
-        catch_up: bool | None = None,
+        run_missed: bool | None = None,
         **options: Unpack[TaskOptions],
     ) -> None:
         self._names = list_names(function, name, aliases)
@@ -319,8 +330,8 @@ class Job(Task[JobStatus], Generic[P]):
         parameters = spec.parameters
         if cron is not None:
             timezone = runtime.default_timezone() if timezone is None else timezone
-            catch_up = bool(parameters) if catch_up is None else catch_up
-        schedule = CronSchedule.parse(spec.name, cron, timezone, catch_up=bool(catch_up))
+            run_missed = bool(parameters) if run_missed is None else run_missed
+        schedule = CronSchedule.parse(spec.name, cron, timezone, run_missed=bool(run_missed))
         self.schedule = schedule
         if debounce and (key is not None or schedule is not None):
             raise ConfigurationError(
@@ -341,6 +352,14 @@ class Job(Task[JobStatus], Generic[P]):
         self._has_key = key is not None
         super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
 
+    @overload
+    def __call__(self, db: AsyncSession | Session, /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    @overload
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
+    @overload
+    def __call__(self, db: AsyncSession | Session, batch: Batch[Any], /) -> Any: ...
+    @overload
+    def __call__(self, batch: Batch[Any], db: AsyncSession | Session = ..., /) -> Any: ...
     def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         """Run the job's function immediately instead of enqueuing it, as in a unit test."""
         return self.function.function(*args, **kwargs)
@@ -553,7 +572,7 @@ class Job(Task[JobStatus], Generic[P]):
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
         # The attempt that parks a job is not in its counter, unless it killed the worker.
         failures = row.attempts + (row.state == "parked" and row.last_error != WORKER_DIED)
-        state = _STATES[row.state]
+        state: JobState = _STATES[row.state]
         timeout_s = self.function.limits.timeout_s or TIMEOUT_S
         if state == "pending" and is_running(
             db, row, is_atomic=self.function.is_atomic, timeout_s=timeout_s
