@@ -114,7 +114,11 @@ class Schedule:
     def __init__(self, provider: Provider, every: object, runtime: Runtime) -> None:
         self.source, self.events = provider.name, provider.create_event_list()
         interval = parse_duration(
-            self.source, "catch_up_every", every, minimum=timedelta(minutes=1), maximum=timedelta(days=1)
+            self.source,
+            "catch_up_every",
+            every,
+            minimum=timedelta(minutes=1),
+            maximum=timedelta(days=1),
         )
         self.every_s = int(interval.total_seconds())
         self.runtime = runtime

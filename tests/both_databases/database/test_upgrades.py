@@ -124,6 +124,16 @@ async def test_a_release_keeps_working_during_a_compatible_migration_and_restart
     assert Counter(running.calls + restarted.calls) == expected
 
 
+async def start_and_read(url: str, *, auto_migrate: bool) -> None:
+    shop = Shop(url, auto_migrate=auto_migrate)
+    try:
+        if shop.has_log:  # it opens at its first use
+            await shop.store.load(shop.cards["gift"])
+        await shop.landed.start()
+    finally:
+        await shop.close()
+
+
 @pytest.mark.parametrize(
     ("databases", "table"),
     [
@@ -134,11 +144,9 @@ async def test_a_release_keeps_working_during_a_compatible_migration_and_restart
     indirect=["databases"],
 )
 @pytest.mark.parametrize("origin", ["newer release", "pre-release"])
-def test_an_incompatible_schema_stops_the_start_and_stays_unchanged(
-    databases, table, origin, capsys
-):
+def test_an_incompatible_schema_is_refused_and_stays_unchanged(databases, table, origin, capsys):
     url = migrated(databases)
-    start(url)
+    asyncio.run(start_and_read(url, auto_migrate=False))
     if origin == "pre-release":
         databases.execute(url, f"ALTER TABLE {table} DROP COLUMN oldest_compatible")
         message = "from 0.1.0rc3 or an earlier pre-release"
@@ -148,7 +156,7 @@ def test_an_incompatible_schema_stops_the_start_and_stays_unchanged(
     before = databases.dump(url)
     for auto_migrate in (True, False):
         with pytest.raises(IncompatibleStorageError, match=message):
-            start(url, auto_migrate=auto_migrate)
+            asyncio.run(start_and_read(url, auto_migrate=auto_migrate))
     assert run(["migrate", "--database", url]) == 1
     assert origin in capsys.readouterr().err
     assert databases.dump(url) == before
