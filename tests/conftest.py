@@ -20,7 +20,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from landed._internal import keys
-from landed.worker import counters
+from landed.worker.store import counters
 from tests.support import postgres, simulated
 from tests.support.compiled import share_compiled_statements
 from tests.support.logs_on_postgres import LogDatabase

@@ -34,19 +34,19 @@ if TYPE_CHECKING:
     )
     from landed.app import Landed
     from landed.effects.api import Api
-    from landed.effects.client import ApiClient, SyncApiClient
+    from landed.effects.call.client import ApiClient, SyncApiClient
     from landed.effects.declaration import EffectOptions
     from landed.effects.effect import Effect, Result
-    from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
-    from landed.effects.recording import BlockedWriteError
+    from landed.effects.network.sdk_recording import BlockedWriteError
+    from landed.effects.rules.lookup_results import Found, InProgress, NotFound, Tombstoned
     from landed.idempotency.keys import Key
     from landed.idempotency.records import KeyState, KeyStatus, StoredResponse
-    from landed.worker.attempt_scope import Attempt
-    from landed.worker.batches import Batch
-    from landed.worker.functions import LimitOptions, TaskOptions
+    from landed.worker.definitions.attempt_scope import Attempt
+    from landed.worker.definitions.batches import Batch
+    from landed.worker.definitions.registry import ReceivedEvent, TransportRef
+    from landed.worker.definitions.signatures import LimitOptions, TaskOptions
+    from landed.worker.definitions.tenants import Tenants
     from landed.worker.jobs import Enqueued, Job, JobOptions, JobStatus
-    from landed.worker.registry import ReceivedEvent, TransportRef
-    from landed.worker.tenants import Tenants
 
 __all__ = [
     "Api",
@@ -115,18 +115,18 @@ __getattr__ = import_on_use(
         ],
         "landed.app": ["Landed"],
         "landed.effects.api": ["Api"],
-        "landed.effects.client": ["ApiClient", "SyncApiClient"],
+        "landed.effects.call.client": ["ApiClient", "SyncApiClient"],
         "landed.effects.declaration": ["EffectOptions"],
         "landed.effects.effect": ["Effect", "Result"],
-        "landed.effects.findings": ["Found", "InProgress", "NotFound", "Tombstoned"],
-        "landed.effects.recording": ["BlockedWriteError"],
+        "landed.effects.rules.lookup_results": ["Found", "InProgress", "NotFound", "Tombstoned"],
+        "landed.effects.network.sdk_recording": ["BlockedWriteError"],
         "landed.idempotency.keys": ["Key"],
         "landed.idempotency.records": ["KeyState", "KeyStatus", "StoredResponse"],
-        "landed.worker.attempt_scope": ["Attempt"],
-        "landed.worker.batches": ["Batch"],
-        "landed.worker.functions": ["LimitOptions", "TaskOptions"],
+        "landed.worker.definitions.attempt_scope": ["Attempt"],
+        "landed.worker.definitions.batches": ["Batch"],
+        "landed.worker.definitions.signatures": ["LimitOptions", "TaskOptions"],
         "landed.worker.jobs": ["Enqueued", "Job", "JobOptions", "JobStatus"],
-        "landed.worker.registry": ["ReceivedEvent", "TransportRef"],
-        "landed.worker.tenants": ["Tenants"],
+        "landed.worker.definitions.registry": ["ReceivedEvent", "TransportRef"],
+        "landed.worker.definitions.tenants": ["Tenants"],
     },
 )

@@ -44,11 +44,11 @@ from landed.inbox.broker import Inbox, InboxOptions
 from landed.inbox.source import Intake, Source, WebhookOptions
 from landed.outbox.topic import OutboxOptions, Topic
 from landed.resources import Resources, Settings
-from landed.worker.functions import parse_seconds
+from landed.worker.definitions.signatures import parse_seconds
+from landed.worker.definitions.tenants import Tenants, choose_tenant
+from landed.worker.dispatch.loops import Grace
 from landed.worker.jobs import Job, JobDecorator, JobOptions
-from landed.worker.loops import Grace
 from landed.worker.runtime import Runtime
-from landed.worker.tenants import Tenants, choose_tenant
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -61,7 +61,7 @@ if TYPE_CHECKING:
     from landed.idempotency.key_store import Database
     from landed.inbox.provider import Provider
     from landed.inbox.reader import Reader
-    from landed.ops.metrics import MetricsCollector
+    from landed.ops.monitoring.metrics import MetricsCollector
     from landed.ops.worker import Worker
     from landed.outbox.sinks import Sink
 
@@ -621,7 +621,7 @@ class Landed:
         Raises:
             ConfigurationError: The application has no database.
         """
-        from landed.ops.metrics import MetricsCollector
+        from landed.ops.monitoring.metrics import MetricsCollector
 
         return MetricsCollector([self.runtime])
 

@@ -28,8 +28,8 @@ from landed.alembic import install_without_plugins
 from landed.db.engines import check_worker_engine, watch_engine
 from landed.db.journal import warn_about_journal
 from landed.db.pools import read_pool_size
-from landed.effects import records
 from landed.effects.effect import Effect
+from landed.effects.store import records
 from landed.idempotency.key_store import KeyStore
 from landed.idempotency.once import Caller
 from landed.idempotency.records import Timing
@@ -38,13 +38,13 @@ from landed.inbox.reader import Reader
 from landed.inbox.source import Intake
 from landed.outbox.sinks import Sink
 from landed.outbox.topic import OutboxOptions, Topic
-from landed.worker import restores
-from landed.worker.attempt_scope import parse_hook
+from landed.worker.definitions.attempt_scope import parse_hook
+from landed.worker.definitions.registry import Registry
+from landed.worker.definitions.tenants import Tenants
+from landed.worker.dispatch import restore_detection
+from landed.worker.dispatch.loops import Grace
 from landed.worker.jobs import Job
-from landed.worker.loops import Grace
-from landed.worker.registry import Registry
 from landed.worker.runtime import Runtime, Secrets
-from landed.worker.tenants import Tenants
 
 if TYPE_CHECKING:
     from landed.ops.aggregates import FindHistory, History
@@ -201,7 +201,7 @@ class Resources:
         runtime.declarations.append(self._declare_settings)
         runtime.on_open.append(records.register_all)
         runtime.on_prepare.append(
-            lambda db, _: restores.check_at_startup(db, is_detecting=not runtime.is_dev)
+            lambda db, _: restore_detection.check_at_startup(db, is_detecting=not runtime.is_dev)
         )
         runtime.on_prepare.append(partial(record_release, runtime))
         runtime.on_enqueue_early.append(partial(reject_unsafe_release, runtime))
@@ -330,7 +330,7 @@ class Resources:
 
     def add_incident_hook(self, function: Callable[..., Any]) -> None:
         """Register a function that a worker calls for a new incident."""
-        from landed.ops.resolution import IncidentHook
+        from landed.ops.triage.resolution import IncidentHook
 
         self.runtime.check_not_started(getattr(function, "__name__", repr(function)))
         hook = IncidentHook(self.runtime, function)
@@ -340,7 +340,7 @@ class Resources:
 
     async def start(self) -> None:
         """Load secrets, validate the registered functions, and create missing tables."""
-        from landed.ops.retention import policy_of
+        from landed.ops.data.retention import policy_of
 
         if self.runtime.is_rebound:  # a lifespan that creates the engine has run again
             await asyncio.to_thread(self._reopen)
@@ -390,7 +390,7 @@ class Resources:
 
     def expiring_responses(self) -> AbstractAsyncContextManager[None]:
         """Return a context manager within which expired responses are erased every hour."""
-        from landed.ops.retention import expiring_responses
+        from landed.ops.data.retention import expiring_responses
 
         # Requests erase responses too, so startup can skip it unless the application sets the period.
         return expiring_responses(self.keys, is_due_now=self.settings.response_ttl is not None)

@@ -20,8 +20,8 @@ from landed.db.connection import AppConnection, AppContext
 from landed.db.engines import close_engine, open_engine
 from landed.db.migrations import prepare
 from landed.db.tables import tasks
-from landed.ops import invariants
-from landed.ops.incidents import IncidentList
+from landed.ops.monitoring import invariants
+from landed.ops.triage.incidents import IncidentList
 from tests.support import postgres
 from tests.support.sqlite import wal_url
 from tests.support.transactions import read, transact

@@ -17,7 +17,7 @@ from landed.db.engines import open_engine
 from landed.inbox.classification import SourceConfig
 from landed.inbox.source import read_provider_events
 from landed.ops import audit as actions
-from landed.ops import retention
+from landed.ops.data import retention
 from landed.providers import StandardWebhooks
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY
 from tests.both_databases.crash_child import run_child

@@ -39,4 +39,4 @@ from landed.db.tables import (
     replays,
     tasks,
 )
-from landed.worker.tasks import all_tasks
+from landed.worker.store.tasks import all_tasks

@@ -28,17 +28,19 @@ from landed import (
 )
 from landed.db import migrations
 from landed.db.routines import DUPLICATE_FUNCTIONS
-from landed.effects import ordering, records
-from landed.effects.models import Success
-from landed.effects.transitions import OrderPolicy
+from landed.effects.rules.states import Success
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store import ordering, records
 from landed.idempotency import tables as key_tables
 from landed.inbox import receipts
 from landed.inbox.classification import TYPE_IGNORED
-from landed.ops import invariants, retention, timeline
+from landed.ops import timeline
+from landed.ops.data import retention
+from landed.ops.monitoring import invariants
 from landed.providers import Stripe
 from landed.testing import harness
 from landed.testing.app_harness import Harness
-from landed.worker import tasks
+from landed.worker.store import tasks
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.internals import OrderConflictError, all_tasks, tables

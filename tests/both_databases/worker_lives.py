@@ -15,19 +15,19 @@ from sqlalchemy import Connection, RowMapping, event, func, select
 from landed._internal.fingerprint import canonical_json, fingerprint_json
 from landed.db.connection import DURABLE, AppConnection
 from landed.effects import Contract, Fence, KeySupport, Lookup, StatusMap, Tombstone
-from landed.effects import attempts as beginning
-from landed.effects import attempts as ending
-from landed.effects import completion as settle
-from landed.effects import records as effect_view
-from landed.effects import records as effects
-from landed.effects.models import Ambiguous, AttemptOutcome, Success
+from landed.effects.rules.states import Ambiguous, AttemptOutcome, Success
+from landed.effects.store import attempts as beginning
+from landed.effects.store import attempts as ending
+from landed.effects.store import records as effect_view
+from landed.effects.store import records as effects
+from landed.effects.store import state_changes
 from landed.inbox import receipts
 from landed.inbox.classification import AcceptedEvent, Disposition, fingerprint_event
 from landed.inbox.events import DeliveredEvent, IdentityRule, Verified
-from landed.ops.invariants import check as check_invariants
-from landed.worker import queue as task_queue
-from landed.worker.incidents import IS_OPEN
-from landed.worker.transactions import Cause
+from landed.ops.monitoring.invariants import check as check_invariants
+from landed.worker.store import claims
+from landed.worker.store.incidents import IS_OPEN
+from landed.worker.transaction.sessions import Cause
 from tests.both_databases.internals import metadata, tables
 
 T = TypeVar("T")
@@ -63,7 +63,7 @@ NOTHING = Contract(
 )
 """No key, no look-up: the worst there is."""
 
-DELAYS = settle.Delays()
+DELAYS = state_changes.Delays()
 CAUSE = Cause(kind="local", id="test")
 
 
@@ -109,7 +109,7 @@ def attempted(
     effect_id: UUID,
     result: AttemptOutcome,
     contract: Contract = REPLAYS,
-    delays: settle.Delays = DELAYS,
+    delays: state_changes.Delays = DELAYS,
 ) -> effect_view.EffectView:
     """Run one whole attempt that ends with this outcome."""
     start = begun(db, effect_id, contract)
@@ -211,10 +211,10 @@ def invariants(app_runtime: Any) -> None:
         assert list(check_invariants(app_runtime.app_context.on(conn))) == []
 
 
-def claim(db, *, queue, owner, limit, lease_us=task_queue.LEASE_US) -> list[task_queue.Claim]:
+def claim(db, *, queue, owner, limit, lease_us=claims.LEASE_US) -> list[claims.Claim]:
     """Claim up to ``limit`` due tasks of one queue."""
-    request = task_queue.ClaimRequest(limit=limit, default_limit=limit, lease_us=lease_us)
-    return task_queue.claim_all(db, {queue: request}, owner=owner).claims
+    request = claims.ClaimRequest(limit=limit, default_limit=limit, lease_us=lease_us)
+    return claims.claim_all(db, {queue: request}, owner=owner).claims
 
 
 def end_attempt(db, effect, contract, outcome, *, delays, attempt_no=None) -> ending.AttemptEnd:

@@ -19,19 +19,19 @@ from landed._internal.fingerprint import canonical_json
 from landed.db.connection import AppContext
 from landed.db.database import Database
 from landed.effects import Contract
-from landed.effects import records as contracts
-from landed.effects import records as effect_view
-from landed.effects import records as effects
-from landed.effects.attempts import GRACE_US
-from landed.effects.executor import Executor
-from landed.effects.hosts import HostLimiter
-from landed.effects.models import AttemptOutcome
-from landed.effects.reconciler import AttemptRecovery, Reconciler
-from landed.effects.transitions import OrderPolicy
+from landed.effects.call.host_limits import HostLimiter
+from landed.effects.loops.executor import Executor
+from landed.effects.loops.reconciler import AttemptRecovery, Reconciler
+from landed.effects.rules.states import AttemptOutcome
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store import records as contracts
+from landed.effects.store import records as effect_view
+from landed.effects.store import records as effects
+from landed.effects.store.attempts import GRACE_US
 from landed.ops.housekeeping import Housekeeper
-from landed.worker.context import WorkerContext, WorkerSettings
-from landed.worker.dispatcher import Dispatcher, QueueRunner
-from landed.worker.loops import WorkerRun
+from landed.worker.dispatch.context import WorkerContext, WorkerSettings
+from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
+from landed.worker.dispatch.loops import WorkerRun
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.fake_api import FakeApis

@@ -20,7 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Landed, ReceivedEvent
 from landed.inbox.broker import Inbox
 from landed.inbox.reader import ReaderLoop
-from landed.worker import brokers
+from landed.worker.store import broker_status
 
 BOUNDARIES = {
     "crash-6": "before the receipt",
@@ -66,7 +66,7 @@ MUTATIONS = {"early-ack": acknowledge_before_commit, "offset-identity": identify
 async def main(database: str, source: str, target: str, folder: str, mutation: str) -> None:
     logging.basicConfig(format="%(asctime)s %(process)d %(name)s %(message).300s")
     MUTATIONS.get(mutation, lambda: None)()
-    brokers.LEASE_S = 2.0
+    broker_status.LEASE_S = 2.0
     passed: Counter[str] = Counter()
 
     def reach(boundary: str) -> None:

@@ -22,7 +22,7 @@ from landed.log import DeviceQueue, connect
 from landed.log.errors import InvalidWriteError
 from landed.log.ids import AggregateKey
 from landed.providers.services import Stripe
-from landed.worker.registry import ReceivedEvent
+from landed.worker.definitions.registry import ReceivedEvent
 from tests.support import serving
 from tests.support.sqlite import wal_url
 from tests.support.transactions import transact

@@ -12,7 +12,7 @@ from landed import Landed, Operator
 from landed.effects.api import Api
 from landed.effects.effect import Result
 from landed.providers.services import Stripe
-from landed.worker.registry import ReceivedEvent
+from landed.worker.definitions.registry import ReceivedEvent
 
 landed = Landed("shop", async_sessionmaker(create_async_engine(os.environ["DATABASE_URL"])))
 stripe = landed.webhooks(Stripe())

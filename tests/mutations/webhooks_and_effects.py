@@ -10,45 +10,36 @@ from msgspec import structs
 from landed._internal.fingerprint import keyed_digest
 from landed.cli import doctor
 from landed.db.commit_guard import CommitGuard
-from landed.effects import (
-    attempts,
-    calls,
-    completion,
-    enqueuing,
-    evidence,
-    ordering,
-    outcomes,
-    records,
-    sending,
-    steps,
-    transitions,
-)
-from landed.effects.models import Ambiguous, NotExecuted, TombstoneWritten
-from landed.effects.reconciler import Reconciler
-from landed.effects.sending import Attempts
-from landed.effects.transitions import TABLE, Trigger
+from landed.effects import enqueuing
+from landed.effects.call import invocation
+from landed.effects.loops import attempt_runner
+from landed.effects.loops.attempt_runner import Attempts
+from landed.effects.loops.reconciler import Reconciler
+from landed.effects.rules import outcomes, transitions
+from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
+from landed.effects.rules.transitions import TABLE, Trigger
+from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
 from landed.idempotency.records import Claim
 from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
-from landed.ops import erasure, incident_text, releases, resolution
+from landed.ops import releases
+from landed.ops.data import erasure
 from landed.ops.replays import retained
+from landed.ops.triage import incident_text, resolution
 from landed.outbox.publisher import Publisher
 from landed.outbox.sinks import Delivered
 from landed.outbox.topic import Topic
-from landed.worker import (
-    attempt_scope,
-    incidents,
-    jobs,
-    limits,
-    non_atomic_caller,
-    queue,
-    tasks,
-    transactions,
-)
-from landed.worker.dispatcher import QueueRunner
-from landed.worker.failures import FailureRecorder
-from landed.worker.loops import Grace
-from landed.worker.non_atomic_caller import NonAtomicCaller
+from landed.worker import jobs
+from landed.worker.definitions import attempt_scope
+from landed.worker.dispatch import shared_limits
+from landed.worker.dispatch.dispatcher import QueueRunner
+from landed.worker.dispatch.loops import Grace
+from landed.worker.execution import non_atomic_caller
+from landed.worker.execution.failures import FailureRecorder
+from landed.worker.execution.non_atomic_caller import NonAtomicCaller
+from landed.worker.store import claims as queue
+from landed.worker.store import incidents, tasks
+from landed.worker.transaction import sessions
 from tests.mutations.grounds import SHOP
 from tests.mutations.mutation import Break, Mutation, Swap, mutation
 
@@ -204,8 +195,10 @@ def effect_of_an_event(swap: Swap) -> None:
     "only_committed_work_runs",
 )
 def wrong_tenant(swap: Swap) -> None:
-    activate = swap.sound(calls, "activate_tenant")
-    swap(calls, "activate_tenant", lambda tenants, tenant: activate(tenants, tenant and "other"))
+    activate = swap.sound(invocation, "activate_tenant")
+    swap(
+        invocation, "activate_tenant", lambda tenants, tenant: activate(tenants, tenant and "other")
+    )
 
 
 @_rule("A timeout is unknown, never a failure", "it counts as not executed", _ONCE)
@@ -225,7 +218,9 @@ def timeout_is_failure(swap: Swap) -> None:
     "effect_keeps_its_key",
 )
 def fresh_key(swap: Swap) -> None:
-    swap.edit(sending.headers_of, "effect.sent_key", "effect.sent_key.int + begun.attempt_no")
+    swap.edit(
+        attempt_runner.headers_of, "effect.sent_key", "effect.sent_key.int + begun.attempt_no"
+    )
 
 
 @_rule(
@@ -234,7 +229,7 @@ def fresh_key(swap: Swap) -> None:
     _ONCE,
 )
 def resent_regardless(swap: Swap) -> None:
-    for module in (transitions, steps):
+    for module in (transitions, next_step):
         swap(module, "may_resend", lambda *args, **rest: True)
     swap(attempts, "resend_limit_us", lambda *args: None)
 
@@ -276,7 +271,7 @@ def late_success_dropped(swap: Swap) -> None:
     "nothing_begins_out_of_time",
 )
 def cancellation_forgotten(swap: Swap) -> None:
-    swap.edit(completion.cancel, "if not effect.is_cancel_requested:", "if False:")
+    swap.edit(state_changes.cancel, "if not effect.is_cancel_requested:", "if False:")
 
 
 @_rule(
@@ -293,7 +288,7 @@ def tombstone_not_requested(swap: Swap) -> None:
 
 @_rule("A rejection that the application does not receive opens an incident", "it does not", _ENDS)
 def rejection_not_reported(swap: Swap) -> None:
-    swap(completion, "report_rejection", lambda db, effect: None)
+    swap(state_changes, "report_rejection", lambda db, effect: None)
 
 
 @_rule(
@@ -302,7 +297,7 @@ def rejection_not_reported(swap: Swap) -> None:
     "waiting_costs_nothing",
 )
 def waiting_is_polled(swap: Swap) -> None:
-    swap(completion, "RECHECK_US", 500_000)
+    swap(state_changes, "RECHECK_US", 500_000)
 
 
 # --- Order
@@ -310,12 +305,12 @@ def waiting_is_polled(swap: Swap) -> None:
 
 @_rule("An ordered effect carries its version", "the fence is not sent", "order_is_kept")
 def fence_not_sent(swap: Swap) -> None:
-    swap.edit(sending.headers_of, "contract.fence is not None", "False")
+    swap.edit(attempt_runner.headers_of, "contract.fence is not None", "False")
 
 
 @_rule("Done functions follow the order of their effects", "they have no order", "order_is_kept")
 def done_is_unordered(swap: Swap) -> None:
-    swap.edit(completion._done_task, "order_key=effect.order_key", "order_key=None")
+    swap.edit(state_changes._done_task, "order_key=effect.order_key", "order_key=None")
 
 
 @_rule("A finished effect wakes its successor", "the successor sleeps on", _ENDS)
@@ -365,12 +360,12 @@ def pending_job_ignored(swap: Swap) -> None:
 
 @_rule("Workers share a concurrency limit", "each counts only its own tasks", "limits_are_kept")
 def slots_not_shared(swap: Swap) -> None:
-    swap(limits, "find_leases", lambda *args: set())
+    swap(shared_limits, "find_leases", lambda *args: set())
 
 
 @_rule("Workers share a rate limit", "each ignores the calls of the others", "limits_are_kept")
 def rate_not_shared(swap: Swap) -> None:
-    swap.edit(limits.RateLimit._request, "grants[:place]]", "()]")
+    swap.edit(shared_limits.RateLimit._request, "grants[:place]]", "()]")
 
 
 # --- Operators
@@ -396,7 +391,7 @@ def incident_promises_rest(swap: Swap) -> None:
     "offered_action_works",
 )
 def retry_always_offered(swap: Swap) -> None:
-    swap(incident_text, "actions_of", lambda *args: (*steps.actions_of(*args), "retry"))
+    swap(incident_text, "actions_of", lambda *args: (*next_step.actions_of(*args), "retry"))
 
 
 @_rule(
@@ -438,7 +433,7 @@ def doctor_ignores_the_release(swap: Swap) -> None:
 
 @_rule("Housekeeping does not fail", "it divides by zero", "no_internal_error")
 def housekeeping_fails(swap: Swap) -> None:
-    swap(completion, "alert_age_us", lambda db: 1 // 0)
+    swap(state_changes, "alert_age_us", lambda db: 1 // 0)
 
 
 # --- Transactions and keys
@@ -466,7 +461,7 @@ def done_before_it_runs(swap: Swap) -> None:
     _ENDS,
 )
 def ids_derived_without_a_transaction(swap: Swap) -> None:
-    swap.edit(transactions.running_non_atomic, "replace(cause, ids=None)", "cause")
+    swap.edit(sessions.running_non_atomic, "replace(cause, ids=None)", "cause")
 
 
 @_rule(
@@ -584,14 +579,14 @@ def failed_job_keeps_its_place(swap: Swap) -> None:
 
 @_rule("A tolerated unknown outcome pages nobody", "its tenth check does", _ORDINARY)
 def tolerated_outcome_pages(swap: Swap) -> None:
-    swap(evidence, "is_routinely_unknown", lambda effect, contract: False)
+    swap(lookups, "is_routinely_unknown", lambda effect, contract: False)
 
 
 @_rule(
     "A tolerated unknown outcome reaches done at its deadline", "it opens an incident", _ORDINARY
 )
 def deadline_opens_an_incident(swap: Swap) -> None:
-    swap(completion, "_can_give_up", lambda *args: False)
+    swap(state_changes, "_can_give_up", lambda *args: False)
 
 
 @_rule("An around hook cannot change an outcome", "its error is the attempt's", _ORDINARY)

@@ -14,8 +14,8 @@ from landed import Api, Landed
 from landed.cli.app import COMMANDS
 from landed.effects.effect import Effect
 from landed.inbox.source import Source
-from landed.ops.incident_text import PAST_TENSE
-from landed.ops.task_actions import Verb
+from landed.ops.triage.incident_text import PAST_TENSE
+from landed.ops.triage.task_actions import Verb
 from tests.mutations.grounds import SHOP
 from tests.mutations.table import MUTATIONS
 from tests.project.test_rules import ROOT

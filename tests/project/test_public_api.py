@@ -24,7 +24,7 @@ from landed.cli.app import app, run
 from landed.idempotency.problems import Code
 from landed.log.offline.protocol import DEFERRED_CODES
 from landed.log.server import metrics as server_metrics
-from landed.ops import metrics as app_metrics
+from landed.ops.monitoring import metrics as app_metrics
 
 PUBLIC_MODULES = (
     "landed",

@@ -9,8 +9,8 @@ import pytest
 from tools.docs import diagrams, reference
 
 from landed.db import scripts
-from landed.effects.models import EffectState
-from landed.effects.transitions import EffectSituation, TransitionKind, Trigger, decide
+from landed.effects.rules.states import EffectState
+from landed.effects.rules.transitions import EffectSituation, TransitionKind, Trigger, decide
 from landed.idempotency.problems import STATUS_OF
 from tests.project.test_public_api import PUBLIC_MODULES, SNAPSHOT
 

@@ -12,8 +12,8 @@ from html import escape
 from pathlib import Path
 from typing import NamedTuple
 
-from landed.effects.models import TERMINAL, EffectState
-from landed.effects.transitions import _COLUMNS, TABLE, Trigger
+from landed.effects.rules.states import TERMINAL, EffectState
+from landed.effects.rules.transitions import _COLUMNS, TABLE, Trigger
 
 IMAGES = Path(__file__).parents[2] / "docs/images"
 

@@ -20,7 +20,7 @@ from landed import Landed
 from landed.cli.app import app as cli
 from landed.log.protocol import codes
 from landed.log.protocol.messages import Failure, Operation
-from landed.ops import incident_text
+from landed.ops.triage import incident_text
 
 MARKER = re.compile(r"<!-- generated: (\S+) ?(\S*) -->")
 DOCS = Path(__file__).parents[2] / "docs"

@@ -13,7 +13,7 @@ from landed._internal.process import run_coroutine
 from landed.aggregates.store import find_store
 from landed.cli.operator import AppOption, CommandResult, command, target_of, when
 from landed.cli.options import load_app
-from landed.worker import projections
+from landed.worker.store import projection_cursors
 
 if TYPE_CHECKING:
     from landed.aggregates.projections import RebuildProgress, TableProjection
@@ -64,7 +64,7 @@ def list_projections(db: OpenedDatabase) -> CommandResult:
 
     Example: landed projection list --app shop:landed
     """
-    cursors = db.read_sync(projections.load_cursors)
+    cursors = db.read_sync(projection_cursors.load_cursors)
     document = [{"name": c.name, "events": c.state.events, "lag_s": c.lag_s} for c in cursors]
     lines = [f"{c.name}: {c.state.events:,} events, {c.lag_s:,.0f} s behind" for c in cursors]
     return CommandResult(document, lines or ["No projection has started on this database."])
@@ -128,7 +128,7 @@ def remove(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comma
 
     Example: landed projection remove balances --app shop:landed --yes
     """
-    if not db.read_sync(lambda tx: projections.load_cursors(tx, name)):
+    if not db.read_sync(lambda tx: projection_cursors.load_cursors(tx, name)):
         raise ConfigurationError(f"There is no projection {name!r}. Run `landed projection list`.")
     if db.app is not None and name in _find_projections(db.app):
         raise ConfigurationError(
@@ -140,5 +140,5 @@ def remove(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comma
             "To do that, run the same command with --yes",
         ]
         return CommandResult({"name": name, "is_removed": False}, lines)
-    db.act(projections.remove, name)
+    db.act(projection_cursors.remove, name)
     return CommandResult({"name": name, "is_removed": True}, [f"Removed {name}"])

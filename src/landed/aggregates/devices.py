@@ -9,8 +9,8 @@ from typing import Final
 
 from landed._internal.task_errors import ActionRejectedError
 from landed.log.offline.store import BlockedEvent, list_blocked_events, open_unlocked
-from landed.ops.incident_text import SubjectInfo, plain_values
-from landed.ops.incidents import DerivedIncident
+from landed.ops.triage.incident_text import SubjectInfo, plain_values
+from landed.ops.triage.incidents import DerivedIncident
 
 _NO_ID: Final = re.compile(r"[^\w.-]+")
 

@@ -19,8 +19,8 @@ from landed.aggregates.values import Event, dump_value, members_of
 from landed.inbox.events import DeliveredEvent, IdentityRule
 from landed.log.ids import AggregateKey
 from landed.log.model import Batch
-from landed.worker.functions import FunctionSpec
-from landed.worker.registry import ReceivedEvent, T
+from landed.worker.definitions.registry import ReceivedEvent, T
+from landed.worker.definitions.signatures import FunctionSpec
 
 SOURCE: Final = "aggregates"
 """The name of the handlers' source, of its cursor and of its worker queue."""

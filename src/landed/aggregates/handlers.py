@@ -44,10 +44,10 @@ from landed.log.client.base import LogInfo
 from landed.log.errors import NoFeedError, UndecodableEventError
 from landed.log.ids import AggregateKey
 from landed.log.model import Batch, FeedEntry, FeedPage, FeedRead
-from landed.worker.functions import FunctionSpec, check_strings
-from landed.worker.registry import Handler, ReceivedEvent, Registry
+from landed.worker.definitions.registry import Handler, ReceivedEvent, Registry
+from landed.worker.definitions.signatures import FunctionSpec, check_strings
 from landed.worker.runtime import Runtime
-from landed.worker.subscriptions import Subscription, event_topic, handlers_by_type
+from landed.worker.store.subscriptions import Subscription, event_topic, handlers_by_type
 
 F = TypeVar("F", bound=Callable[..., Any])
 

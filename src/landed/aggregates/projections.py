@@ -27,10 +27,10 @@ from landed.log.client.base import Log
 from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
 from landed.log.model import Read, ReadFilters
-from landed.worker import projections
-from landed.worker.functions import FunctionSpec, Limits, inspect_function
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
+from landed.worker.definitions.signatures import FunctionSpec, Limits, inspect_function
 from landed.worker.runtime import Runtime
+from landed.worker.store import projection_cursors
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -157,7 +157,7 @@ class TableProjection:
         if version is None:
             version = await self._log.run_on_log(partial(_current_version, key, timeout_s))
         if runtime.run_queue is not None:  # a test, which has no worker in the background
-            await runtime.run_queue(projections.queue_of(self.name))
+            await runtime.run_queue(projection_cursors.queue_of(self.name))
 
         async def has_applied() -> bool:
             with reporting_unavailability():
@@ -180,9 +180,9 @@ class TableProjection:
 
     def _has_applied(self, key: AggregateKey, version: int | None, db: AppConnection) -> bool:
         # A rebuild empties the tables before it has deleted the versions of every tenant.
-        if any(one.state.log is None for one in projections.load_cursors(db, self.name)):
+        if any(one.state.log is None for one in projection_cursors.load_cursors(db, self.name)):
             return False
-        applied = projections.load_versions(db, self.name, [key.packed]).get(key.packed)
+        applied = projection_cursors.load_versions(db, self.name, [key.packed]).get(key.packed)
         if version is None:  # erased
             return applied is None
         return version <= (0 if applied is None else applied.version)
@@ -210,7 +210,7 @@ class TableProjection:
         database = runtime.database.for_worker()
         projector = Projector(definition, runtime, self._log, database)
         began_us = await database.transact(
-            lambda db: projections.request_rebuild(
+            lambda db: projection_cursors.request_rebuild(
                 db, self.name, definition.version, definition.handled
             )
         )
@@ -280,8 +280,8 @@ class Projections:
     async def is_behind(self) -> bool:
         """Return whether the log has events that a projection has not reached, and can reach."""
         info = await self.log.run_on_log(lambda log: log.info())
-        cursors = await self.runtime.database.read(projections.load_cursors)
-        stopped = await self.runtime.database.read(projections.find_stopped)
+        cursors = await self.runtime.database.read(projection_cursors.load_cursors)
+        stopped = await self.runtime.database.read(projection_cursors.find_stopped)
         return any(
             one.name in self.by_name
             and one.subject not in stopped
@@ -302,11 +302,11 @@ class Projections:
         return Projector(definition, self.runtime, self.log, context.database)
 
     def _record_definitions(self, db: AppConnection) -> None:
-        stored = {one.name: one.state for one in projections.load_cursors(db)}
+        stored = {one.name: one.state for one in projection_cursors.load_cursors(db)}
         for name, one in sorted(self.by_name.items()):
             # Recording takes the cursor's lock, which a worker holds while it applies events.
             if name not in stored or not one._definition.is_recorded_in(stored[name]):
-                projections.add_definition(
+                projection_cursors.add_definition(
                     db, name, one._definition.version, one._definition.handled
                 )
 

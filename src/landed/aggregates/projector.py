@@ -32,17 +32,17 @@ from landed.db.database import Database
 from landed.log.client.base import LogInfo
 from landed.log.errors import UndecodableEventError
 from landed.log.model import Batch, FeedEntry, FeedKind, FeedPage, FeedRead
-from landed.worker import projections
-from landed.worker.attempt_scope import HandlerError
-from landed.worker.failures import Call, FailureLogEntry, describe_failure
-from landed.worker.functions import FunctionSpec, Limits
-from landed.worker.handlers import CallTransaction, HandlerCaller, Invocation
-from landed.worker.progress import excused
-from landed.worker.projections import Applied, Cursor, State
-from landed.worker.registry import Handler
+from landed.worker.definitions.attempt_scope import HandlerError
+from landed.worker.definitions.registry import Handler
+from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.tenants import ActivationError
+from landed.worker.dispatch.stalls import excused
+from landed.worker.execution.atomic_caller import CallTransaction, HandlerCaller, Invocation
+from landed.worker.execution.failures import Call, FailureLogEntry, describe_failure
 from landed.worker.runtime import Runtime
-from landed.worker.tenants import ActivationError
-from landed.worker.transactions import Cause, check_finished, running_projection
+from landed.worker.store import projection_cursors
+from landed.worker.store.projection_cursors import Applied, Cursor, State
+from landed.worker.transaction.sessions import Cause, check_finished, running_projection
 
 PAGE: Final = 500
 """Feed entries per read. A command has one for each of its aggregates, and one for its key."""
@@ -196,7 +196,7 @@ class _Planner:
             write.calls = [_Call(one, repeat(id)) for one in functions]
             write.events = int(bool(functions))
             if self._has_tenants:
-                write.versions |= projections.remember_tenant(write.tenant)
+                write.versions |= projection_cursors.remember_tenant(write.tenant)
         return write
 
     def _plan_events(
@@ -328,7 +328,7 @@ class Projector:
         log: SharedLog,
         database: Database,
     ) -> None:
-        self.name = projections.queue_of(definition.name)
+        self.name = projection_cursors.queue_of(definition.name)
         self.failure: str | None = None
         self._definition = definition
         self._runtime = runtime
@@ -356,10 +356,10 @@ class Projector:
     async def load_cursor(self) -> Cursor:
         """Return the projection's cursor. Create it if necessary."""
         name = self._definition.name
-        found = await self._database.read(lambda db: projections.load_cursors(db, name))
+        found = await self._database.read(lambda db: projection_cursors.load_cursors(db, name))
         if found:
             return found[0]
-        return await self._database.transact(lambda db: projections.lock_cursor(db, name))
+        return await self._database.transact(lambda db: projection_cursors.lock_cursor(db, name))
 
     async def run_once(self) -> int:
         """Apply the next page of the feed, and return the number of entries, or 0 if there was none."""
@@ -384,7 +384,7 @@ class Projector:
         if stop.may_pass and not cursor.is_stalled:
             return
         if not await self._database.transact(
-            lambda db: projections.report_stop(db, cursor, str(stop), stop.since_us)
+            lambda db: projection_cursors.report_stop(db, cursor, str(stop), stop.since_us)
         ):
             return  # what was read after the cursor belongs to a later revision
         self.failure = str(stop)
@@ -403,7 +403,7 @@ class Projector:
             )
         if state.version is None or not definition.is_recorded_in(state):
             missed = await self._database.transact(
-                lambda db: projections.add_definition(
+                lambda db: projection_cursors.add_definition(
                     db, definition.name, definition.version, definition.handled
                 )
             )
@@ -434,13 +434,15 @@ class Projector:
         tenants: dict[str | None, bool] = {None: True}
         if self._runtime.tenants is not None:
             tenants = await self._database.read(
-                lambda db: projections.find_tenants(db, definition.name)
+                lambda db: projection_cursors.find_tenants(db, definition.name)
             )
         if not tenants:
             return int(await self._commit(started, self._cursor.behind_since))
         for left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
             following = state if left else started
-            forget = partial(projections.delete_versions, name=definition.name, tenant=tenant)
+            forget = partial(
+                projection_cursors.delete_versions, name=definition.name, tenant=tenant
+            )
             commit = partial(self._commit, following, self._cursor.behind_since)
             try:
                 is_first = await commit(reset, tenant, forget)
@@ -504,12 +506,15 @@ class Projector:
             if not is_current:
                 reason = "An open transaction on the PostgreSQL server hides new events. End it"
                 raise _StopError(reason, may_pass=True)
-            if cursor.behind_since or cursor.checked_at < cursor.read_us - projections.HEARTBEAT_US:
+            if (
+                cursor.behind_since
+                or cursor.checked_at < cursor.read_us - projection_cursors.HEARTBEAT_US
+            ):
                 await self._commit(cursor.state, None)
             return 0
         keys = {one.key.packed for one in page.entries if definition.aggregates.get(one.key.type)}
         applied = await self._database.read(
-            lambda db: projections.load_versions(db, definition.name, keys)
+            lambda db: projection_cursors.load_versions(db, definition.name, keys)
         )
         has_tenants = self._runtime.tenants is not None
         planner = _Planner(definition, cursor.state, applied, has_tenants=has_tenants)
@@ -551,7 +556,7 @@ class Projector:
                     work if write.calls else None,
                     write.tenant,
                     partial(
-                        projections.save_versions,
+                        projection_cursors.save_versions,
                         name=self._definition.name,
                         changed=write.versions,
                     ),
@@ -586,7 +591,7 @@ class Projector:
         cursor = self._cursor
 
         def move(db: AppConnection) -> bool:
-            if is_first := projections.advance(db, cursor, state, behind_since):
+            if is_first := projection_cursors.advance(db, cursor, state, behind_since):
                 record(db)
             return is_first
 

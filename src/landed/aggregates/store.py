@@ -44,8 +44,8 @@ from landed.idempotency.keys import Key, bind_call, check_key, mark_decided
 from landed.idempotency.once import Caller
 from landed.log.ids import AggregateKey
 from landed.resources import StoreHooks, engine_of
-from landed.worker.functions import TaskOptions
-from landed.worker.transactions import check_may_commit
+from landed.worker.definitions.signatures import TaskOptions
+from landed.worker.transaction.sessions import check_may_commit
 
 F = TypeVar("F", bound=Callable[..., Any])
 Args = TypeVarTuple("Args")

@@ -224,7 +224,7 @@ def explain(target: AppArgument) -> CommandResult:
 
     Example: landed retention explain shop:landed
     """
-    from landed.ops.retention import days, minimums_of, policy_of
+    from landed.ops.data.retention import days, minimums_of, policy_of
 
     app = load_app(target)
     registry = app.runtime.registry
@@ -250,7 +250,7 @@ def usage(db: OpenedDatabase) -> CommandResult:
 
     Example: landed retention usage --app shop:landed
     """
-    from landed.ops import usage
+    from landed.ops.data import usage
 
     tables = db.read_sync(lambda tx: usage.usage(tx.conn))
     lines = [f"{'table':<28}{'rows':>12}{'bytes':>16}{'per row':>9}  policy"]

@@ -10,14 +10,14 @@ from sqlalchemy import QueuePool
 from landed.db.engines import allowance_of, pool_limit, sync_engine_of
 from landed.ops.worker import count_worker_connections
 from landed.resources import engine_of
-from landed.worker.failures import HandlingSettings
-from landed.worker.slots import Slots
-from landed.worker.transactions import AsyncHandler
+from landed.worker.execution.failures import HandlingSettings
+from landed.worker.execution.slots import Slots
+from landed.worker.transaction.sessions import AsyncHandler
 
 if TYPE_CHECKING:
     from landed.app import Landed
     from landed.cli.database import OpenedDatabase
-    from landed.worker.registry import Registry
+    from landed.worker.definitions.registry import Registry
 
 # A superuser ignores the limits of roles and databases, and may use the reserved connections.
 _LIMITS: Final = """

@@ -13,7 +13,7 @@ from landed.db.database import Database
 
 if TYPE_CHECKING:
     from landed.app import Landed
-    from landed.worker.registry import Registry
+    from landed.worker.definitions.registry import Registry
 
 T = TypeVar("T")
 

@@ -57,8 +57,9 @@ def _doctor(
     from landed.cli.connections import advise_on_pool_size, count_connections
     from landed.db import migrations
     from landed.db.journal import advise_on_journal
-    from landed.ops import invariants, unknown_requests
-    from landed.ops.incidents import IncidentList
+    from landed.ops.monitoring import invariants
+    from landed.ops.triage import unknown_requests
+    from landed.ops.triage.incidents import IncidentList
 
     broken = db.read_sync(invariants.check)
     schema = db.read_sync(lambda tx: migrations.version(tx.conn))

@@ -185,7 +185,7 @@ def _in_database(
     ``erasing`` holds the options for the erasure; with ``None``, nothing is erased. The matches are
     appended to ``lines``, and warnings to ``remarks``.
     """
-    from landed.ops.erasure import find_matches, forget
+    from landed.ops.data.erasure import find_matches, forget
     from landed.ops.timeline import load_timelines
 
     matches = db.read_sync(lambda tx: find_matches(tx, what, tenant))

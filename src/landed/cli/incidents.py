@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppConnection
     from landed.ops.audit import Action
-    from landed.ops.incidents import ExternalIncidents, IncidentList
+    from landed.ops.triage.incidents import ExternalIncidents, IncidentList
 
 Json = dict[str, Any]
 
@@ -75,8 +75,8 @@ def list_(
 
     Example: landed incidents list --app shop:landed
     """
-    from landed.ops.incidents import Position
-    from landed.ops.unknown_requests import sweep_sync
+    from landed.ops.triage.incidents import Position
+    from landed.ops.triage.unknown_requests import sweep_sync
 
     devices = _devices(db, queue)
     if unknown:
@@ -223,7 +223,7 @@ def resolve(
     Example: landed incidents resolve request/5f0c2a9be317 release --app shop:landed --reason "no order"
     --no-approver
     """
-    from landed.ops.resolution import ResolutionRequest, decide, find_decision
+    from landed.ops.triage.resolution import ResolutionRequest, decide, find_decision
 
     devices = _devices(db, queue)
     if retry and resolution is not Resolution.MARK_FAILED:
@@ -289,13 +289,13 @@ def resolve(
 
 
 def _words(do: str) -> str:
-    from landed.ops.incident_text import RESOLUTIONS
+    from landed.ops.triage.incident_text import RESOLUTIONS
 
     return RESOLUTIONS[do]
 
 
 def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> ExternalIncidents:
-    from landed.ops.incidents import open_device_queues
+    from landed.ops.triage.incidents import open_device_queues
 
     if missing := [path for path in queues or [] if not path.is_file()]:
         raise ConfigurationError(
@@ -312,7 +312,7 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> ExternalIn
 def _incident_list(
     db: OpenedDatabase, conn: Connection, devices: ExternalIncidents
 ) -> IncidentList:
-    from landed.ops.incidents import IncidentList
+    from landed.ops.triage.incidents import IncidentList
 
     return IncidentList(db.context.on(conn), devices)
 
@@ -322,8 +322,8 @@ def _find(db: OpenedDatabase | None, devices: ExternalIncidents, subject: str | 
 
     If ``db`` is ``None``, only the offline queue files passed with ``--queue`` are searched.
     """
-    from landed.ops.incidents import format_incident
-    from landed.ops.unknown_requests import sweep_sync
+    from landed.ops.triage.incidents import format_incident
+    from landed.ops.triage.unknown_requests import sweep_sync
 
     if db is not None:
         sweep_sync(db)
@@ -361,11 +361,11 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
     """Ask a worker to query the provider now for whether an effect was executed."""
     from dataclasses import replace
 
-    from landed.effects import records
-    from landed.effects.completion import Delays
-    from landed.effects.records import views
-    from landed.ops import effect_actions
+    from landed.effects.store import records
+    from landed.effects.store.records import views
+    from landed.effects.store.state_changes import Delays
     from landed.ops.timeline import subjects_named
+    from landed.ops.triage import effect_actions
 
     def work(tx: AppConnection) -> CommandResult:
         found = views(tx.conn, list(subjects_named(tx.conn, subject)))
@@ -393,12 +393,12 @@ def _look_up(db: OpenedDatabase, action: Action, subject: str) -> CommandResult:
 
 def _unknown_effects(db: OpenedDatabase, after: str) -> CommandResult:
     from landed.cli.operator import id_of
-    from landed.effects import completion
-    from landed.effects.records import views
-    from landed.ops.incidents import SHOWN
+    from landed.effects.store import state_changes
+    from landed.effects.store.records import views
+    from landed.ops.triage.incidents import SHOWN
 
     cursor: UUID | None = id_of(after, "--after") if after else None
-    ids = db.read_sync(lambda tx: completion.find_unresolved(tx.conn, limit=SHOWN, after=cursor))
+    ids = db.read_sync(lambda tx: state_changes.find_unresolved(tx.conn, limit=SHOWN, after=cursor))
     effects = db.read_sync(lambda tx: views(tx.conn, ids))
     document = [
         {
@@ -441,7 +441,7 @@ def _format_all(found: list[Json]) -> list[str]:
 
 def _format(incident: Json) -> list[str]:
     """Return the output lines for one incident: its description and how to resolve it."""
-    from landed.ops.incidents import resolve_command
+    from landed.ops.triage.incidents import resolve_command
 
     since = incident["since"][:16].replace("T", " ")
     facts = ", ".join(filter(None, (incident["function"], f"since {since}Z", incident["id"])))

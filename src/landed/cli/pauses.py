@@ -67,7 +67,7 @@ def resume(
     Example: landed resume function charge --app shop:landed --reason "the fix is deployed"
     """
     from landed.ops import pauses
-    from landed.worker.registry import Registry
+    from landed.worker.definitions.registry import Registry
 
     registry = Registry() if db.app is None else db.registry
     result = db.act(pauses.resume, action, registry, kind.value, name)

@@ -130,7 +130,7 @@ def _replay(
     --rate 20 --app shop:landed
     """
     from landed.ops.replays.retained import Replay, Selection
-    from landed.worker.subscriptions import display_name, function_name
+    from landed.worker.store.subscriptions import display_name, function_name
 
     approval = None if is_dry_run else _approval(by, approved_by, reason, rate)
     _check_source(db, source)

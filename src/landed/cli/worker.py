@@ -185,7 +185,7 @@ async def _work(app: Landed, options: WorkOptions) -> None:
             )
         stack.push_async_callback(app.close)
         await app.start()
-        from landed.ops.stats import classify_attempt  # keeps --help fast
+        from landed.ops.monitoring.stats import classify_attempt  # keeps --help fast
 
         outcomes: Counter[str] = Counter()
 
@@ -229,17 +229,17 @@ async def serve_metrics(app: Landed, worker: Worker, address: str | None) -> Asy
     from landed._internal.admin_server import serve_admin
     from landed._internal.process import on_thread
     from landed._internal.replies import AdminPage, Reply
-    from landed.ops import endpoints
+    from landed.ops.monitoring import probes
 
     async def check_readiness() -> Reply:
         if worker.is_stopping:
-            return endpoints.NOT_READY
-        return await on_thread(lambda: endpoints.check_readiness(app.runtime), name="landed admin")
+            return probes.NOT_READY
+        return await on_thread(lambda: probes.check_readiness(app.runtime), name="landed admin")
 
     pages: dict[str, AdminPage] = {
-        "/metrics": lambda: on_thread(lambda: endpoints.scrape(app.runtime), name="landed admin"),
+        "/metrics": lambda: on_thread(lambda: probes.scrape(app.runtime), name="landed admin"),
         # Served by the event loop, so it also fails if that is stuck.
-        "/healthz": lambda: endpoints.check_liveness(app.runtime),
+        "/healthz": lambda: probes.check_liveness(app.runtime),
         "/readyz": check_readiness,
     }
     at = parse_address(address, "--admin")

@@ -15,7 +15,7 @@ from landed._internal.task_errors import ActionRejectedError
 from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection
 from landed.db.types import is_storable
-from landed.ops import audit, pauses, stats, task_actions
+from landed.ops import audit, pauses
 from landed.ops.activity import (
     COUNT_MAX,
     KINDS,
@@ -26,15 +26,17 @@ from landed.ops.activity import (
     Item,
     Position,
 )
-from landed.ops.incident_text import moment
-from landed.ops.incidents import format_timeline
-from landed.ops.resolution import REASON_MISSING, WHY_CHARS_MIN
+from landed.ops.monitoring import stats
 from landed.ops.timeline import load_timelines
-from landed.worker import restores
-from landed.worker.pauses import KINDS as PAUSABLE
-from landed.worker.registry import Registry
+from landed.ops.triage import task_actions
+from landed.ops.triage.incident_text import moment
+from landed.ops.triage.incidents import format_timeline
+from landed.ops.triage.resolution import REASON_MISSING, WHY_CHARS_MIN
+from landed.worker.definitions.registry import Registry
+from landed.worker.dispatch import restore_detection
 from landed.worker.runtime import Runtime
-from landed.worker.subscriptions import display_name
+from landed.worker.store.pauses import KINDS as PAUSABLE
+from landed.worker.store.subscriptions import display_name
 
 Json = dict[str, Any]
 
@@ -296,7 +298,9 @@ def detect_restore(runtime: Runtime) -> None:
     """
     runtime.prepare()
     if not runtime.is_in_test:  # a test's rollback would look like a restore
-        _transact(runtime, partial(restores.check_at_startup, is_detecting=not runtime.is_dev))
+        _transact(
+            runtime, partial(restore_detection.check_at_startup, is_detecting=not runtime.is_dev)
+        )
 
 
 def act(runtime: Runtime, body: Json, *, actor: str, key: str) -> Json:

@@ -8,8 +8,8 @@ from uuid import uuid4
 from landed.dashboard.activity import InvalidRequestError, check_text
 from landed.ops.aggregates import History, record_reveal
 from landed.ops.audit import Action
-from landed.ops.incident_text import moment
-from landed.ops.resolution import REASON_MISSING, WHY_CHARS_MIN
+from landed.ops.triage.incident_text import moment
+from landed.ops.triage.resolution import REASON_MISSING, WHY_CHARS_MIN
 from landed.worker.runtime import Runtime
 
 Json = dict[str, Any]

@@ -43,19 +43,20 @@ from landed.dashboard.events import Events
 from landed.db.connection import AppConnection
 from landed.inbox.asgi import WebhookApp
 from landed.inbox.source import Intake
-from landed.ops import endpoints, unknown_requests
 from landed.ops.audit import Action, audit_timelines
-from landed.ops.incidents import IncidentList, open_device_queues
+from landed.ops.monitoring import probes
 from landed.ops.replays.dry_run import DryRun
 from landed.ops.replays.retained import replay_event
-from landed.ops.resolution import (
+from landed.ops.timeline import load_timelines, subjects_named, subjects_of
+from landed.ops.triage import unknown_requests
+from landed.ops.triage.incidents import IncidentList, open_device_queues
+from landed.ops.triage.resolution import (
     REASON_MISSING,
     WHY_CHARS_MIN,
     ReasonMissingError,
     ResolutionRequest,
     decide,
 )
-from landed.ops.timeline import load_timelines, subjects_named, subjects_of
 
 # --- Live updates, polled from the database and sent as server-sent events
 
@@ -171,7 +172,7 @@ _DEVELOPERS_PAGES: Final = {**_PAGES, "dev": "dev.html"}
 
 def is_monitoring(path: str, only: str | None) -> bool:
     """Return whether a path is a health check or the metrics. ``only="webhooks"`` has no metrics."""
-    return path in endpoints.PATHS and (only, path) != ("webhooks", endpoints.METRICS)
+    return path in probes.PATHS and (only, path) != ("webhooks", probes.METRICS)
 
 
 def is_static(path: str) -> bool:
@@ -248,12 +249,12 @@ class Dashboard:
 
     async def _monitor(self, request: Request, path: str) -> Response:
         authorization = request.headers.get("authorization", "")
-        respond = partial(endpoints.respond, [self._runtime], request.method, path, authorization)
+        respond = partial(probes.respond, [self._runtime], request.method, path, authorization)
         # Not the loop's thread pool, since all of its threads may be waiting for the database.
         self._runtime.use_running_loop()
-        if path == endpoints.LIVENESS:
+        if path == probes.LIVENESS:
             reply = respond()
-        elif path == endpoints.READINESS and request.method in ("GET", "HEAD"):
+        elif path == probes.READINESS and request.method in ("GET", "HEAD"):
             shared = self._readiness  # anyone may call it, so all callers wait for one thread
             if (
                 shared is None

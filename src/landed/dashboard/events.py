@@ -18,17 +18,16 @@ from landed._internal.keys import StoredPayload, UnreadablePayload, if_readable
 from landed.db.connection import AppConnection
 from landed.db.tables import attempts, effect_causes, receipts
 from landed.db.tables import tasks as task_rows
-from landed.effects.models import TERMINAL
-from landed.effects.records import EffectView, views
+from landed.effects.rules.states import TERMINAL
+from landed.effects.store.records import EffectView, views
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receiver import disposition_name
 from landed.inbox.source import Intake, Source
-from landed.ops.incident_text import moment
-from landed.ops.incidents import format_timeline
 from landed.ops.timeline import TimelineEntry, load_timelines
-from landed.worker import queue as task_queue
-from landed.worker import tasks
-from landed.worker.subscriptions import display_name
+from landed.ops.triage.incident_text import moment
+from landed.ops.triage.incidents import format_timeline
+from landed.worker.store import claims, tasks
+from landed.worker.store.subscriptions import display_name
 
 Json = dict[str, Any]
 
@@ -176,7 +175,7 @@ class Events:
             mine = [first.receipt_id, *_caused(db.conn, [first.receipt_id])]
             unfinished = select(task_rows.c.task_id).where(task_rows.c.cause_id.in_(mine))
             tasks.retry(db, db.conn.scalars(unfinished).all())
-            task_queue.make_due(db, mine)
+            claims.make_due(db, mine)
 
         await self._runtime.background_database.transact(work)
         self._runtime.notify()

@@ -13,7 +13,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.process import run_coroutine
 from landed.dashboard.app import BODY_BYTES_MAX, METHODS, Dashboard, is_monitoring, is_static
 from landed.inbox.source import Intake, RequestHeaders, WebhookResponse
-from landed.ops import endpoints
+from landed.ops.monitoring import probes
 
 _LOG: Final = logging.getLogger("landed")
 _POLL: Final = WebhookResponse(
@@ -63,13 +63,13 @@ def respond(
     if is_monitoring(path, only):
         headers = {name.lower(): value for name, value in request.headers.items()}
         authorization = headers.get("authorization", "")
-        reply = endpoints.respond([intake.runtime], request.method, path, authorization)
-        if path == endpoints.READINESS and reply.status == HTTPStatus.OK:
+        reply = probes.respond([intake.runtime], request.method, path, authorization)
+        if path == probes.READINESS and reply.status == HTTPStatus.OK:
             try:  # a WSGI application has no startup at which a missing secret could stop it
                 intake.load_secrets()
             except ConfigurationError as e:
                 _LOG.warning("%s is not ready: %s", intake.runtime.name, e)
-                reply = endpoints.NOT_READY
+                reply = probes.NOT_READY
         return WebhookResponse(reply.status.value, reply.headers, reply.body.encode())
     if only == "webhooks":
         return WebhookResponse(404, {"content-type": "text/plain"}, b"No such webhook source.")

@@ -311,7 +311,7 @@ tasks: Final = Table(
     time("lease_until", nullable=True),
     uuid("lease_token", nullable=True),
     string("lease_owner", nullable=True),
-    # Set while a function with atomic=False runs. See worker/run_locks.py.
+    # Set while a function with atomic=False runs. See worker/execution/run_locks.py.
     number("run_lock", nullable=True),
     payload_text("last_error", nullable=True),
     string("error_location", nullable=True),
@@ -770,7 +770,7 @@ queues: Final = Table(
     number("lag", nullable=True),
     string("lease_owner", nullable=True),
     time("lease_until", nullable=True),
-    # The usage of its concurrency limit and its rate limit, as JSON (``worker/limits.py``).
+    # The usage of its concurrency limit and its rate limit, as JSON (``worker/dispatch/shared_limits.py``).
     string("holders", nullable=True),
     string("grants", nullable=True),
 )

@@ -21,7 +21,7 @@ from landed.django import tables
 from landed.frameworks.django.connection import check_database, is_in_memory
 from landed.frameworks.django.runtime import applications
 from landed.inbox.broker import Inbox
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
 
 _MIDDLEWARE: Final = ("landed.django.Middleware", "landed.django.AsgiMiddleware")
 _TENANT_APPS: Final = ("django_tenants", "tenant_schemas", "django_pgschemas")

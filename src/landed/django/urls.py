@@ -11,7 +11,7 @@ from django.urls import re_path
 from django.views.decorators.csrf import csrf_exempt
 
 from landed.frameworks.django.runtime import applications
-from landed.ops import endpoints
+from landed.ops.monitoring import probes
 
 
 def without_atomic_requests(view: Callable[..., Any]) -> Callable[..., Any]:
@@ -43,7 +43,7 @@ def monitor(request: HttpRequest, path: str) -> HttpResponse:
     if not runtimes:
         raise Http404("The project has no webhooks, jobs or effects to monitor.")
     authorization = request.headers.get("authorization", "")
-    reply = endpoints.respond(runtimes, request.method, path, authorization)
+    reply = probes.respond(runtimes, request.method, path, authorization)
     return HttpResponse(reply.body, status=reply.status.value, headers=reply.headers)
 
 
@@ -57,6 +57,6 @@ def exempt_view(view: Callable[..., Any]) -> Any:
 
 app_name = "landed"
 urlpatterns = [
-    re_path(rf"^(?P<path>{'|'.join(endpoints.PATHS)})/?$", exempt_view(monitor), name="monitor"),
+    re_path(rf"^(?P<path>{'|'.join(probes.PATHS)})/?$", exempt_view(monitor), name="monitor"),
     re_path(r"^(?P<source>[^/]+)/?$", exempt_view(webhook), name="webhook"),
 ]

@@ -3,7 +3,7 @@
 Start with effect.py for the API, and transitions.py for the state machine.
 """
 
-from landed.effects.contracts import (
+from landed.effects.rules.contracts import (
     Contract,
     Expiry,
     Fence,

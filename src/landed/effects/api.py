@@ -18,10 +18,10 @@ import httpx
 from landed._internal.config import clean_credential, prepare_error, printable, unwrap_setting
 from landed._internal.durations import parse_duration, to_seconds
 from landed._internal.errors import ConfigurationError
-from landed.effects.contracts import Contract, KeySupport, StatusMap
-from landed.effects.recording import Observer, observe
-from landed.effects.transport import ConnectionPools, parse_url
-from landed.worker.functions import Limits
+from landed.effects.network.sdk_recording import Observer, observe
+from landed.effects.network.transport import ConnectionPools, parse_url
+from landed.effects.rules.contracts import Contract, KeySupport, StatusMap
+from landed.worker.definitions.signatures import Limits
 
 C = TypeVar("C")
 

@@ -15,8 +15,7 @@ import msgspec
 
 from landed._internal.errors import ConfigurationError, NotSentError, Rejected
 from landed.effects.api import Api, Smtp, format_error
-from landed.effects.contracts import StatusMap
-from landed.effects.exceptions import (
+from landed.effects.call.sdk_errors import (
     includes_lost_responses,
     is_smtp_rejection,
     is_smtp_unsent,
@@ -24,8 +23,9 @@ from landed.effects.exceptions import (
     status_of_error,
     wrapped_by,
 )
-from landed.effects.models import Ambiguous, NotExecuted, NotSent, RejectedByApi
-from landed.worker.functions import FunctionSpec, LimitOptions, uses_parameter
+from landed.effects.rules.contracts import StatusMap
+from landed.effects.rules.states import Ambiguous, NotExecuted, NotSent, RejectedByApi
+from landed.worker.definitions.signatures import FunctionSpec, LimitOptions, uses_parameter
 
 ErrorTest = type[BaseException] | tuple[type[BaseException], ...] | Callable[[Any], object]
 """Exception classes, or a function that takes an exception and returns whether it matches."""

@@ -28,10 +28,17 @@ from landed._internal.tenants import scoped_order_key
 from landed._internal.times import check_aware
 from landed.db.connection import AppConnection
 from landed.db.database import reporting_unavailability
-from landed.effects import completion, enqueuing, models, records
+from landed.effects import enqueuing
 from landed.effects.api import Api, format_error
-from landed.effects.attempts import BegunAttempt
-from landed.effects.calls import (
+from landed.effects.call.client import (
+    Recorder,
+    Unrestricted,
+    conclude_attempt,
+    has_api_failed,
+)
+from landed.effects.call.endpoint_guard import EndpointGuard
+from landed.effects.call.host_limits import CONCURRENCY, Slot
+from landed.effects.call.invocation import (
     client_for,
     encode_found,
     has_control_headers,
@@ -39,24 +46,19 @@ from landed.effects.calls import (
     log_error,
     recording,
 )
-from landed.effects.client import (
-    Recorder,
-    Unrestricted,
-    conclude_attempt,
-    has_api_failed,
-)
-from landed.effects.contracts import (
+from landed.effects.declaration import Declaration, ErrorTest, RejectionTest
+from landed.effects.network.transport import SendDeadline
+from landed.effects.registry import Definition, add_definition, effects_of
+from landed.effects.rules import states
+from landed.effects.rules.contracts import (
     Contract,
     Lookup,
     Tombstone,
     check_contract,
     withdrawn_guarantees,
 )
-from landed.effects.declaration import Declaration, ErrorTest, RejectionTest
-from landed.effects.endpoints import EndpointGuard
-from landed.effects.findings import Found, InProgress, NotFound, Tombstoned
-from landed.effects.hosts import CONCURRENCY, Slot
-from landed.effects.models import (
+from landed.effects.rules.lookup_results import Found, InProgress, NotFound, Tombstoned
+from landed.effects.rules.states import (
     TERMINAL,
     AttemptOutcome,
     EffectState,
@@ -65,14 +67,15 @@ from landed.effects.models import (
     NotSent,
     TombstoneOutcome,
 )
-from landed.effects.records import EffectView, view_by_key
-from landed.effects.registry import Definition, add_definition, effects_of
-from landed.effects.transitions import OrderPolicy
-from landed.effects.transport import SendDeadline
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store import records, state_changes
+from landed.effects.store.attempts import BegunAttempt
+from landed.effects.store.records import EffectView, view_by_key
 from landed.effects.waiting import block_on, check_no_transaction, wait_for_effect
-from landed.worker.attempt_scope import AttemptScope
-from landed.worker.batches import map_items
-from landed.worker.functions import (
+from landed.worker.definitions.attempt_scope import AttemptScope
+from landed.worker.definitions.batches import map_items
+from landed.worker.definitions.registry import Handler, Registry
+from landed.worker.definitions.signatures import (
     Arguments,
     FunctionSpec,
     LimitOptions,
@@ -82,12 +85,11 @@ from landed.worker.functions import (
     inspect_function,
     list_names,
 )
+from landed.worker.definitions.tenants import ActivationError
 from landed.worker.jobs import CallOptions, Enqueued, ResultState, Task
-from landed.worker.registry import Handler, Registry
 from landed.worker.runtime import Runtime
-from landed.worker.subscriptions import Subscription, effect_topic
-from landed.worker.tenants import ActivationError
-from landed.worker.transactions import Tx, is_open, running_effect
+from landed.worker.store.subscriptions import Subscription, effect_topic
+from landed.worker.transaction.sessions import Tx, is_open, running_effect
 
 _LOG: Final = logging.getLogger("landed")
 _MICROSECOND: Final = timedelta(microseconds=1)
@@ -375,7 +377,7 @@ class Effect(Task[Result], Generic[P]):
         runtime, order = self._runtime, self._order_of(document, tenant)
 
         def enqueue(db: AppConnection) -> tuple[str, str]:
-            tx = runtime.begin(db, completion.CALL)
+            tx = runtime.begin(db, state_changes.CALL)
             added = self._enqueue(
                 tx, key=key, document=document, tenant=tenant, order=order, returns_result=True
             )
@@ -428,7 +430,7 @@ class Effect(Task[Result], Generic[P]):
         if call_id is not None and (not is_finished or found.state is EffectState.REJECTED):
             with suppress(StorageError):  # an incident then reports the rejection
                 await self._runtime.database.transact(
-                    lambda db: completion.end_call(db, found, call_id)
+                    lambda db: state_changes.end_call(db, found, call_id)
                 )
         result = replace(self.result(found), key=key)
         return result if is_finished else replace(result, succeeded=None)
@@ -454,7 +456,7 @@ class Effect(Task[Result], Generic[P]):
         self._check_delay(after)
         after_us = after // _MICROSECOND
         return tx.run(
-            lambda: completion.reschedule(
+            lambda: state_changes.reschedule(
                 tx.db,
                 self.api_name,
                 self.name,
@@ -835,7 +837,7 @@ class Effect(Task[Result], Generic[P]):
             recorder, error, is_declared=is_declared, uses_api=uses_api
         )
         outcome = conclude(returned=returned, error=error, declared=declared)
-        if isinstance(outcome, models.RejectedByApi) and not outcome.is_expected:
+        if isinstance(outcome, states.RejectedByApi) and not outcome.is_expected:
             message = "%s %s was rejected with the unexpected status %s"
             with suppress(Exception):  # a log filter's error must not lose the outcome
                 _LOG.error(message, self.name, effect.effect_key, outcome.code)
@@ -851,11 +853,11 @@ class Effect(Task[Result], Generic[P]):
         """
         match await self._run_companion("lookup", self._lookup, effect, contract):
             case Found(value):
-                return models.Present(encode_found(value))
+                return states.Present(encode_found(value))
             case NotFound():
-                return models.Absent()
+                return states.Absent()
             case InProgress():
-                return models.InProgress()
+                return states.InProgress()
             case other:
                 return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
 
@@ -869,9 +871,9 @@ class Effect(Task[Result], Generic[P]):
         """
         match await self._run_companion("tombstone", self._tombstone, effect, contract):
             case Found(value):
-                return models.AlreadyCompleted(encode_found(value))
+                return states.AlreadyCompleted(encode_found(value))
             case Tombstoned():
-                return models.TombstoneWritten()
+                return states.TombstoneWritten()
             case other:
                 return self._unusable("tombstone", other, "Tombstoned() or Found(value)")
 

@@ -12,14 +12,14 @@ from landed._internal.instrumentation import record_effect_enqueued
 from landed._internal.keys import if_readable
 from landed._internal.task_errors import MisuseError
 from landed._internal.tenants import scoped
-from landed.effects import completion, records
-from landed.effects.contracts import EFFECT_KEY_CHARS_MAX
-from landed.effects.models import TERMINAL, EffectState
-from landed.effects.records import EffectRequest, EffectView, view_by_key
-from landed.worker.derived_ids import Call
-from landed.worker.functions import FunctionSpec
+from landed.effects.rules.contracts import EFFECT_KEY_CHARS_MAX
+from landed.effects.rules.states import TERMINAL, EffectState
+from landed.effects.store import records, state_changes
+from landed.effects.store.records import EffectRequest, EffectView, view_by_key
+from landed.worker.definitions.signatures import FunctionSpec
 from landed.worker.jobs import Enqueued
-from landed.worker.transactions import Tx, is_repeatable
+from landed.worker.transaction.derived_ids import Call
+from landed.worker.transaction.sessions import Tx, is_repeatable
 
 
 def require_key(
@@ -59,7 +59,7 @@ def add_with_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueu
     if replaces is None:
         found = records.request(tx.db, request)
     else:
-        found = completion.replace_effect(tx.db, replaces, request)
+        found = state_changes.replace_effect(tx.db, replaces, request)
     if found.state is EffectState.CANCELLED and tx.cause.ids and not request.returns_result:
         tx.cause.ids.check_not_lost(tx.db, name, scoped(key, request.tenant))
     record_effect_enqueued(found.effect_id, f"{name}/{key}")
@@ -107,7 +107,7 @@ def cancel(tx: Tx, api: str, name: str, key: str, tenant: str | None) -> bool:
     """Cancel an effect, and remember it in case a replayed handler enqueues it again."""
     ids = tx.cause.ids
     before = None if ids is None else view_by_key(tx.db, api, name, key, tenant)
-    is_cancelled = completion.cancel(tx.db, api, name, key, tenant=tenant)
+    is_cancelled = state_changes.cancel(tx.db, api, name, key, tenant=tenant)
     if ids and before and is_cancelled and before.state not in TERMINAL:
         ids.record_cancelled(tx.db, Call(name, scoped(key, tenant), if_readable(before.payload)))
     return is_cancelled

@@ -8,9 +8,9 @@ from typing import Protocol
 
 from landed._internal.errors import ConfigurationError
 from landed.effects.api import Api
-from landed.effects.contracts import Contract
-from landed.worker.functions import FunctionSpec, Limits
-from landed.worker.registry import Registry
+from landed.effects.rules.contracts import Contract
+from landed.worker.definitions.registry import Registry
+from landed.worker.definitions.signatures import FunctionSpec, Limits
 
 
 class Definition(Protocol):

@@ -15,12 +15,12 @@ from landed._internal.errors import ConfigurationError, StorageError
 from landed.db.connection import AppConnection, is_outage
 from landed.db.database import reporting_unavailability
 from landed.db.tables import effects, tasks
-from landed.effects.models import TERMINAL
-from landed.effects.records import EffectView, effect_queue, is_not_terminal, view_by_key
+from landed.effects.rules.states import TERMINAL
+from landed.effects.store.records import EffectView, effect_queue, is_not_terminal, view_by_key
+from landed.worker.definitions.tenants import choose_tenant
 from landed.worker.runtime import Runtime
-from landed.worker.tasks import HANDLE_QUEUE
-from landed.worker.tenants import choose_tenant
-from landed.worker.transactions import is_open
+from landed.worker.store.tasks import HANDLE_QUEUE
+from landed.worker.transaction.sessions import is_open
 
 R = TypeVar("R")
 

@@ -17,7 +17,7 @@ from landed.app import Landed
 from landed.frameworks.fastapi.keys import describe_keys
 from landed.frameworks.fastapi.middleware import Middleware
 from landed.frameworks.fastapi.routes import check_app
-from landed.worker.functions import parse_seconds
+from landed.worker.definitions.signatures import parse_seconds
 
 _PATH: Final = "/landed"
 

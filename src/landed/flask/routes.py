@@ -21,7 +21,7 @@ from landed.app import Landed
 from landed.frameworks.flask import once
 from landed.idempotency.requests import FORM_FIELD
 from landed.inbox.source import Intake
-from landed.ops import endpoints
+from landed.ops.monitoring import probes
 
 _EXTENSION: Final = "landed"
 _END_REQUEST: Final = "landed.end_request"
@@ -114,7 +114,7 @@ class _Extension:
         if self._database is not None:
             request.environ[_END_REQUEST] = self._database.count_request()
         path = (request.view_args or {}).get("path", "")
-        if request.endpoint == _EXTENSION and path.strip("/") in endpoints.PATHS:
+        if request.endpoint == _EXTENSION and path.strip("/") in probes.PATHS:
             return self._serve_early(path)
         runtime = self._store.unprepared()
         if runtime is not None and runtime.sessions.kw["bind"].dialect.name == "sqlite":

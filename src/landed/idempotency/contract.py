@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import Any, Final
 
 from landed._internal.durations import POSITIVE, store_seconds
-from landed.effects.contracts import (
+from landed.effects.rules.contracts import (
     DOCUMENT_VERSION,
 )
 from landed.idempotency.problems import STATUS_OF

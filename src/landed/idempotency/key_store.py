@@ -42,9 +42,9 @@ from landed.idempotency.tables import (
     keys,
     remember_tables,
 )
-from landed.worker.counters import REPLAY
+from landed.worker.definitions.tenants import Tenants, resolve_tenant
 from landed.worker.runtime import Runtime
-from landed.worker.tenants import Tenants, resolve_tenant
+from landed.worker.store.counters import REPLAY
 
 if TYPE_CHECKING:
     Database = (

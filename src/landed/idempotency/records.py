@@ -49,7 +49,7 @@ from landed.db.markers import FINGERPRINT_BYTES
 from landed.idempotency.problems import STATUS_OF, Code, key_problem
 from landed.idempotency.route_errors import RouteError
 from landed.idempotency.tables import fences, keys
-from landed.worker.incidents import cause_digest
+from landed.worker.store.incidents import cause_digest
 
 STORED_BYTES_MAX: Final = 1024 * 1024
 """The largest response body or return value that is stored."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from landed.db.types import storable
-from landed.worker.failures import is_application
+from landed.worker.execution.failures import is_application
 
 _LOCATION_CHARS: Final = 1_000
 _CAUSES_MAX: Final = 3

@@ -36,8 +36,8 @@ from landed.idempotency.keys import Key, bind_call, check_key, full_name, mark_d
 from landed.idempotency.problems import Code, key_problem
 from landed.idempotency.records import STORED_BYTES_MAX, Outcome, State, StoredResponse
 from landed.idempotency.tables import are_tables_known, ensure_tables, remember_tables
-from landed.worker.functions import Codec, Encoded
-from landed.worker.transactions import in_managed_transaction, is_open
+from landed.worker.definitions.signatures import Codec, Encoded
+from landed.worker.transaction.sessions import in_managed_transaction, is_open
 
 _FIXES: Final = (
     "landed.run commits the function's writes with its key. Write db.flush() to get ids, and enqueue a "

@@ -27,8 +27,8 @@ from landed.inbox.events import QUERY, DeliveredEvent, IdentityRule, RejectedDel
 from landed.inbox.provider import Provider, ProviderEvent, unparseable
 from landed.inbox.receipts import NewReceipt, new_receipt
 from landed.inbox.registry import routes_of, sources_of
-from landed.worker.registry import Registry
-from landed.worker.transactions import LIVE
+from landed.worker.definitions.registry import Registry
+from landed.worker.transaction.sessions import LIVE
 
 # --- Parsing
 #

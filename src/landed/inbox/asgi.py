@@ -22,7 +22,7 @@ from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.provider import Provider
 from landed.inbox.receiver import Acknowledged, DeliveryResponse, Receiver, disposition_name
 from landed.inbox.registry import sources_of
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
 
 # --- Error responses (RFC 9457)
 #

@@ -31,7 +31,7 @@ from landed._internal.fingerprint import digest_parts
 from landed._internal.task_errors import InvalidOptionError
 from landed._internal.times import EPOCH, to_unix_us
 from landed.db.types import is_storable, storable
-from landed.effects.exceptions import iter_causes, status_of_error
+from landed.effects.call.sdk_errors import iter_causes, status_of_error
 from landed.inbox import events as cloudevents
 from landed.inbox.classification import (
     DecodeOutageError,
@@ -47,8 +47,8 @@ from landed.inbox.reader import TOMBSTONE, Message, Reader, ReaderLoop
 from landed.inbox.receipts import NewReceipt, new_receipt
 from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.source import Intake, OrderBy, Source, check_sync_function, value_at
-from landed.worker.brokers import inbox_queue
-from landed.worker.registry import ReceivedEvent, Registry
+from landed.worker.definitions.registry import ReceivedEvent, Registry
+from landed.worker.store.broker_status import inbox_queue
 
 FromMessage = str | Callable[[Message], str | int | UUID | None]
 """A template over the message's JSON, such as ``"{event_id}"``, or a function of the message."""

@@ -27,10 +27,10 @@ from landed.inbox.events import Verified
 from landed.inbox.provider import EventList, Provider
 from landed.inbox.receipts import LISTED, NewReceipt, StoredReceipt, route, store_receipts
 from landed.inbox.registry import sources_of
-from landed.worker import incidents, subscriptions
-from landed.worker.context import WorkerContext
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
+from landed.worker.dispatch.context import WorkerContext
 from landed.worker.runtime import Runtime, Secrets
+from landed.worker.store import incidents, subscriptions
 
 FAILED: Final = "catch_up_failed"
 SETTLE_S: Final = 300

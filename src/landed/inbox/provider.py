@@ -26,7 +26,7 @@ from landed.inbox import signatures
 from landed.inbox.classification import BODY_BYTES_MAX, Paths
 from landed.inbox.events import QUERY, RejectedDelivery, Verified, timestamp_us
 from landed.inbox.signatures import Authentication
-from landed.worker.registry import ReceivedEvent
+from landed.worker.definitions.registry import ReceivedEvent
 
 Headers = Mapping[str, Sequence[str]]
 """All values of each request header, by lower-case name."""

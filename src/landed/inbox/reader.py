@@ -21,9 +21,9 @@ from landed.db.connection import AppConnection
 from landed.db.pools import Priority
 from landed.db.tables import tasks
 from landed.inbox.receipts import NewReceipt, store_receipts
-from landed.worker import brokers
-from landed.worker.context import WorkerContext
-from landed.worker.tasks import HANDLE_QUEUE
+from landed.worker.dispatch.context import WorkerContext
+from landed.worker.store import broker_status
+from landed.worker.store.tasks import HANDLE_QUEUE
 
 TOMBSTONE: Final = "tombstone"
 """The type of a Kafka record without a value."""
@@ -124,7 +124,7 @@ class ReaderLoop:
         notify: Callable[[], None],
         context: WorkerContext,
     ) -> None:
-        self.name = brokers.inbox_queue(name)
+        self.name = broker_status.inbox_queue(name)
         self._lease_database = context.database.with_priority(Priority.NORMAL)
         self._task_database = context.database.for_tasks()
         self._group = f"{context.database.context.name}.{name}"
@@ -139,7 +139,7 @@ class ReaderLoop:
         self._progress = asyncio.Event()
         self._is_idle = False
         self._stored = 0
-        self._status: brokers.Status | None = None
+        self._status: broker_status.Status | None = None
         """``None`` while this loop does not read, and until its first attempt has a result."""
 
     async def run_once(self) -> int:
@@ -175,7 +175,7 @@ class ReaderLoop:
             await _cancel(supervisor)
             with suppress(StorageError):  # the lease then expires
                 await self._context.database.transact(
-                    partial(brokers.release, self.name, self._owner), is_atomic=False
+                    partial(broker_status.release, self.name, self._owner), is_atomic=False
                 )
 
     async def _supervise(self, reader: Reader) -> None:
@@ -188,9 +188,9 @@ class ReaderLoop:
 
         def heartbeat(db: AppConnection) -> bool:
             if (status := self._status) is not None:
-                brokers.record(db, self.name, status)
+                broker_status.record(db, self.name, status)
             is_exclusive = getattr(reader, "exclusive", False)
-            return not is_exclusive or brokers.acquire(self.name, self._owner, db)
+            return not is_exclusive or broker_status.acquire(self.name, self._owner, db)
 
         self._is_idle = False
         try:
@@ -205,7 +205,7 @@ class ReaderLoop:
                     await _cancel(reading)
                     reading = None
                     self._report(None, is_idle=True)
-                await asyncio.sleep(brokers.LEASE_S / 4)
+                await asyncio.sleep(broker_status.LEASE_S / 4)
         finally:
             await _cancel(reading)
             self._report(None, is_idle=True)
@@ -220,7 +220,8 @@ class ReaderLoop:
                 if task.cancelling():
                     raise asyncio.CancelledError from e
                 self._fail(
-                    brokers.format_error(e), is_misconfigured=isinstance(e, ConfigurationError)
+                    broker_status.format_error(e),
+                    is_misconfigured=isinstance(e, ConfigurationError),
                 )
             await asyncio.sleep(RETRY_S)
 
@@ -237,7 +238,7 @@ class ReaderLoop:
                 # With a lag, the reader may still be starting. Or the messages belong to another worker.
                 empty_batches = 0 if messages else empty_batches + 1
                 is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if batch.lag else 1)
-                self._report(brokers.Status(lag=batch.lag), is_idle=is_idle)
+                self._report(broker_status.Status(lag=batch.lag), is_idle=is_idle)
                 if messages and batch.lag != 0:
                     await self._wait_for_handlers()
 
@@ -288,9 +289,11 @@ class ReaderLoop:
     def _fail(self, error: str, *, is_misconfigured: bool = False) -> None:
         if self._status is None or self._status.error is None:
             _LOG.warning("%s is not being read, and will be retried: %s", self.name, error)
-        self._report(brokers.Status(error=error, is_misconfigured=is_misconfigured), is_idle=True)
+        self._report(
+            broker_status.Status(error=error, is_misconfigured=is_misconfigured), is_idle=True
+        )
 
-    def _report(self, status: brokers.Status | None, *, is_idle: bool) -> None:
+    def _report(self, status: broker_status.Status | None, *, is_idle: bool) -> None:
         self._status, self._is_idle = status, is_idle
         self._progress.set()
 
@@ -312,4 +315,4 @@ def _split(receipts: Sequence[NewReceipt]) -> Iterator[list[NewReceipt]]:
 async def _cancel(task: asyncio.Task[None] | None) -> None:
     # Repeated, because some clients swallow a cancellation.
     while task is not None and task.cancel():
-        await asyncio.wait([task], timeout=brokers.LEASE_S)
+        await asyncio.wait([task], timeout=broker_status.LEASE_S)

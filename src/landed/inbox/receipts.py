@@ -45,8 +45,8 @@ from landed.inbox.classification import (
     form_name,
 )
 from landed.inbox.events import DeliveredEvent, Verified
-from landed.worker import incidents, queue, tasks
-from landed.worker.subscriptions import Subscribers, event_topic
+from landed.worker.store import claims, incidents, tasks
+from landed.worker.store.subscriptions import Subscribers, event_topic
 
 # --- Receipts
 
@@ -535,7 +535,7 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
     ]
     db.conn.execute(insert(quarantine).values(opened_at=db.now), rows)
     # Later events with the same order key wait until this one is released or rejected.
-    queue.put(db, [queue.placeholder(id, *held) for id, _, _, held in quarantined if held])
+    claims.put(db, [claims.placeholder(id, *held) for id, _, _, held in quarantined if held])
     for receipt_id, a, disposition, _ in quarantined:
         kind, source = disposition.reason.value, a.verified.source
         incidents.open_incident(
@@ -586,7 +586,7 @@ def close_quarantine(db: AppConnection, receipt_id: UUID, *, to: str, by: str, w
     )
     if decided.rowcount != 1:
         return False
-    queue.drop(db.conn, queue.placeholder_id(receipt_id))
+    claims.drop(db.conn, claims.placeholder_id(receipt_id))
     incidents.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", but=_CONFLICT)
     return True
 

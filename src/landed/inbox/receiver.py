@@ -51,9 +51,9 @@ from landed.inbox.receipts import (
     store_receipts,
 )
 from landed.inbox.registry import sources_of
-from landed.worker.loops import Notify, silent
-from landed.worker.progress import RECEIPTS, Progress
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
+from landed.worker.dispatch.loops import Notify, silent
+from landed.worker.dispatch.stalls import RECEIPTS, Progress
 
 __all__ = ["Acknowledged", "DeliveryResponse", "Receiver", "ReceiverLimits", "disposition_name"]
 

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from landed._internal.errors import ConfigurationError
 from landed.inbox.classification import SourceConfig
 from landed.inbox.events import DeliveredEvent
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
 
 
 class _Sources(dict[str, SourceConfig]):

@@ -55,19 +55,19 @@ from landed.inbox.events import DeliveredEvent, split_query
 from landed.inbox.provider import NOTICES, Provider
 from landed.inbox.receiver import Receiver, unavailable
 from landed.inbox.registry import add_source
-from landed.worker.batches import filter_items
-from landed.worker.counters import REJECTION
-from landed.worker.functions import (
+from landed.worker.definitions.batches import filter_items
+from landed.worker.definitions.registry import Handler, ReceivedEvent, Registry
+from landed.worker.definitions.signatures import (
     FunctionSpec,
     TaskOptions,
     calling_module,
     check_strings,
     describe,
 )
-from landed.worker.registry import Handler, ReceivedEvent, Registry
 from landed.worker.runtime import Runtime, Secrets
-from landed.worker.subscriptions import Subscription, event_topic
-from landed.worker.transactions import await_result, check_finished
+from landed.worker.store.counters import REJECTION
+from landed.worker.store.subscriptions import Subscription, event_topic
+from landed.worker.transaction.sessions import await_result, check_finished
 
 # --- Model conversion
 

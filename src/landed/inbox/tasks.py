@@ -22,14 +22,14 @@ from landed.inbox.classification import Invalid, SourceConfig
 from landed.inbox.events import DeliveredEvent, IdentityRule, split_query
 from landed.inbox.receipts import stored_headers
 from landed.inbox.registry import sources_of
-from landed.worker import tasks
-from landed.worker.derived_ids import DerivedIds
-from landed.worker.failures import Call
-from landed.worker.queue import Claim
-from landed.worker.registry import Handler, ReceivedEvent, Registry, TransportRef
-from landed.worker.restores import Recovery, read_recoveries
-from landed.worker.runner import CallBuilder
-from landed.worker.transactions import LIVE, Cause
+from landed.worker.definitions.registry import Handler, ReceivedEvent, Registry, TransportRef
+from landed.worker.dispatch.restore_detection import Recovery, read_recoveries
+from landed.worker.execution.failures import Call
+from landed.worker.execution.runner import CallBuilder
+from landed.worker.store import tasks
+from landed.worker.store.claims import Claim
+from landed.worker.transaction.derived_ids import DerivedIds
+from landed.worker.transaction.sessions import LIVE, Cause
 
 
 class StoredEvent(Struct, frozen=True):

@@ -45,14 +45,14 @@ from landed.db.tables import (
     receipts,
     tasks,
 )
-from landed.effects.models import TERMINAL, EffectReason, EffectState
-from landed.effects.records import EFFECT, EffectView, views
-from landed.effects.restores import suspicion_of
-from landed.effects.steps import UNRESOLVED, actions_of, is_stopped
+from landed.effects.rules.states import TERMINAL, EffectReason, EffectState
+from landed.effects.store.next_step import UNRESOLVED, actions_of, is_stopped
+from landed.effects.store.records import EFFECT, EffectView, views
+from landed.effects.store.restores import suspicion_of
 from landed.ops.timeline import subjects_named
-from landed.worker import queue, subscriptions
-from landed.worker.incidents import IS_OPEN
-from landed.worker.tasks import all_tasks
+from landed.worker.store import claims, subscriptions
+from landed.worker.store.incidents import IS_OPEN
+from landed.worker.store.tasks import all_tasks
 
 PAGE_SIZE: Final = 50
 COUNT_MAX: Final = 10_000
@@ -199,7 +199,7 @@ class Item:
     attempts: int = 0
     due_us: int | None = None
     actions: tuple[str, ...] = ()
-    """``retry`` and ``cancel``, if the state allows them. ``ops/task_actions.py`` checks them again."""
+    """``retry`` and ``cancel``, if the state allows them. ``ops/triage/task_actions.py`` checks them again."""
     is_suspect: bool = False
     """Whether transactions that a restore has lost may have sent it."""
     is_stopped: bool = False
@@ -294,7 +294,7 @@ class Activity:
     @cached_property
     def _running(self) -> set[UUID]:
         """The tasks that a worker holds. Only due entries are read, because only they are claimed."""
-        names = queue.functions(self._db)
+        names = claims.functions(self._db)
         query = select(tasks.c.task_id).where(
             tasks.c.queue.in_({name for name, _ in names}),
             tasks.c.function.in_({name for _, name in names}),

@@ -21,7 +21,7 @@ from landed.db.tables import audit_log, effects, receipts
 from landed.inbox import quarantine as quarantined_events
 from landed.inbox.classification import SourceConfig
 from landed.inbox.receipts import Routes
-from landed.worker.tasks import all_tasks
+from landed.worker.store.tasks import all_tasks
 
 # --- Operator actions (rule H42)
 

@@ -16,22 +16,24 @@ from landed._internal.durations import to_seconds
 from landed.db import migrations
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
-from landed.effects import completion
-from landed.effects.delays import delays_of
 from landed.effects.effect import find_effect
-from landed.effects.executor import mismatch_of
-from landed.effects.models import EffectState
-from landed.effects.reconciler import schedule_added_lookups
-from landed.effects.records import EffectView, bound_contract, view, views
+from landed.effects.loops.backoff import delays_of
+from landed.effects.loops.executor import mismatch_of
+from landed.effects.loops.reconciler import schedule_added_lookups
 from landed.effects.registry import effects_of
-from landed.effects.steps import is_routinely_unknown
-from landed.ops import releases, retention, unknown_requests
-from landed.ops.retention import policy_of
-from landed.worker.context import WorkerContext
-from landed.worker.dispatcher import ConditionalLoop
-from landed.worker.progress import excused
-from landed.worker.scheduler import forget_removed_schedules
-from landed.worker.tasks import HANDLE_QUEUE, queue_of
+from landed.effects.rules.states import EffectState
+from landed.effects.store import state_changes
+from landed.effects.store.next_step import is_routinely_unknown
+from landed.effects.store.records import EffectView, bound_contract, view, views
+from landed.ops import releases
+from landed.ops.data import retention
+from landed.ops.data.retention import policy_of
+from landed.ops.triage import unknown_requests
+from landed.worker.dispatch.context import WorkerContext
+from landed.worker.dispatch.dispatcher import ConditionalLoop
+from landed.worker.dispatch.stalls import excused
+from landed.worker.execution.cron import forget_removed_schedules
+from landed.worker.store.tasks import HANDLE_QUEUE, queue_of
 
 BATCH: Final = 100
 
@@ -61,7 +63,7 @@ class Housekeeper(ConditionalLoop):
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if an effect is past its deadline."""
-        return exists().where(completion.is_expired(parts.at))
+        return exists().where(state_changes.is_expired(parts.at))
 
     async def run_once(self) -> int:
         """Run the database maintenance tasks that are due, and return how many rows changed."""
@@ -89,7 +91,7 @@ class Housekeeper(ConditionalLoop):
     async def _expire(self) -> int:
         """Cancel the effects (outgoing API calls) that were not sent before their deadline."""
         worker_context = self._worker_context
-        ids = await worker_context.database.read(lambda db: completion.expired(db, limit=BATCH))
+        ids = await worker_context.database.read(lambda db: state_changes.expired(db, limit=BATCH))
         expired = 0
         for effect_id in ids:
             expired += await worker_context.database.transact(
@@ -105,7 +107,7 @@ class Housekeeper(ConditionalLoop):
         )
         if effect is None or contract is None:
             return False
-        return completion.expire(
+        return state_changes.expire(
             db, effect, contract, now_us=db.now_us(), delays=delays_of(worker_context, effect)
         )
 
@@ -119,7 +121,7 @@ class Housekeeper(ConditionalLoop):
         """
         worker_context = self._worker_context
         ids = await worker_context.database.read(
-            lambda db: completion.find_unresolved(db.conn, limit=BATCH, after=self._page)
+            lambda db: state_changes.find_unresolved(db.conn, limit=BATCH, after=self._page)
         )
         self._page = ids[-1] if len(ids) == BATCH else None
         if not ids:
@@ -137,8 +139,8 @@ class Housekeeper(ConditionalLoop):
         contract = bound_contract(db.conn, worker_context.registry, effect)
         if contract is None or effect.state not in (EffectState.UNKNOWN, EffectState.ACCEPTED):
             return False
-        is_over = completion.is_key_expired(effect, contract, now_us=now_us)
-        if is_over and completion.report_expired_key(db, effect, contract):
+        is_over = state_changes.is_key_expired(effect, contract, now_us=now_us)
+        if is_over and state_changes.report_expired_key(db, effect, contract):
             return True
         since_us = effect.key_known_since or effect.created_at
         if now_us - since_us < int(to_seconds(contract.retry_window) * 1_000_000):
@@ -148,7 +150,9 @@ class Housekeeper(ConditionalLoop):
         if can_run and is_routinely_unknown(effect, contract):
             return False
         hours = (now_us - since_us) / 3_600_000_000
-        return completion.report_unknown(db, effect.effect_id, why=f"unresolved for {hours:.1f} h")
+        return state_changes.report_unknown(
+            db, effect.effect_id, why=f"unresolved for {hours:.1f} h"
+        )
 
     # --- Retention
 
@@ -177,11 +181,11 @@ class Housekeeper(ConditionalLoop):
     async def _gauge(self) -> None:
         worker_context = self._worker_context
 
-        def _work(db: AppConnection) -> tuple[list[completion.UnresolvedAge], int]:
+        def _work(db: AppConnection) -> tuple[list[state_changes.UnresolvedAge], int]:
             migrations.keep(db)
             return (
-                list(completion.get_unresolved_ages(db)),
-                completion.alert_age_us(db),
+                list(state_changes.get_unresolved_ages(db)),
+                state_changes.alert_age_us(db),
             )
 
         ages, alert_us = await worker_context.database.transact(_work)

@@ -12,9 +12,9 @@ from landed.db.connection import AppConnection
 from landed.effects.registry import effects_of
 from landed.inbox.registry import sources_of
 from landed.ops.audit import Action, ActionResult, Details, perform
-from landed.worker import incidents, pauses
-from landed.worker.pauses import KINDS, Pause, parse_scope, scope_of
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
+from landed.worker.store import incidents, pauses
+from landed.worker.store.pauses import KINDS, Pause, parse_scope, scope_of
 
 
 class Target(NamedTuple):

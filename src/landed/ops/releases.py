@@ -27,18 +27,18 @@ from landed.db.statements import sql_literals
 from landed.db.tables import effects, meta
 from landed.db.tables import incidents as incident_rows
 from landed.db.tables import tasks as task_rows
-from landed.effects.executor import MISMATCH, report_undeclared
-from landed.effects.models import TERMINAL, EffectState
-from landed.effects.records import effect_queue, is_not_terminal, views
+from landed.effects.loops.executor import MISMATCH, report_undeclared
 from landed.effects.registry import effects_of
+from landed.effects.rules.states import TERMINAL, EffectState
+from landed.effects.store.records import effect_queue, is_not_terminal, views
 from landed.inbox.registry import sources_of
-from landed.worker import incidents, subscriptions, tasks
-from landed.worker.incidents import UNREADABLE, report_unrunnable
-from landed.worker.pauses import read_pauses, scope_of
-from landed.worker.queue import functions
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
 from landed.worker.runtime import Runtime
-from landed.worker.tasks import HANDLE_QUEUE
+from landed.worker.store import incidents, subscriptions, tasks
+from landed.worker.store.claims import functions
+from landed.worker.store.incidents import UNREADABLE, report_unrunnable
+from landed.worker.store.pauses import read_pauses, scope_of
+from landed.worker.store.tasks import HANDLE_QUEUE
 
 # --- Releases
 

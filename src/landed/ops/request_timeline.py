@@ -8,9 +8,9 @@ from sqlalchemy import Row
 
 from landed.db.connection import AppConnection
 from landed.idempotency.records import State
-from landed.ops import unknown_requests
-from landed.ops.incidents import resolve_command
 from landed.ops.timeline import BAD, TimelineEntry
+from landed.ops.triage import unknown_requests
+from landed.ops.triage.incidents import resolve_command
 
 
 def explain_requests(db: AppConnection, text: str) -> list[dict[str, Any]]:

@@ -15,16 +15,17 @@ from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.db.lineage import Restore, Sighting
 from landed.db.tables import effects
-from landed.effects import records
-from landed.effects.contracts import Contract
-from landed.effects.models import EffectState
-from landed.effects.records import EffectView
 from landed.effects.registry import effects_of
-from landed.effects.restores import needs_operator, recheck, suspicion_of
-from landed.effects.transitions import may_resend
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import EffectState
+from landed.effects.rules.transitions import may_resend
+from landed.effects.store import records
+from landed.effects.store.records import EffectView
+from landed.effects.store.restores import needs_operator, recheck, suspicion_of
 from landed.ops.audit import Action, ActionResult, Details, perform
-from landed.worker import incidents, restores
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
+from landed.worker.dispatch import restore_detection as restores
+from landed.worker.store import incidents
 
 BATCH: Final = 200
 OUTCOMES: Final = ("retry", "lookup", "incident")

@@ -29,17 +29,17 @@ from landed.db.tables import (
     reconciliations,
     tasks,
 )
-from landed.effects import records
-from landed.effects.contracts import Contract
-from landed.effects.models import EffectState
-from landed.effects.records import EFFECT, EffectView, views
-from landed.effects.transitions import may_resend, resend_limit_us
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import EffectState
+from landed.effects.rules.transitions import may_resend, resend_limit_us
+from landed.effects.store import records
+from landed.effects.store.records import EFFECT, EffectView, views
 from landed.inbox.receipts import RECEIPT
 from landed.ops.audit import REVEAL, TIMELINE, details_of
 from landed.providers import get_display_name
-from landed.worker import history, subscriptions
-from landed.worker.incidents import IS_OPEN, belongs_to
-from landed.worker.tasks import TASK, all_tasks
+from landed.worker.store import failed_attempts, subscriptions
+from landed.worker.store.incidents import IS_OPEN, belongs_to
+from landed.worker.store.tasks import TASK, all_tasks
 
 # --- Search by subject (``order/77``), event id, idempotency key or internal id
 
@@ -399,7 +399,7 @@ class _TimelineLoader:
         failed = sorted(self._of(attempts.c.task_id, row["task_id"]), key=itemgetter("attempt_no"))
         for one in failed:
             name = f"attempt {one['attempt_no']} of {function}"
-            if one["outcome"] == history.INTERRUPTED:
+            if one["outcome"] == failed_attempts.INTERRUPTED:
                 text = "An attempt was found to be interrupted"
                 lines.append(TimelineEntry(one["ended_at"], text, name, BAD))
                 continue

@@ -20,28 +20,28 @@ from landed.db.connection import AppConnection
 from landed.db.database import POLLING_CONNECTIONS, TASK_CONNECTIONS_MAX, Database
 from landed.db.deadlines import end_stuck_sessions
 from landed.db.notifications import listen
-from landed.effects.done import load_results
-from landed.effects.executor import Executor
-from landed.effects.hosts import HostLimiter
-from landed.effects.reconciler import AttemptRecovery, Reconciler
+from landed.effects.call.host_limits import HostLimiter
+from landed.effects.loops.done_functions import load_results
+from landed.effects.loops.executor import Executor
+from landed.effects.loops.reconciler import AttemptRecovery, Reconciler
 from landed.effects.registry import effects_of
 from landed.inbox.reader import ReaderLoop
 from landed.inbox.tasks import load_events
+from landed.ops.data.retention import policy_of
 from landed.ops.housekeeping import Housekeeper
-from landed.ops.retention import policy_of
-from landed.ops.stats import HEARTBEAT_S, Heartbeat, count_attempts
+from landed.ops.monitoring.stats import HEARTBEAT_S, Heartbeat, count_attempts
 from landed.outbox.publisher import publishers
-from landed.worker.context import WorkerContext
-from landed.worker.dispatcher import Dispatcher, QueueRunner
-from landed.worker.failures import HandlingSettings
-from landed.worker.loops import POLL_S, Grace, Loop, Wakeup, WorkerRun, silent
-from landed.worker.progress import Progress
-from landed.worker.registry import Registry
-from landed.worker.restores import RestoreWatcher
-from landed.worker.run_locks import Takeover
-from landed.worker.runner import HandlerRunner
+from landed.worker.definitions.registry import Registry
+from landed.worker.dispatch.context import WorkerContext
+from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
+from landed.worker.dispatch.loops import POLL_S, Grace, Loop, Wakeup, WorkerRun, silent
+from landed.worker.dispatch.restore_detection import RestoreWatcher
+from landed.worker.dispatch.stalls import Progress
+from landed.worker.execution.cron import Scheduler
+from landed.worker.execution.failures import HandlingSettings
+from landed.worker.execution.run_locks import Takeover
+from landed.worker.execution.runner import HandlerRunner
 from landed.worker.runtime import Runtime
-from landed.worker.scheduler import Scheduler
 
 _DEREGISTER_S: Final = 2.0
 _LAST_MARK_S: Final = 1.0

@@ -32,13 +32,13 @@ from landed.outbox.sinks import (
     SendResult,
     kind_of,
 )
-from landed.worker import brokers, history, incidents, pauses, tasks
-from landed.worker import queue as task_queue
-from landed.worker.dispatcher import LEASE_S, QueueRunner
-from landed.worker.failures import format_traceback
-from landed.worker.functions import Limits
-from landed.worker.incidents import wait_for_key
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
+from landed.worker.definitions.signatures import Limits
+from landed.worker.dispatch.dispatcher import LEASE_S, QueueRunner
+from landed.worker.execution.failures import format_traceback
+from landed.worker.store import broker_status, failed_attempts, incidents, pauses, tasks
+from landed.worker.store import claims as task_queue
+from landed.worker.store.incidents import wait_for_key
 
 _LOG = logging.getLogger("landed")
 
@@ -77,7 +77,7 @@ class _Sent(NamedTuple):
     result: SendResult
     seconds: float | None = None
     """The duration, or ``None`` if nothing was sent."""
-    failure: history.FailedAttempt | None = None
+    failure: failed_attempts.FailedAttempt | None = None
 
 
 class Publisher(QueueRunner[task_queue.Claim]):
@@ -205,7 +205,9 @@ class Publisher(QueueRunner[task_queue.Claim]):
         result, trace = await self._attempt(row)
         ended_ms, failure = self.database.monotonic_ms(), None
         if isinstance(result, NotDelivered) and result.kind != "unavailable":
-            failure = history.FailedAttempt(result.error, started_ms, ended_ms, self.owner, trace)
+            failure = failed_attempts.FailedAttempt(
+                result.error, started_ms, ended_ms, self.owner, trace
+            )
         if isinstance(result, Delivered):
             self._outage = None
         elif result.kind == "unavailable":
@@ -292,10 +294,12 @@ class Publisher(QueueRunner[task_queue.Claim]):
             for _, row, result, *_ in sent
         )
         if has_recovered or outage is not None:
-            brokers.record(db, self.queue, brokers.Status(error=None if delivered else outage))
+            broker_status.record(
+                db, self.queue, broker_status.Status(error=None if delivered else outage)
+            )
         for claim, row, result, _, failure in sent:
             if failure is not None:
-                history.record(db, row.task_id, failure)
+                failed_attempts.record(db, row.task_id, failure)
             if isinstance(result, Delivered):
                 continue
             error = result.error

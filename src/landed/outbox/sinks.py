@@ -27,7 +27,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import Json, canonical_json, parse_json
 from landed._internal.signing_keys import SigningKey, check_secret
 from landed._internal.task_errors import InvalidOptionError
-from landed.effects.transport import (
+from landed.effects.network.transport import (
     BufferingTransport,
     ConnectionPools,
     SendDeadline,

@@ -34,13 +34,13 @@ from landed.outbox.sinks import (
     SendResult,
     Sink,
 )
-from landed.worker import tasks
-from landed.worker.batches import ItemCause
-from landed.worker.functions import LimitOptions, Limits, calling_module
-from landed.worker.registry import Destination, Registry
+from landed.worker.definitions.batches import ItemCause
+from landed.worker.definitions.registry import Destination, Registry
+from landed.worker.definitions.signatures import LimitOptions, Limits, calling_module
+from landed.worker.definitions.tenants import resolve_tenant
 from landed.worker.runtime import Runtime
-from landed.worker.tenants import resolve_tenant
-from landed.worker.transactions import LIVE, Tx, reject_iterator, with_item_cause
+from landed.worker.store import tasks
+from landed.worker.transaction.sessions import LIVE, Tx, reject_iterator, with_item_cause
 
 Messages = Collection[
     tuple[str, object] | tuple[str, object, str | int | UUID | None] | dict[str, Any]

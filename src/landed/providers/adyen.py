@@ -17,7 +17,7 @@ from landed._internal.times import to_datetime_or_none
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, text
 from landed.inbox.signatures import Authentication, HmacScheme, check_hmac_secret, unauthenticated
-from landed.worker.registry import ReceivedEvent
+from landed.worker.definitions.registry import ReceivedEvent
 
 _HEADER: Final = "hmacsignature"
 _ITEMS: Final = "notificationItems"

@@ -20,7 +20,7 @@ from landed._internal.errors import ConfigurationError, install_hint
 from landed._internal.task_errors import InvalidOptionError
 from landed.inbox.reader import Reader
 from landed.outbox.sinks import AsyncSink, NotDelivered, OutgoingMessage, SendResult
-from landed.worker.brokers import format_error
+from landed.worker.store.broker_status import format_error
 
 C = TypeVar("C")
 

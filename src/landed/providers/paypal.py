@@ -21,7 +21,7 @@ from landed._internal.errors import require_package
 from landed._internal.signing_keys import SigningKey
 from landed._internal.times import check_aware, to_unix_us
 from landed.db.engines import call_blocking
-from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
+from landed.effects.network.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, line, parameter, signing_time_s
 from landed.inbox.signatures import Authentication, HmacScheme, conclude, unauthenticated

@@ -29,7 +29,7 @@ from landed.inbox.provider import (
 )
 from landed.inbox.signatures import Authentication, HmacScheme
 from landed.providers.stripe import StripeApi, StripeEvents
-from landed.worker.registry import ReceivedEvent
+from landed.worker.definitions.registry import ReceivedEvent
 
 # --- Payments and shops
 

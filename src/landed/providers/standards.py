@@ -25,7 +25,7 @@ from landed.inbox.provider import (
     unparseable,
 )
 from landed.inbox.signatures import Authentication
-from landed.worker.registry import ReceivedEvent
+from landed.worker.definitions.registry import ReceivedEvent
 
 _TYPE_FIELDS: Final = ("type", "event_type", "eventType")
 

@@ -17,13 +17,13 @@ from landed._internal.config import clean_credential
 from landed._internal.errors import ConfigurationError
 from landed._internal.packages import is_older_than
 from landed.effects.api import Api, apply_limits
-from landed.effects.contracts import (
+from landed.effects.network.sdk_recording import is_generated_key
+from landed.effects.network.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
+from landed.effects.rules.contracts import (
     Contract,
     KeySupport,
     StatusMap,
 )
-from landed.effects.recording import is_generated_key
-from landed.effects.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 
 _URL: Final = "https://api.stripe.com"
 _CONTRACT: Final = Contract(

@@ -37,11 +37,11 @@ from landed.db.database import Database, Options, Work
 from landed.db.roles import restricted_role, set_role
 from landed.db.tables import DIGEST_KEY, effects
 from landed.db.tables import tasks as task_rows
-from landed.effects import completion, records
 from landed.effects.api import Api, Smtp
 from landed.effects.effect import Effect
-from landed.effects.models import TERMINAL, Success
-from landed.effects.transport import BufferingTransport
+from landed.effects.network.transport import BufferingTransport
+from landed.effects.rules.states import TERMINAL, Success
+from landed.effects.store import records, state_changes
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receiver import receive_in_transaction
 from landed.inbox.source import Source
@@ -49,10 +49,10 @@ from landed.ops.housekeeping import Housekeeper
 from landed.outbox.sinks import Delivered, OutgoingMessage
 from landed.outbox.topic import Topic
 from landed.testing.checks import is_database_port, watch_network
-from landed.worker import subscriptions
-from landed.worker.failures import FailureLogEntry
-from landed.worker.incidents import ALERT_QUEUE
-from landed.worker.loops import Loop, shielded
+from landed.worker.dispatch.loops import Loop, shielded
+from landed.worker.execution.failures import FailureLogEntry
+from landed.worker.store import subscriptions
+from landed.worker.store.incidents import ALERT_QUEUE
 
 # --- The harness
 
@@ -321,7 +321,7 @@ class Harness:
             for effect in self._landed._resources.effects.values()
             for queue_of in (records.effect_queue, records.reconcile_queue)
         }
-        if not completion.expired(db, limit=1):
+        if not state_changes.expired(db, limit=1):
             idle.add(Housekeeper.name)
         return idle.difference(
             db.conn.scalars(select(task_rows.c.queue).where(task_rows.c.ready_at <= now_us))

@@ -13,7 +13,7 @@ from unittest.mock import patch
 from sqlalchemy import URL
 
 from landed.app import Landed
-from landed.ops.invariants import check
+from landed.ops.monitoring.invariants import check
 
 
 def invariants(landed: Landed) -> None:

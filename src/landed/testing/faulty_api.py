@@ -36,7 +36,7 @@ from sqlalchemy import (
 from landed._internal.errors import Problem
 from landed._internal.idempotency_key import key_in_path
 from landed.db.engines import open_engine
-from landed.effects.contracts import Contract
+from landed.effects.rules.contracts import Contract
 from landed.idempotency import records
 from landed.idempotency.contract import Capabilities, describe
 from landed.idempotency.keys import Identity, identify

@@ -37,11 +37,9 @@ from landed._internal.tenants import scoped, unscoped
 from landed.db.connection import AppConnection
 from landed.db.database import reporting_unavailability
 from landed.db.lineage import read_restores
-from landed.worker import incidents, tasks
-from landed.worker.batches import Batch, map_items
-from landed.worker.debounce import DebounceLoop
-from landed.worker.derived_ids import Call
-from landed.worker.functions import (
+from landed.worker.definitions.batches import Batch, map_items
+from landed.worker.definitions.registry import CronSchedule, Handler, Registry
+from landed.worker.definitions.signatures import (
     TIMEOUT_S,
     Arguments,
     FunctionSpec,
@@ -51,11 +49,13 @@ from landed.worker.functions import (
     list_names,
     normalize_key,
 )
-from landed.worker.queue import WORKER_DIED, Claim, is_running, lock_held
-from landed.worker.registry import CronSchedule, Handler, Registry
+from landed.worker.definitions.tenants import resolve_tenant
+from landed.worker.dispatch.debounce import DebounceLoop
 from landed.worker.runtime import Runtime
-from landed.worker.tenants import resolve_tenant
-from landed.worker.transactions import Tx, reject_iterator
+from landed.worker.store import incidents, tasks
+from landed.worker.store.claims import WORKER_DIED, Claim, is_running, lock_held
+from landed.worker.transaction.derived_ids import Call
+from landed.worker.transaction.sessions import Tx, reject_iterator
 
 P = ParamSpec("P")
 S = TypeVar("S")

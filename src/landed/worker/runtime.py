@@ -44,22 +44,28 @@ from landed.db.notifications import Notifier
 from landed.db.pools import in_greenlet, read_pool_size
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import within, write_bind, write_connection
-from landed.worker.attempt_scope import AroundHook
-from landed.worker.counters import Counters
-from landed.worker.functions import FunctionSpec, check_atomic, check_batch, inspect_function
-from landed.worker.loops import Wakeup
-from landed.worker.non_atomic import NonAtomicHandler
-from landed.worker.other_databases import (
+from landed.worker.definitions.attempt_scope import AroundHook
+from landed.worker.definitions.registry import Registry
+from landed.worker.definitions.signatures import (
+    FunctionSpec,
+    check_atomic,
+    check_batch,
+    inspect_function,
+)
+from landed.worker.definitions.tenants import Tenants
+from landed.worker.dispatch.loops import Wakeup
+from landed.worker.dispatch.stalls import Progress
+from landed.worker.dispatch.waiters import Waiters
+from landed.worker.startup import Startup
+from landed.worker.store.counters import Counters
+from landed.worker.transaction.non_atomic import NonAtomicHandler
+from landed.worker.transaction.other_databases import (
     check_has_tables,
     has_tables,
     is_other_database,
     is_test_running,
 )
-from landed.worker.progress import Progress
-from landed.worker.registry import Registry
-from landed.worker.startup import Startup
-from landed.worker.tenants import Tenants
-from landed.worker.transactions import (
+from landed.worker.transaction.sessions import (
     Sessions,
     Tx,
     attached_tx,
@@ -67,7 +73,6 @@ from landed.worker.transactions import (
     local_cause,
     with_item_cause,
 )
-from landed.worker.waiters import Waiters
 
 R = TypeVar("R")
 StartupCallback = Callable[[AppConnection, Registry], None]

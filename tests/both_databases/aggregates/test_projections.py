@@ -31,7 +31,7 @@ from landed.aggregates import AggregateEvent, Event, Store, Value, projector
 from landed.log import AggregateKey, Write, connect
 from landed.log.model import FeedEntry
 from landed.testing import harness
-from landed.worker import projections
+from landed.worker.store import projection_cursors as projections
 from tests.both_databases.aggregates.shop import back_up
 from tests.both_databases.conftest import on_postgres, on_sqlite
 from tests.both_databases.internals import projection_cursors, projection_versions, run

@@ -26,7 +26,7 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, ConfigurationError, Landed, ReceivedEvent
 from landed.fastapi import Capabilities, install, key_router
 from landed.providers import StandardWebhooks
-from landed.worker.dispatcher import QueueRunner
+from landed.worker.dispatch.dispatcher import QueueRunner
 from tests.support import postgres
 from tests.support.faulty_proxy import FaultyProxy, Link
 from tests.support.sqlite import wal_url
@@ -364,7 +364,7 @@ async def test_a_hanging_worker_loop_fails_the_liveness_probe(start, monkeypatch
         async def has_status(status: int) -> bool:
             return (await shop.http.get("/landed/healthz")).status_code == status
 
-        monkeypatch.setattr("landed.worker.dispatcher.Dispatcher._dispatch", hang)
+        monkeypatch.setattr("landed.worker.dispatch.dispatcher.Dispatcher._dispatch", hang)
         await until(lambda: has_status(503))
         may_continue.set()
         await until(lambda: has_status(200))

@@ -21,23 +21,29 @@ from landed import ConfigurationError
 from landed.dashboard.activity import activity_page, workers_page
 from landed.db import migrations as metadata
 from landed.db.connection import AppConnection
-from landed.effects import attempts as beginning
-from landed.effects import attempts as ending
-from landed.effects import completion as deadlines
-from landed.effects import completion as settle
-from landed.effects import evidence as reconcile
-from landed.effects import ordering
-from landed.effects import records as effect_view
-from landed.effects import records as effects
-from landed.effects.models import Absent, Ambiguous, EffectState, Method, NotSent, Present, Success
-from landed.effects.transitions import OrderPolicy
+from landed.effects.rules.states import (
+    Absent,
+    Ambiguous,
+    EffectState,
+    Method,
+    NotSent,
+    Present,
+    Success,
+)
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store import attempts as beginning
+from landed.effects.store import attempts as ending
+from landed.effects.store import lookups, ordering, state_changes
+from landed.effects.store import records as effect_view
+from landed.effects.store import records as effects
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.ops import metrics, retention
 from landed.ops.activity import PAGE_SIZE, STATES
-from landed.ops.incidents import IncidentList
-from landed.worker import tasks as outbox
-from landed.worker.registry import Registry
+from landed.ops.data import retention
+from landed.ops.monitoring import metrics
+from landed.ops.triage.incidents import IncidentList
+from landed.worker.definitions.registry import Registry
+from landed.worker.store import tasks as outbox
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite
 from tests.both_databases.internals import finished_tasks
@@ -187,12 +193,12 @@ def _attempt(c):
 
     def lookup(key, response):
         unknown = c.do(lambda conn: worker_lives.unknown_effect(c.app_context.on(conn), key))
-        return lambda conn: reconcile.record_lookup(
+        return lambda conn: lookups.record_lookup(
             c.app_context.on(conn),
             unknown,
             worker_lives.REPLAYS,
             response,
-            evidence=reconcile.Evidence(method=Method.LOOKUP),
+            evidence=lookups.Evidence(method=Method.LOOKUP),
             delays=worker_lives.DELAYS,
         )
 
@@ -324,7 +330,7 @@ _TIMED = {
     ),
     "several": lambda app_context: lambda conn: _send_several(app_context.on(conn)),
     "supersede": lambda app_context: (
-        lambda conn: settle.after_move(
+        lambda conn: state_changes.after_move(
             app_context.on(conn),
             structs.replace(
                 effect_view.view_by_key(app_context.on(conn), worker_lives.API, "collect", "t"),
@@ -364,11 +370,11 @@ def _send_several(db):
 
 
 def _look_at_time(db):
-    deadlines.expired(db, limit=10)
-    deadlines.find_unresolved(db.conn, limit=10)
-    deadlines.find_unresolved(db.conn, limit=10, after=UUID(int=0))
-    deadlines.get_unresolved_ages(db)
-    deadlines.alert_age_us(db)
+    state_changes.expired(db, limit=10)
+    state_changes.find_unresolved(db.conn, limit=10)
+    state_changes.find_unresolved(db.conn, limit=10, after=UUID(int=0))
+    state_changes.get_unresolved_ages(db)
+    state_changes.alert_age_us(db)
 
 
 def _look_at_versions(db):

@@ -10,12 +10,12 @@ from msgspec import structs
 from sqlalchemy import select, text, update
 
 from landed import NotReplaceableError
-from landed.effects import attempts as beginning
-from landed.effects import ordering
-from landed.effects import records as effects
-from landed.effects.models import EffectState, RejectedByApi, Success
-from landed.effects.transitions import OrderPolicy
-from landed.worker.transactions import Cause
+from landed.effects.rules.states import EffectState, RejectedByApi, Success
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store import attempts as beginning
+from landed.effects.store import ordering
+from landed.effects.store import records as effects
+from landed.worker.transaction.sessions import Cause
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import on_postgres
 from tests.both_databases.internals import OrderConflictError

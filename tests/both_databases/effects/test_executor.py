@@ -12,12 +12,11 @@ from sqlalchemy.exc import OperationalError
 
 from landed import StorageError
 from landed.db.database import Database
-from landed.effects import attempts as ending
-from landed.effects import sending as attempt
-from landed.effects import sending as results
-from landed.effects.executor import Executor
-from landed.effects.models import Ambiguous, EffectState, InFlight, NotExecuted, Success
-from landed.effects.records import effect_queue
+from landed.effects.loops import attempt_runner
+from landed.effects.loops.executor import Executor
+from landed.effects.rules.states import Ambiguous, EffectState, InFlight, NotExecuted, Success
+from landed.effects.store import attempts as ending
+from landed.effects.store.records import effect_queue
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.conftest import on_postgres
 from tests.both_databases.fake_api import fake_apis
@@ -223,7 +222,7 @@ class Away:
             return await real(worker_context, work)
 
         monkeypatch.setattr(Database, "transact", transact)
-        monkeypatch.setattr(attempt, "_END_PAUSE_S", 0.0)
+        monkeypatch.setattr(attempt_runner, "_END_PAUSE_S", 0.0)
 
 
 async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_and_the_batch_write_failed(
@@ -237,7 +236,7 @@ async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_an
     async def fails(*_):
         raise StorageError("the connection broke", is_outcome_known=False)
 
-    monkeypatch.setattr(attempt.Attempts, "_write", fails)
+    monkeypatch.setattr(attempt_runner.Attempts, "_write", fails)
     async with workers.acme(app_db, send=send, contract=worker_lives.NOTHING) as acme:
         ids = acme.enqueue_many("ab")
         made = await acme.executor.take(2)
@@ -262,7 +261,7 @@ async def test_a_worker_keeps_received_effect_outcomes_during_a_database_outage_
 
 
 async def test_a_stopping_worker_does_not_wait_for_an_unavailable_database(app_db, monkeypatch):
-    monkeypatch.setattr(results, "SHUTDOWN_S", 0.0)
+    monkeypatch.setattr(attempt_runner, "SHUTDOWN_S", 0.0)
     with fake_apis() as far:
         async with workers.acme(app_db, far) as acme:
             ids = acme.enqueue_many(f"k{n}" for n in range(MANY))

@@ -19,8 +19,8 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
 
 from landed import ConfigurationError, KeyEndedError, ReceivedEvent
-from landed.ops import retention
-from landed.ops.incidents import IncidentList
+from landed.ops.data import retention
+from landed.ops.triage.incidents import IncidentList
 from landed.outbox import Delivered
 from landed.testing import harness
 from tests.both_databases.conftest import AppDb, on_postgres, on_sqlite

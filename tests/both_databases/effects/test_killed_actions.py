@@ -17,7 +17,7 @@ from landed.inbox import quarantine as quarantines
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
-from landed.ops import invariants
+from landed.ops.monitoring import invariants
 from tests.both_databases import cut_short, worker_lives
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.cut_short import AFTER

@@ -6,7 +6,7 @@ from collections import defaultdict
 from sqlalchemy import event, text
 
 from landed import Api
-from landed.worker import loops
+from landed.worker.dispatch import loops
 from tests.both_databases.conftest import on_postgres
 from tests.both_databases.sample_app import SampleApp
 

@@ -16,10 +16,10 @@ from sqlalchemy import select, update
 from sqlalchemy.orm import sessionmaker
 
 from landed import Landed
-from landed.ops.incidents import IncidentList
+from landed.ops.triage.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered, OutgoingMessage
 from landed.outbox.sinks import SendResult
-from landed.worker.loops import Loop, WorkerRun
+from landed.worker.dispatch.loops import Loop, WorkerRun
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.internals import all_tasks, finished_tasks
 from tests.both_databases.internals import tasks as task_rows

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from landed.effects.models import EffectState, Inconclusive, Present
-from landed.effects.records import effect_queue
-from landed.effects.transitions import OrderPolicy
-from landed.worker import queue as schedule
+from landed.effects.rules.states import EffectState, Inconclusive, Present
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store.records import effect_queue
+from landed.worker.store import claims
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.fake_api import fake_apis
 from tests.both_databases.internals import tasks as task_rows
@@ -28,7 +28,7 @@ async def test_without_key_or_lookup_the_effect_stays_unknown_and_opens_an_incid
                 await acme.reconciler.run_once()
                 await acme.executor.run_once()
                 await acme.rescuer.run_once()
-                app_db.call(schedule.move, effect_id, queue="reconcile:acme", delay_us=0)
+                app_db.call(claims.move, effect_id, queue="reconcile:acme", delay_us=0)
             assert acme.see(effect_id).state is EffectState.UNKNOWN
             assert acme.reviews() == [("unknown_outcome", "warning")]
             assert len(far.requests) == 1
@@ -89,7 +89,7 @@ async def test_an_effect_answered_with_202_accepted_opens_an_incident_if_no_resu
 
 
 async def test_a_paused_api_gets_lookups_but_no_attempts(app_db):
-    from landed.worker import pauses
+    from landed.worker.store import pauses
 
     with fake_apis(faults=deque(["drop"])) as far:
         async with workers.acme(app_db, far) as acme:

@@ -12,7 +12,7 @@ import requests
 
 from landed import Api, ConfigurationError, Found
 from landed.effects import Contract, KeySupport
-from landed.effects.recording import BlockedWriteError
+from landed.effects.network.sdk_recording import BlockedWriteError
 from landed.providers import Smtp
 from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.effects.sdk_clients import CLIENTS, LOST, serve

@@ -7,12 +7,7 @@ from uuid import uuid4
 import pytest
 from sqlalchemy import select, update
 
-from landed.effects import attempts as beginning
-from landed.effects import attempts as ending
-from landed.effects import attempts as late_responses
-from landed.effects import evidence as reconcile
-from landed.effects import records as effects
-from landed.effects.models import (
+from landed.effects.rules.states import (
     Absent,
     Ambiguous,
     EffectState,
@@ -24,9 +19,15 @@ from landed.effects.models import (
     RejectedByApi,
     Success,
 )
-from landed.effects.records import view
+from landed.effects.store import attempts as beginning
+from landed.effects.store import attempts as ending
+from landed.effects.store import attempts as late_responses
+from landed.effects.store import lookups
+from landed.effects.store import records as effects
+from landed.effects.store.records import view
 from landed.ops import audit as actions
-from landed.ops import effect_actions, invariants
+from landed.ops.monitoring import invariants
+from landed.ops.triage import effect_actions
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.conftest import on_postgres
 from tests.both_databases.internals import (
@@ -79,12 +80,12 @@ def abandon(db, begun):
 
 def lookup(db, effect, result, contract=worker_lives.REPLAYS, method=Method.LOOKUP):
     return db.transact(
-        lambda conn: reconcile.record_lookup(
+        lambda conn: lookups.record_lookup(
             db.on(conn),
             worker_lives.seen(conn, effect.effect_id),
             contract,
             result,
-            evidence=reconcile.Evidence(method=method),
+            evidence=lookups.Evidence(method=method),
             delays=worker_lives.DELAYS,
         )
     )
@@ -281,11 +282,11 @@ def test_a_lookup_result_from_before_a_resend_does_not_change_the_effect(app_db)
     before = now(app_db, stale)
     assert (before.state, before.attempt_no) == (stale.state, 2)
     app_db.call(
-        reconcile.record_lookup,
+        lookups.record_lookup,
         stale,
         worker_lives.REPLAYS,
         Absent("expiry"),
-        evidence=reconcile.Evidence(method=Method.LOOKUP),
+        evidence=lookups.Evidence(method=Method.LOOKUP),
         delays=worker_lives.DELAYS,
     )
     assert now(app_db, stale) == before

@@ -15,7 +15,7 @@ from sqlalchemy.ext.asyncio import create_async_engine
 
 from landed import ConfigurationError, Landed, Rejected
 from landed.effects import Contract
-from landed.effects.contracts import check_contract
+from landed.effects.rules.contracts import check_contract
 from landed.fastapi import Capabilities, install, key_router
 from tests.both_databases.conftest import on_postgres, on_sqlite
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from landed.ops import metrics
+from landed.ops.monitoring import metrics
 from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.internals import run
 from tests.both_databases.monitoring.shop import Shop

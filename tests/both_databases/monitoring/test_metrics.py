@@ -25,8 +25,8 @@ from landed.cli.worker import serve_metrics
 from landed.db import migrations
 from landed.fastapi import install
 from landed.log.server import metrics as server_metrics
-from landed.ops import health, metrics
-from landed.worker import brokers, projections
+from landed.ops.monitoring import health, metrics
+from landed.worker.store import broker_status, projection_cursors
 from tests.both_databases.conftest import on_postgres, on_sqlite
 from tests.both_databases.internals import tables
 from tests.both_databases.monitoring.shop import Shop, create_app
@@ -109,9 +109,11 @@ async def test_every_prometheus_metric_has_the_expected_value_after_sample_reque
                 shop.pack.later(db, order)
             shop.pack.options(after=timedelta(days=1)).later(db, 13)
         with app_db.engine.begin() as conn:
-            brokers.record(app_db.on(conn), "inbox:up", brokers.Status(lag=12))
-            brokers.record(app_db.on(conn), "inbox:down", brokers.Status("refused", lag=3))
-            projections.lock_cursor(app_db.on(conn), "balances")
+            broker_status.record(app_db.on(conn), "inbox:up", broker_status.Status(lag=12))
+            broker_status.record(
+                app_db.on(conn), "inbox:down", broker_status.Status("refused", lag=3)
+            )
+            projection_cursors.lock_cursor(app_db.on(conn), "balances")
             for column in (
                 tables.projection_cursors.c.behind_since,
                 tables.tasks.c.ready_at,

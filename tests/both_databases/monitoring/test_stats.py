@@ -8,9 +8,9 @@ import pytest
 
 from landed import StorageError
 from landed.db.database import Database
-from landed.ops import stats
-from landed.worker import counters
-from landed.worker.counters import Counters, Key
+from landed.ops.monitoring import stats
+from landed.worker.store import counters
+from landed.worker.store.counters import Counters, Key
 from tests.both_databases.conftest import AppDb, on_sqlite
 
 

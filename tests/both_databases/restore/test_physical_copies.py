@@ -103,7 +103,7 @@ async def test_effects_resume_after_a_postgres_failover_without_the_restore_comm
 async def test_effects_enqueued_between_a_failover_and_its_detection_run_without_manual_review(
     provider, monkeypatch
 ):
-    monkeypatch.setattr("landed.effects.restores._COMMIT_SKEW_US", 0)
+    monkeypatch.setattr("landed.effects.store.restores._COMMIT_SKEW_US", 0)
     with ExitStack() as stack:
         servers = Servers(stack, is_managed=False)
         async with Shop(servers.url, provider) as shop:

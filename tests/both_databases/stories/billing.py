@@ -49,7 +49,7 @@ from landed.ops.worker import Worker, create_loops
 from landed.outbox import Delivered, OutgoingMessage
 from landed.providers import CloudEvents
 from landed.testing import FaultyApi
-from landed.worker.context import WorkerContext, WorkerSettings
+from landed.worker.dispatch.context import WorkerContext, WorkerSettings
 from tests.both_databases.conftest import APP_NAME, DIGEST_KEY, AppDb
 from tests.both_databases.internals import effects, receipts
 from tests.both_databases.internals import incidents as incident_rows

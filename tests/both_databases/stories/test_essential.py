@@ -16,7 +16,7 @@ from sqlalchemy import create_engine, select
 from sqlalchemy.orm import sessionmaker
 
 from landed import ConfigurationError, Landed
-from landed.effects.models import Certainty
+from landed.effects.rules.states import Certainty
 from landed.providers import GitHub, Stripe
 from landed.testing import FaultyApi
 from tests.both_databases.conftest import AppDb

@@ -281,7 +281,7 @@ def test_the_pytest_plugin_loads_without_importing_sqlalchemy_or_httpx(pytester:
 
         def test_it(pytestconfig):
             assert pytestconfig.pluginmanager.has_plugin("landed")
-            heavy = {"sqlalchemy", "httpx", "landed.inbox", "landed.effects.records"}
+            heavy = {"sqlalchemy", "httpx", "landed.inbox", "landed.effects.store.records"}
             assert not heavy & set(sys.modules)
         """
     )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import httpx
 import pytest
 
-from landed.effects.contracts import check_contract
+from landed.effects.rules.contracts import check_contract
 from landed.testing import FaultyApi
 
 

@@ -20,7 +20,7 @@ from landed.inbox import Message, MessageBatch
 from landed.inbox import reader as reader_module
 from landed.outbox import Delivered, NotDelivered
 from landed.testing import check_broker, settle
-from landed.worker import brokers
+from landed.worker.store import broker_status
 from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.internals import all_tasks, quarantine, receipts, tasks
 from tests.both_databases.sample_app import SampleApp, note, until
@@ -31,7 +31,7 @@ DATABASES = ["postgres"]
 
 @pytest.fixture(autouse=True)
 def _short_delays(monkeypatch):
-    monkeypatch.setattr(brokers, "LEASE_S", 0.2)
+    monkeypatch.setattr(broker_status, "LEASE_S", 0.2)
     monkeypatch.setattr(reader_module, "RETRY_S", 0.01)
 
 
@@ -304,7 +304,7 @@ async def test_an_inbox_pauses_reading_while_its_handler_backlog_is_large_unless
 
 
 async def test_only_one_worker_reads_an_exclusive_inbox_and_another_takes_over(app_db, monkeypatch):
-    monkeypatch.setattr(brokers, "LEASE_S", 4.0)
+    monkeypatch.setattr(broker_status, "LEASE_S", 4.0)
     broker = Memory()
     broker.exclusive = True
     first, second = Warehouse(app_db, broker), Warehouse(app_db, broker)
@@ -327,7 +327,7 @@ async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_bac
     async with shop, shop.landed.lifespan():
         await shop.until_metric("landed_broker_down", 1, queue="inbox:orders")
         assert await shop.incidents() == []
-        monkeypatch.setattr(brokers, "INCIDENT_AFTER_S", 0.01)
+        monkeypatch.setattr(broker_status, "INCIDENT_AFTER_S", 0.01)
         await shop.until_metric("landed_open_incidents", 1)
         (incident,) = await shop.incidents()
         assert incident["subject"] == "inbox:orders"
@@ -340,7 +340,7 @@ async def test_an_unreachable_broker_is_an_incident_and_a_metric_until_it_is_bac
 async def test_a_broker_outage_pauses_the_outbox_and_uses_up_no_retries(
     app_db, monkeypatch, caplog
 ):
-    monkeypatch.setattr(brokers, "INCIDENT_AFTER_S", 0.0)
+    monkeypatch.setattr(broker_status, "INCIDENT_AFTER_S", 0.0)
     broker, shop = Memory(), Warehouse(app_db, Memory())
     broker.error = "refused"
     topic = shop.landed.outbox("stock", broker, retries=0, on_failure="skip")

@@ -10,11 +10,11 @@ from sqlalchemy import Connection
 
 from landed import Api, Landed
 from landed.cli import app as door_of_cli
-from landed.effects import records as contracts
+from landed.effects.store import records as contracts
 from landed.inbox import receipts
-from landed.ops.resolution import ReasonMissingError, ResolutionRequest, decide
-from landed.worker import incidents as reviews
-from landed.worker import tasks as outbox
+from landed.ops.triage.resolution import ReasonMissingError, ResolutionRequest, decide
+from landed.worker.store import incidents as reviews
+from landed.worker.store import tasks as outbox
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, AppDb, on_sqlite
 from tests.both_databases.internals import ActionRejectedError, all_tasks

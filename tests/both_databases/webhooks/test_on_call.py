@@ -17,8 +17,8 @@ from sqlalchemy import create_engine
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Operator
-from landed.ops import retention
-from landed.ops.incidents import IncidentList
+from landed.ops.data import retention
+from landed.ops.triage.incidents import IncidentList
 from landed.outbox import Delivered, NotDelivered
 from landed.providers import Stripe
 from landed.testing import deliver, settle

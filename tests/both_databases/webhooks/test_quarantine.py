@@ -6,11 +6,11 @@ from uuid import uuid4
 
 from sqlalchemy import select
 
-from landed.effects import records as effects
+from landed.effects.store import records as effects
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason, SourceConfig
 from landed.ops import audit as actions
-from landed.worker.transactions import Cause
+from landed.worker.transaction.sessions import Cause
 from tests.both_databases import worker_lives
 from tests.both_databases.internals import all_tasks
 from tests.both_databases.internals import quarantine as quarantine_rows

@@ -19,8 +19,8 @@ import pytest
 from sqlalchemy import delete, select, text, update
 
 from landed.cli import app as door_of_cli
-from landed.effects import records as contracts
-from landed.effects import records as effects
+from landed.effects.store import records as contracts
+from landed.effects.store import records as effects
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import APP_NAME, AppDb, on_postgres, on_sqlite
 from tests.both_databases.delivering import SECRET, TYPE, sign

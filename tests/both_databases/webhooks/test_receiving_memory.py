@@ -8,7 +8,7 @@ from sqlalchemy import update
 
 from landed.db.database import Database
 from landed.ops.worker import LOADERS
-from landed.worker.runner import HandlerRunner
+from landed.worker.execution.runner import HandlerRunner
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.delivering import TYPE, door
 from tests.both_databases.internals import incidents

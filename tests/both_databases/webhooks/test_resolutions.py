@@ -15,10 +15,7 @@ from sqlalchemy.orm import Session
 
 from landed import ReceivedEvent
 from landed.cli import app as door_of_cli
-from landed.effects import completion as settle
-from landed.effects import records as contracts
-from landed.effects import records as effects
-from landed.effects.models import (
+from landed.effects.rules.states import (
     HALTING,
     TERMINAL,
     Ambiguous,
@@ -26,16 +23,19 @@ from landed.effects.models import (
     RejectedByApi,
     Success,
 )
+from landed.effects.store import records as contracts
+from landed.effects.store import records as effects
+from landed.effects.store import state_changes
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from landed.ops import audit as actions
-from landed.ops import effect_actions
-from landed.ops.incident_text import KIND_OF, KINDS, RESOLUTIONS
-from landed.ops.resolution import ResolutionRequest, decide
+from landed.ops.triage import effect_actions
+from landed.ops.triage.incident_text import KIND_OF, KINDS, RESOLUTIONS
+from landed.ops.triage.resolution import ResolutionRequest, decide
 from landed.providers import StandardWebhooks
-from landed.worker import incidents as reviews
-from landed.worker import pauses
-from landed.worker import tasks as outbox
+from landed.worker.store import incidents as reviews
+from landed.worker.store import pauses
+from landed.worker.store import tasks as outbox
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb
 from tests.both_databases.internals import all_tasks, finished_tasks, incidents
@@ -62,7 +62,7 @@ def effect_after(*responses: Any, contract: Any = NOTHING, **delays: Any) -> Mak
             context.on(conn), worker_lives.intent("k", contract=contract)
         ).effect_id
         for response in responses:
-            reported = settle.Delays(**delays)
+            reported = state_changes.Delays(**delays)
             worker_lives.attempted(context.on(conn), id, response, contract, reported)
         return effect_actions.EffectToChange(id, contract, worker_lives.DELAYS)
 
@@ -96,14 +96,14 @@ def mismatched(conn: Connection, db: AppDb) -> None:
 def contradicted(make: Make) -> Make:
     def contradict(conn: Connection, db: AppDb) -> None:
         effect = worker_lives.seen(conn, make(conn, db).effect_id)  # type: ignore[attr-defined]
-        settle.contradict(db.on(conn), effect, "their event reports that it was executed")
+        state_changes.contradict(db.on(conn), effect, "their event reports that it was executed")
 
     return contradict
 
 
 def duplicated(conn: Connection, db: AppDb) -> None:
     id = effect_after(Success(b""))(conn, db).effect_id  # type: ignore[attr-defined]
-    settle.report_duplicate(db.on(conn), worker_lives.seen(conn, id), 2)
+    state_changes.report_duplicate(db.on(conn), worker_lives.seen(conn, id), 2)
 
 
 def row_that(kind: str, of: str, state: str) -> Make:

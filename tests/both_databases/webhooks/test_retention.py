@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from sqlalchemy import select, update
 
-from landed.effects import completion
-from landed.effects import records as effects
-from landed.effects.models import Ambiguous, Success
+from landed.effects.rules.states import Ambiguous, Success
+from landed.effects.store import records as effects
+from landed.effects.store import state_changes
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
-from landed.ops import erasure, retention
-from landed.worker import incidents as reviews
-from landed.worker import tasks as outbox
-from landed.worker.transactions import Cause
+from landed.ops.data import erasure, retention
+from landed.worker.store import incidents as reviews
+from landed.worker.store import tasks as outbox
+from landed.worker.transaction.sessions import Cause
 from tests.both_databases import cut_short, worker_lives
 from tests.both_databases.internals import all_tasks, finished_tasks, incidents
 from tests.both_databases.internals import effects as effect_rows
@@ -135,7 +135,7 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
                 ),
             )
         effect = worker_lives.seen(conn, contradicted[1])
-        completion.contradict(app_context.on(conn), effect, "it acted")
+        state_changes.contradict(app_context.on(conn), effect, "it acted")
 
     app_db.transact(more)
     expire(app_db, days=400)

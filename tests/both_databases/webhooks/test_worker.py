@@ -18,17 +18,17 @@ from sqlalchemy import func, select
 from landed import ConfigurationError
 from landed._internal.instrumentation import ignore_event
 from landed.db.database import Database
-from landed.effects.delays import delays_of
-from landed.effects.hosts import HostLimiter
-from landed.effects.models import EffectState
-from landed.ops import invariants
+from landed.effects.call.host_limits import HostLimiter
+from landed.effects.loops.backoff import delays_of
+from landed.effects.rules.states import EffectState
+from landed.ops.monitoring import invariants
 from landed.ops.worker import Worker, create_loops, select_loops
-from landed.worker.context import WorkerContext, WorkerSettings
-from landed.worker.loops import (
+from landed.worker.definitions.registry import Registry
+from landed.worker.dispatch.context import WorkerContext, WorkerSettings
+from landed.worker.dispatch.loops import (
     report_failure,
     shielded,
 )
-from landed.worker.registry import Registry
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.conftest import on_sqlite
 from tests.both_databases.fake_api import fake_apis
@@ -107,7 +107,7 @@ def flow_of(clock, *, worker_settings=None, on_event=ignore_event):
 def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs_an_operator(
     is_costly, most
 ):
-    from landed.effects.models import Ambiguous
+    from landed.effects.rules.states import Ambiguous
 
     clock, probes = workers.Turned(), 0
     hosts = flow_of(clock)

@@ -11,9 +11,9 @@ import pytest
 from landed import Api, ApiClient
 from landed._internal import fences
 from landed._internal.fences import FenceText
-from landed.effects.client import Recorder
-from landed.effects.models import Ambiguous, NotSent
-from landed.effects.transport import SendDeadline, is_public, pin_public_address
+from landed.effects.call.client import Recorder
+from landed.effects.network.transport import SendDeadline, is_public, pin_public_address
+from landed.effects.rules.states import Ambiguous, NotSent
 from tests.both_databases import worker_lives
 from tests.both_databases.fake_api import fake_apis
 from tests.both_databases.internals import SystemClock

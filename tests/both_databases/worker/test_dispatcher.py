@@ -19,8 +19,8 @@ from sqlalchemy.orm import Session, sessionmaker
 from landed import Api, Landed, ReceivedEvent
 from landed.db import notifications
 from landed.providers import Stripe
-from landed.worker import queue
-from landed.worker.queue import ClaimRequest, QueueEntry
+from landed.worker.store import claims as queue
+from landed.worker.store.claims import ClaimRequest, QueueEntry
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.sample_app import until
 from tests.support.async_drivers import async_url

@@ -15,8 +15,9 @@ from sqlalchemy.ext.asyncio import AsyncSession
 
 from landed import Api
 from landed.outbox import Delivered
-from landed.worker import limits, queue
-from landed.worker.loops import Grace
+from landed.worker.dispatch import shared_limits
+from landed.worker.dispatch.loops import Grace
+from landed.worker.store import claims
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.sample_app import until
 from tests.both_databases.worker.test_dispatcher import App
@@ -66,7 +67,7 @@ def simulate(
 
 @pytest.mark.parametrize("slow_step", ["none", "start", "connect"])
 def test_four_workers_reach_but_do_not_exceed_a_rate_limit(monkeypatch, slow_step: str):
-    confirm, respond, delays = limits.RateLimit.confirm, World.respond, iter([0.3, 0] * 3)
+    confirm, respond, delays = shared_limits.RateLimit.confirm, World.respond, iter([0.3, 0] * 3)
 
     async def confirm_late(*args: Any) -> int:
         await asyncio.sleep(next(delays, 0) if slow_step == "start" else 0)
@@ -77,7 +78,7 @@ def test_four_workers_reach_but_do_not_exceed_a_rate_limit(monkeypatch, slow_ste
         await request.extensions["trace"]("http11.send_request_headers.started", {})
         return await respond(world, request)
 
-    monkeypatch.setattr(limits.RateLimit, "confirm", confirm_late)
+    monkeypatch.setattr(shared_limits.RateLimit, "confirm", confirm_late)
     monkeypatch.setattr(World, "respond", respond_late)
     history = simulate({"rate_limit": 50}, lambda deployment: deployment.flow(4.5), items=151)
     times = [fact.at_s for fact in history.find("sent")]
@@ -121,13 +122,13 @@ def test_a_stopping_worker_leaves_a_rate_limited_resend_to_the_next_worker_witho
 def test_a_worker_that_loses_its_lease_after_taking_a_concurrency_slot_sends_no_request(
     monkeypatch, step: str
 ):
-    take, ended = getattr(limits.ConcurrencyLimits, step), []
+    take, ended = getattr(shared_limits.ConcurrencyLimits, step), []
 
     async def take_and_lose(self: Any, claimed: Any, **options: Any) -> Any:
         taken = await take(self, claimed, **options)
         if self.by_scope and taken and not ended:
             ended.append(claim := claimed[0] if step == "admit" else claimed)
-            end_lease = partial(queue.move, effect_id=claim.task_id, queue=claim.queue, delay_us=0)
+            end_lease = partial(claims.move, effect_id=claim.task_id, queue=claim.queue, delay_us=0)
             await self.by_scope["effect:bank"]._database.transact(end_lease)
         return taken
 
@@ -139,7 +140,7 @@ def test_a_worker_that_loses_its_lease_after_taking_a_concurrency_slot_sends_no_
         await deployment.call(deployment.live[0], shop.transact(enqueue))
         await deployment.flow(3)
 
-    monkeypatch.setattr(limits.ConcurrencyLimits, step, take_and_lose)
+    monkeypatch.setattr(shared_limits.ConcurrencyLimits, step, take_and_lose)
     sent = simulate({"concurrency": 1, "idempotency_ttl": 3600}, steps, items=1).find("sent")
     assert ended
     assert [fact.fault for fact in sent].count("slow") == 1
@@ -152,7 +153,7 @@ def test_a_worker_that_loses_its_lease_after_taking_a_concurrency_slot_sends_no_
 async def test_competing_workers_never_exceed_a_concurrency_limit(
     app_db: AppDb, monkeypatch: pytest.MonkeyPatch
 ):
-    monkeypatch.setattr(limits, "_RECHECK_MS", 10)
+    monkeypatch.setattr(shared_limits, "_RECHECK_MS", 10)
     running, peaks, calls = Counter[str](), Counter[str](), Counter[str]()
     is_full = {name: asyncio.Event() for name in ("job", "outbox", "bank", "a", "b")}
 

@@ -15,7 +15,7 @@ from sqlalchemy import Connection, create_engine, text
 from sqlalchemy.orm import Session
 
 from landed import Landed, PayloadMismatchError
-from landed.worker import queue
+from landed.worker.store import claims
 from tests.both_databases import worker_lives
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.internals import RetryTransactionError
@@ -102,10 +102,10 @@ async def test_an_enqueue_raises_if_the_same_job_finished_after_the_transactions
         assert (await shop.runner.run_once(), shop.runs) == (0, [7])
 
 
-def take_over(db: AppDb) -> list[queue.Claim]:
+def take_over(db: AppDb) -> list[claims.Claim]:
     """Claim the due job for another worker, after ending its lease."""
 
-    def claim(conn: Connection) -> list[queue.Claim]:
+    def claim(conn: Connection) -> list[claims.Claim]:
         conn.exec_driver_sql("UPDATE landed.landed_tasks SET lease_until = 0")
         return worker_lives.claim(db.on(conn), queue="handle", owner="other", limit=1)
 

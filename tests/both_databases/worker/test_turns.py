@@ -13,7 +13,7 @@ from sqlalchemy import create_engine, update
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Tenants
-from landed.worker import turns
+from landed.worker.dispatch import tenant_turns
 from tests.both_databases.conftest import AppDb, on_postgres
 from tests.both_databases.internals import tasks
 from tests.both_databases.sample_app import until
@@ -69,7 +69,7 @@ async def test_a_worker_runs_the_tasks_of_different_tenants_round_robin(app_db: 
     await shop.landed.start()
     shop.enqueue(kind, {"big": 24, "large": 24, "a": 1, "z": 1})
     # These have nothing due, and are more than one query checks.
-    idle = {f"idle{n}": 1 for n in range(turns._PROBES + 1)}
+    idle = {f"idle{n}": 1 for n in range(tenant_turns._PROBES + 1)}
     shop.enqueue(kind, idle, after=timedelta(days=1))
     await shop.work_until(24)
     counts = Counter(shop.ran[:24])

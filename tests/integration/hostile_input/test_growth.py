@@ -20,7 +20,7 @@ from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, Landed, Operator, ReceivedEvent, aggregates, providers
 from landed._internal.config import prepare_error
-from landed.effects.transport import BufferingTransport, ConnectionPools
+from landed.effects.network.transport import BufferingTransport, ConnectionPools
 from landed.fastapi import install
 from landed.inbox import Message
 from landed.inbox.admission import read_provider_events
@@ -32,7 +32,7 @@ from landed.log.model import Appended, Write
 from landed.log.offline.models import plan_repair
 from landed.log.protocol.messages import WatchChanges
 from landed.log.server.state import Watches
-from landed.worker.failures import format_traceback
+from landed.worker.execution.failures import format_traceback
 from tests.support import forked, growth
 from tests.support.growth import assert_linear, assert_linear_in_headers, colliding_id, repeat
 from tests.unit.log.server.harness import running

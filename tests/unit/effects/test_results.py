@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from landed.effects.sending import AttemptCompleter
+from landed.effects.loops.attempt_runner import AttemptCompleter
 
 
 async def test_tasks_waiting_to_store_an_effects_outcome_end_when_all_asyncio_tasks_are_cancelled():

@@ -10,8 +10,8 @@ import pytest
 
 from landed._internal.errors import StorageError
 from landed._internal.instrumentation import ignore_event
-from landed.worker import loops
-from landed.worker.loops import DEBOUNCE_S, Grace, Signal, Wakeup, WorkerRun, run_loop
+from landed.worker.dispatch import loops
+from landed.worker.dispatch.loops import DEBOUNCE_S, Grace, Signal, Wakeup, WorkerRun, run_loop
 
 
 class Scripted:

@@ -19,7 +19,7 @@ from landed.idempotency.key_store import KeyStore, Work
 from landed.idempotency.run import Call
 from landed.idempotency.tables import ensure_tables, remember_tables
 from landed.worker.runtime import Runtime
-from landed.worker.transactions import in_managed_transaction
+from landed.worker.transaction.sessions import in_managed_transaction
 
 T = TypeVar("T")
 

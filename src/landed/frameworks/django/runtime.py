@@ -51,10 +51,10 @@ from landed.frameworks.django.connection import (
     run_commit_hooks,
     wrapper_of,
 )
-from landed.worker.functions import FunctionSpec, Limits
+from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.tenants import activate_tenant, read_tenant
 from landed.worker.runtime import Runtime
-from landed.worker.tenants import activate_tenant, read_tenant
-from landed.worker.transactions import (
+from landed.worker.transaction.sessions import (
     Sessions,
     Tx,
     await_result,

@@ -15,7 +15,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from landed.idempotency.once import ATTEMPT, Attempt
 from landed.idempotency.requests import HEADER, PREFIX_BYTES
-from landed.worker.other_databases import FROM_TEST_CLIENT
+from landed.worker.transaction.other_databases import FROM_TEST_CLIENT
 
 _HEADER: Final = HEADER.encode()
 

@@ -22,7 +22,7 @@ from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.receipts import ReceiptResult
 from landed.inbox.receiver import disposition_name, rejection_for, store_deliveries
 from landed.ops.replays.runs import Report
-from landed.worker.registry import Registry
+from landed.worker.definitions.registry import Registry
 
 Results = Sequence[ReceiptResult | RejectedDelivery]
 """What happened to each event of one delivery."""

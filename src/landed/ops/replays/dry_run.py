@@ -26,12 +26,19 @@ from landed.ops.audit import Action, perform
 from landed.ops.replays.backfill import Backfill, Line, store
 from landed.ops.replays.retained import Replay, choose_handlers, load_single, result_of
 from landed.ops.replays.runs import BACKFILL, REPLAY
-from landed.worker.derived_ids import DerivedIds
-from landed.worker.failures import Call, merge_calls
-from landed.worker.handlers import run_discarded
-from landed.worker.non_atomic import NonAtomicHandler
-from landed.worker.registry import Registry
-from landed.worker.transactions import LIVE, AsyncHandler, Cause, Tx, running_dry, running_task
+from landed.worker.definitions.registry import Registry
+from landed.worker.execution.atomic_caller import run_discarded
+from landed.worker.execution.failures import Call, merge_calls
+from landed.worker.transaction.derived_ids import DerivedIds
+from landed.worker.transaction.non_atomic import NonAtomicHandler
+from landed.worker.transaction.sessions import (
+    LIVE,
+    AsyncHandler,
+    Cause,
+    Tx,
+    running_dry,
+    running_task,
+)
 
 _CallHandler = Callable[[Any, Tx, Any], None]
 

@@ -31,10 +31,10 @@ from landed.inbox.registry import routes_of, sources_of
 from landed.inbox.tasks import StoredEvent, stored_rows
 from landed.ops.audit import Action, Details, perform
 from landed.ops.replays.runs import REPLAY, Approval, Report, origin_of, record_end, record_start
-from landed.worker import tasks
-from landed.worker.registry import Handler, Registry
-from landed.worker.subscriptions import display_name, function_name
-from landed.worker.tasks import all_tasks
+from landed.worker.definitions.registry import Handler, Registry
+from landed.worker.store import tasks
+from landed.worker.store.subscriptions import display_name, function_name
+from landed.worker.store.tasks import all_tasks
 
 COUNTS: Final = ("replayed", "no_handler", "erased", "deleted")
 """An event is ``deleted`` if retention has deleted it since the replay began."""

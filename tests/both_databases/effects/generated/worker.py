@@ -25,10 +25,10 @@ from sqlalchemy import Boolean, Column, MetaData, Table, Text, create_engine, in
 from sqlalchemy.orm import Session, sessionmaker
 
 from landed import Api, KeyEndedError, Landed, Operator, Result
-from landed.effects import attempts as ending
-from landed.effects import executor
+from landed.effects.loops import executor
+from landed.effects.store import attempts as ending
 from landed.providers import Smtp, Stripe
-from landed.worker.context import WorkerSettings
+from landed.worker.dispatch.context import WorkerSettings
 from tests.both_databases.internals import effects as rows
 
 ENDED = ("confirmed", "rejected", "cancelled")

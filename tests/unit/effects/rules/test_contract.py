@@ -12,8 +12,8 @@ from hypothesis import strategies as st
 
 from landed import Api
 from landed._internal.errors import ConfigurationError
-from landed.effects import models as results
-from landed.effects.contracts import (
+from landed.effects.rules import states
+from landed.effects.rules.contracts import (
     Contract,
     Expiry,
     Fence,
@@ -99,26 +99,26 @@ def test_a_contract_that_allows_no_resends_rejects_the_max_sends_option():
 
 @given(st.integers(0, 999))
 def test_a_status_that_the_apis_contract_does_not_list_is_an_unknown_outcome(code):
-    assert isinstance(Contract().classify_status(code), results.Ambiguous)
+    assert isinstance(Contract().classify_status(code), states.Ambiguous)
 
 
 @pytest.mark.parametrize("code", [200, 404, 429, 500, 503, 504])
 def test_the_default_contract_classifies_http_statuses_as_ambiguous(code):
-    assert isinstance(Contract().classify_status(code), results.Ambiguous)
+    assert isinstance(Contract().classify_status(code), states.Ambiguous)
 
 
 @pytest.mark.parametrize(
     ("code", "kind"),
     [
-        (200, results.Success),
-        (202, results.Accepted),
-        (402, results.RejectedByApi),
-        (410, results.Fenced),
-        (412, results.Fenced),
-        (429, results.NotExecuted),
-        (409, results.InFlight),
-        (422, results.KeyConflict),
-        (418, results.Ambiguous),
+        (200, states.Success),
+        (202, states.Accepted),
+        (402, states.RejectedByApi),
+        (410, states.Fenced),
+        (412, states.Fenced),
+        (429, states.NotExecuted),
+        (409, states.InFlight),
+        (422, states.KeyConflict),
+        (418, states.Ambiguous),
     ],
 )
 def test_a_contract_classifies_each_http_status_as_its_status_map_specifies(code, kind):
@@ -137,8 +137,8 @@ def test_a_contract_classifies_each_http_status_as_its_status_map_specifies(code
     )
     assert type(contract.classify_status(code)) is kind
     weak = replace(contract, statuses=replace(contract.statuses, is_success_durable=False))
-    if kind is results.Success:
-        assert type(weak.classify_status(code)) is results.Accepted
+    if kind is states.Success:
+        assert type(weak.classify_status(code)) is states.Accepted
 
 
 def contract_with_every_part(duration):

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from landed.effects.contracts import (
+from landed.effects.rules.contracts import (
     RESEND_MARGIN_S,
     Contract,
     Expiry,
@@ -16,7 +16,7 @@ from landed.effects.contracts import (
     KeySupport,
     Lookup,
 )
-from landed.effects.models import (
+from landed.effects.rules.states import (
     TERMINAL,
     Abandoned,
     Accepted,
@@ -31,7 +31,7 @@ from landed.effects.models import (
     RejectedByApi,
     Success,
 )
-from landed.effects.transitions import (
+from landed.effects.rules.transitions import (
     AttemptHistory,
     EffectSituation,
     LateMove,

@@ -1,0 +1,772 @@
+"""The ``api`` argument of an effect: an httpx client that sends one write and records it."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import inspect
+import logging
+import re
+import threading
+from collections.abc import Callable, Coroutine, Iterator, Mapping, MutableMapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+from uuid import UUID
+
+import httpx
+import msgspec
+
+from landed._internal.config import prepare_error
+from landed._internal.errors import NotSentError, Rejected
+from landed._internal.json_values import dump_model, dump_model_as_input, is_model
+from landed.effects.api import Api, format_error
+from landed.effects.call.endpoint_guard import EndpointGuard
+from landed.effects.call.host_limits import Slot
+from landed.effects.call.sdk_errors import (
+    body_of,
+    find_doubt,
+    has_lost_response,
+    is_network_error,
+    iter_causes,
+    status_of,
+    status_of_error,
+    wrapped_by,
+)
+from landed.effects.network.sdk_recording import BlockedWriteError, Observer, is_generated_key
+from landed.effects.network.transport import (
+    ACCEPT_ENCODING,
+    BufferingTransport,
+    SendDeadline,
+    UnreadableResponse,
+    parse_retry_after,
+    parse_url,
+    proves_unsent,
+)
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.lookup_results import Found
+from landed.effects.rules.outcomes import (
+    EXECUTED,
+    NOT_EXECUTED,
+    UNKNOWN,
+    Attempt,
+    Send,
+    classify_attempt,
+)
+from landed.effects.rules.states import (
+    Ambiguous,
+    AttemptOutcome,
+    EffectReason,
+    NotExecuted,
+    NotSent,
+    RejectedByApi,
+    Success,
+)
+from landed.effects.rules.transitions import may_have_forgotten_key
+from landed.effects.store.records import EffectView
+
+if TYPE_CHECKING:
+    from stripe import StripeClient
+
+RESULT_BYTES_MAX: Final = 64 * 1024
+"""The largest result that is stored."""
+_MALFORMED: Final = re.compile(rb"[\0\n-\r]|^\s|\s\Z")
+_ONE_WRITE: Final = (
+    "an effect makes one write. Split the function into two effects. If one request "
+    'changes nothing, mark it with Api(read_only=[path]) or extensions={"read_only": True}'
+)
+
+
+@dataclass(slots=True, eq=False)
+class Exchange:
+    """One HTTP request of an effect function.
+
+    Its outcome is unknown until the response has been read completely.
+    """
+
+    outcome: AttemptOutcome = Ambiguous("TimeoutError: no response before the attempt ended")  # noqa: RUF009  # immutable
+    is_write: bool = False
+    is_sdk: bool = False
+    is_replay: bool = False
+    is_ambiguous_4xx: bool = False
+    is_open: bool = True
+    error: BaseException | None = None
+    other_host: bool = False
+    """It is an SDK's write to another host than the API's. It has no key, and is not the effect's write."""
+    path: str = ""
+    status: int = 0
+
+
+class Recorder:
+    """A record of the HTTP requests that an effect function makes during one attempt.
+
+    It also blocks write requests that are not safe to send. It is thread-safe. After ``close`` it
+    blocks all requests, because a sync function keeps running after its timeout.
+
+    Args:
+        api: The external API that the function calls.
+        contract: The guarantees that were declared for that API when the effect was enqueued.
+        key: The effect's idempotency key.
+        deadline: The time after which no request is sent.
+        attempt_no: The attempt's number, from 1. It is 0 for an ``@effect.lookup`` or
+            ``@effect.tombstone`` function.
+        headers: The idempotency key, version and deadline headers to add to the write request.
+        slot: The attempt's reservation against the per-host concurrency limit.
+        via: The SDK clients whose requests are recorded too.
+        endpoint: The check against a write to another endpoint than an earlier attempt's.
+    """
+
+    def __init__(
+        self,
+        api: Api,
+        contract: Contract,
+        *,
+        key: UUID,
+        deadline: SendDeadline,
+        attempt_no: int = 0,
+        headers: Mapping[str, str] | None = None,
+        slot: Slot | None = None,
+        via: tuple[Observer, ...] = (),
+        endpoint: EndpointGuard | None = None,
+    ) -> None:
+        self.via = via
+        self._endpoint = endpoint
+        self.other_host = ""
+        """Another host than the API's, to which such a client wrote after the last recorded write."""
+        self.api = api
+        self.contract = contract
+        self.key = str(key)
+        self.deadline = deadline
+        self.attempt_no = attempt_no
+        self._headers = headers or {}
+        self._slot = slot
+        self.writes: list[Exchange] = []
+        self._elsewhere: list[Exchange] = []
+        self.last_read: Exchange | None = None
+        """The last request, if it was a read."""
+        self.blocked = ""
+        self.blocked_reason = EffectReason.BLOCKED_WRITE
+        self.is_key_read = False
+        self.is_async_sdk_used = False
+        self.coroutines: list[Coroutine[Any, Any, Any]] = []
+        self._write: tuple[str, httpx.URL, bytes] | None = None
+        self._is_closed = False
+        self._postponed = ""
+        self._has_executed_write = False
+        self._lock = threading.Lock()
+
+    def close(self) -> tuple[Send, ...]:
+        """End all requests and block further ones. Return the result of each recorded write."""
+        with self._lock:
+            self._is_closed = True
+            sends = [Send(one.outcome, one.is_replay, one.is_ambiguous_4xx) for one in self.writes]
+        self.deadline.disconnect()
+        return tuple(sends)
+
+    @property
+    def guards_other_hosts(self) -> bool:
+        """Whether a write to another host than the API's must not be repeated."""
+        return self.contract.ambiguity != "duplicates_tolerated"
+
+    @property
+    def has_entered_host(self) -> bool:
+        """Whether the attempt counts against the host of one of its requests."""
+        return self._slot is not None and self._slot.host is not None
+
+    def has_unawaited_request(self, *, expects_write: bool) -> bool:
+        """Return whether a request may have been created, and has not finished.
+
+        An SDK's coroutine runs no code until it is awaited, so only the missing write can show it.
+        """
+        if self.is_async_sdk_used and expects_write and not (self.writes or self.other_host):
+            return True
+        return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
+
+    def slot_for(self, request: httpx.Request) -> Slot | None:
+        """Return the attempt's concurrency slot if ``request`` must count against its own host.
+
+        Each attempt to send an effect holds one slot of a per-host concurrency limit. Return
+        ``None`` if the request counts against the host of the API's base URL, if its URL is
+        invalid, or if a write request may already have been sent.
+        """
+        if request.url.scheme not in ("http", "https") or not request.url.host:
+            return None
+        if any(not isinstance(one.outcome, NotSent) for one in self.writes):
+            return None  # holding back a request after the write would make its outcome unknown
+        api = self.api
+        is_other_host = not api.url or (api.is_write(request) and not api.serves(request.url))
+        return self._slot if is_other_host else None
+
+    @contextmanager
+    def record(
+        self, request: httpx.Request, *, is_admitted: bool = True
+    ) -> Iterator[Callable[[httpx.Response], None]]:
+        """Check that an effect's HTTP request may be sent, and record its result.
+
+        Send the request inside the ``with`` block. Then pass the response to the yielded callback.
+
+        Raises:
+            BlockedWriteError: The request is unsafe, such as a second write, or the attempt has
+                ended.
+        """
+        exchange = self.begin(request, request.headers)
+        try:
+            _check_admitted(request, is_admitted=is_admitted)
+            _check_headers(request)
+            yield lambda got: self.finish(exchange, got.status_code, got.headers, _body_of(got))
+        except (Exception, asyncio.CancelledError) as e:
+            self.fail(exchange, e, is_unsent=proves_unsent(e))
+            raise
+
+    def begin(
+        self, request: httpx.Request, headers: MutableMapping[str, str], *, is_sdk: bool = False
+    ) -> Exchange:
+        """Record a request that is about to be sent. For a write, add the effect's key to ``headers``.
+
+        Raises:
+            BlockedWriteError: The request is unsafe, or the attempt has ended.
+        """
+        exchange = Exchange(
+            is_write=self.api.is_write(request), is_sdk=is_sdk, path=request.url.path
+        )
+        with self._lock:
+            self._check_open(request)
+            if not exchange.is_write:
+                self.last_read = exchange
+                return exchange
+            exchange.other_host = is_sdk and not self.api.serves(request.url)
+            self._check_failover(request, exchange)
+            if exchange.other_host:
+                self._check_endpoint(request, is_other_host=True)
+                self._elsewhere.append(exchange)
+                self.other_host = request.url.netloc.decode()
+                return exchange
+            write = _identify(request)
+            self._check_write(request, is_repeat=write == self._write, is_sdk=is_sdk)
+            self._check_key(request, headers, exchange)
+            self._check_endpoint(request)
+            self._write = write
+            self.writes.append(exchange)
+            self.last_read, self.other_host = None, ""
+        key = self.contract.key
+        added = {"Idempotency-Key": self.key} if key is None else {}
+        added.update(self._headers)
+        # An API that deduplicates gets Landed's key, because an SDK's may differ between attempts.
+        # Otherwise the application's own key is kept, and only the first of several writes has Landed's.
+        name = "Idempotency-Key" if key is None else key.header
+        if not self.contract.is_same_key_safe and (name in headers or self._has_executed_write):
+            added.pop(name, None)
+        headers.update(added)
+        return exchange
+
+    def finish(
+        self,
+        exchange: Exchange,
+        status: int,
+        headers: Mapping[str, str],
+        body: bytes,
+        *,
+        not_executed: str = "",
+    ) -> None:
+        """Record a response. ``not_executed`` is an API's error code that overrules the status.
+
+        Raises:
+            BlockedWriteError: The attempt ended during this read, before any recorded write.
+        """
+        wait_s = parse_retry_after(headers)
+        outcome: AttemptOutcome = NotExecuted(wait_s, not_executed[:32])
+        if not not_executed:
+            result = _limit_body(body)
+            outcome = self.contract.classify_status(status, result=result, retry_after_s=wait_s)
+        with self._lock:
+            if self._is_closed and not self.writes:
+                # The attempt counts as not sent, so its thread must not go on to write with any client.
+                self.blocked = "a response was discarded, because the attempt has ended"
+                raise BlockedWriteError(self.blocked)
+            exchange.outcome, exchange.is_open, exchange.status = outcome, False, status
+            exchange.is_replay = headers.get("idempotent-replayed", "").lower() == "true"
+            self._has_executed_write |= exchange in self.writes and isinstance(outcome, EXECUTED)
+
+    def fail(self, exchange: Exchange, error: BaseException, *, is_unsent: bool) -> None:
+        """Record that a request got no response. ``is_unsent`` means that it certainly did not leave."""
+        detail = format_error(error)
+        if isinstance(error, asyncio.CancelledError):  # how asyncio delivers a timeout
+            detail = "TimeoutError: the request was cut off before its response arrived"
+        outcome = (NotSent if is_unsent else Ambiguous)(detail)
+        with self._lock:
+            exchange.outcome, exchange.is_open, exchange.error = outcome, False, error
+
+    def _check_open(self, request: httpx.Request) -> None:
+        if self._is_closed:
+            self.blocked = (  # so that a function that swallows the error does not succeed late
+                f"{request.method} to {request.url.host} was not sent, because the attempt has "
+                "ended. Use the client only while the effect's function runs."
+            )
+            raise BlockedWriteError(self.blocked)
+
+    def _check_failover(self, request: httpx.Request, exchange: Exchange) -> None:
+        """Raise ``BlockedWriteError`` if another host is involved in what may be a retry of an unknown write.
+
+        The API's own write is blocked only after one to the same path, and not after a log message.
+        """
+        for earlier in (*self._elsewhere, *(self.writes if exchange.other_host else ())):
+            is_repeat = earlier.path == exchange.path or (
+                exchange.other_host and not earlier.is_open
+            )
+            if is_repeat and isinstance(earlier.outcome, UNKNOWN):
+                raise BlockedWriteError(
+                    f"{request.method} to {request.url.host} was not sent: an "
+                    "earlier write may have been executed, and this one would not be deduplicated"
+                )
+
+    def _check_endpoint(self, request: httpx.Request, *, is_other_host: bool = False) -> None:
+        if (guard := self._endpoint) is None:
+            return
+        url = self.api.url
+        if guard.is_failover(request, url) if is_other_host else not guard.admit(request, url):
+            self.blocked_reason = EffectReason.ENDPOINT_CHANGED
+            self.blocked = (
+                f"{request.method} to {request.url.host} was not sent: its method, host or path "
+                "differs from that of an earlier attempt, which may have been executed"
+            )
+            raise BlockedWriteError(self.blocked)
+
+    def _check_key(
+        self, request: httpx.Request, headers: Mapping[str, str | bytes], exchange: Exchange
+    ) -> None:
+        """Raise ``BlockedWriteError`` instead of replacing a key that the provider may already know."""
+        key = self.contract.key
+        if key is None or not self.contract.is_same_key_safe:
+            return
+        given = headers.get(key.header, self.key)
+        own_key = given.decode("latin-1") if isinstance(given, bytes) else given
+        if self.key in own_key or (exchange.is_sdk and is_generated_key(own_key)):
+            return
+        message = (
+            f"{request.method} to {request.url.host} was not sent, because it has its own "
+            f"{key.header}. Remove it, or pass api.key. To keep your key, call your own client under "
+            f'@landed.effect(Api("{self.api.name}"), key=..., on_unknown="retry").'
+        )
+        exchange.outcome = NotSent(message, is_mistake=True)
+        exchange.is_open = False
+        self._write = _identify(request)
+        self.writes.append(exchange)
+        raise BlockedWriteError(message)
+
+    def _check_write(self, request: httpx.Request, *, is_repeat: bool, is_sdk: bool) -> None:
+        """Raise ``BlockedWriteError`` for an unsafe write. Only a mistake in the function is an incident."""
+        contract = self.contract
+        is_tolerant = contract.ambiguity != "manual"
+        # One call of an SDK can be several writes, as in a resumable upload.
+        may_continue = is_sdk and is_tolerant and not contract.is_same_key_safe
+        previous = self.writes[-1] if self.writes else None
+        is_mistake = True
+        if contract.is_same_key_safe and not self.api.serves(request.url):
+            reason = f"only {self.api.url} is known to deduplicate"
+        elif previous is None:
+            return
+        elif previous.is_open:
+            reason = _ONE_WRITE
+        elif isinstance(previous.outcome, EXECUTED) or (
+            may_continue and getattr(previous.outcome, "code", "") == "308"  # "resume incomplete"
+        ):
+            if may_continue:
+                return
+            reason = "this write has already succeeded" if is_repeat else _ONE_WRITE
+        elif not is_repeat:
+            reason = _ONE_WRITE
+            is_unknown = any(isinstance(one.outcome, UNKNOWN) for one in self.writes)
+            is_mistake = is_unknown and not may_continue
+            if not is_mistake:  # the next attempt starts again
+                self._postponed = reason
+                if isinstance(previous.outcome, RejectedByApi):
+                    previous.outcome = NotExecuted(code="blocked_write")
+        elif self._postponed:  # a success would hide the write that was blocked
+            reason, is_mistake = self._postponed, False
+        elif is_tolerant or contract.is_same_key_safe:
+            return
+        elif isinstance(previous.outcome, UNKNOWN):
+            reason = "this write may have been executed, and the API does not deduplicate"
+            is_mistake = False  # SDKs retry by themselves
+        elif is_sdk and getattr(previous.outcome, "code", "") == "429":
+            # An SDK may retry until the timeout, which would leave its last request unknown.
+            reason, is_mistake = "the API is busy, and the next attempt repeats it", False
+        else:
+            return
+        message = f"{request.method} to {request.url.host} was not sent: {reason}"
+        if is_mistake:
+            self.blocked = message
+        raise BlockedWriteError(message)
+
+
+def _identify(request: httpx.Request) -> tuple[str, httpx.URL, bytes]:
+    """Return what a repeat of a write has in common with it. Its multipart boundary may be new."""
+    boundary = re.search(r'boundary="?([^";\s]+)', request.headers.get("content-type", ""))
+    body = request.content.replace(boundary[1].encode(), b"") if boundary else request.content
+    return request.method, request.url, body
+
+
+class Unrestricted(Recorder):
+    """A request ``Recorder`` that allows any number of write requests and records none.
+
+    Used for functions that look up or cancel an effect at the API (``@effect.lookup`` and
+    ``@effect.tombstone``).
+    """
+
+    guards_other_hosts = False
+
+    def begin(
+        self, request: httpx.Request, headers: MutableMapping[str, str], *, is_sdk: bool = False
+    ) -> Exchange:
+        """Allow a request unless the function's time has ended."""
+        del headers, is_sdk
+        self._check_open(request)
+        return Exchange()
+
+
+def _check_admitted(request: httpx.Request, *, is_admitted: bool) -> None:
+    if not is_admitted:
+        message = f"{request.url.host} is busy or failing, so the request is postponed"
+        raise httpx.ConnectError(message, request=request)
+
+
+def _check_headers(request: httpx.Request) -> None:
+    """Reject a malformed header before httpx does, whose error would quote a credential."""
+    for name, value in request.headers.raw:
+        if _MALFORMED.search(value):
+            raise NotSentError(
+                f"The header {name.decode()} has a line break or surrounding whitespace. Strip its value."
+            )
+
+
+def _origin_of(url: httpx.URL) -> str:
+    return f"{url.scheme}://{url.netloc.decode()}"
+
+
+def _body_of(response: httpx.Response) -> bytes:
+    """Return a buffered response's body or a placeholder, without marking the response as read."""
+    if isinstance(response, UnreadableResponse):
+        return _omit_result(str(response.error))
+    assert isinstance(response.stream, httpx.ByteStream)
+    return b"".join(response.stream)
+
+
+class _RecordingTransport(BufferingTransport):
+    """An httpx transport that records every request, including those of auth flows and redirects."""
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder, api = recorder, recorder.api
+        super().__init__(
+            api.pools,
+            # A stale connection looks like a lost response, which only a deduplicating API resolves.
+            reuse=recorder.contract.is_same_key_safe,
+            max_response_bytes=api.max_response_bytes,
+            public_only=api.public_only,
+            fake=api.transport,
+            deadline=recorder.deadline,
+        )
+        self.headers = httpx.Headers(api.resolve_headers())
+
+    def _prepare(self, request: httpx.Request, *, is_async: bool) -> Slot | None:
+        """Remove the API's headers from a request to another origin. Return ``Recorder.slot_for``."""
+        recorder = self._recorder
+        recorder.deadline.enforce(request, is_async=is_async)
+        if self.headers and not recorder.api.is_own_origin(request.url):
+            for name, value in self.headers.items():
+                if request.headers.get(name) == value:
+                    del request.headers[name]
+        return recorder.slot_for(request)
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        request.read()
+        slot = self._prepare(request, is_async=False)
+        is_admitted = slot is None or slot.enter_sync(_origin_of(request.url))
+        with self._recorder.record(request, is_admitted=is_admitted) as finish:
+            response = super().handle_request(request)
+            finish(response)
+        return response
+
+    async def handle_async_request(self, request: httpx.Request) -> httpx.Response:
+        await request.aread()
+        slot = self._prepare(request, is_async=True)
+        is_admitted = slot is None or await slot.enter(_origin_of(request.url))
+        with self._recorder.record(request, is_admitted=is_admitted) as finish:
+            response = await super().handle_async_request(request)
+            finish(response)
+        return response
+
+
+def _client_options(recorder: Recorder) -> dict[str, Any]:
+    timeout_s, transport = max(recorder.deadline.left_s, 0.001), _RecordingTransport(recorder)
+    return {
+        "base_url": parse_url(recorder.api.url),
+        "headers": {"accept-encoding": ACCEPT_ENCODING, **transport.headers},
+        # The connect timeout proves that nothing was sent, so it must fire before the attempt's.
+        "timeout": httpx.Timeout(timeout_s, connect=timeout_s / 3),
+        "trust_env": False,
+        "transport": transport,
+    }
+
+
+class _EffectClient:
+    _recorder: Recorder
+
+    @property
+    def key(self) -> str:
+        """The effect's idempotency key, for an SDK that does not send through this client.
+
+        If you read this property, Landed assumes that the function makes only one write request and
+        sends the key with that request. Landed relies on this to retry safely.
+        """
+        self._recorder.is_key_read = True
+        return self._recorder.key
+
+    @functools.cached_property
+    def stripe(self) -> StripeClient:
+        """A ``stripe.StripeClient`` that sends through this client. Requires ``Stripe.api()``."""
+        assert isinstance(self, httpx.Client | httpx.AsyncClient)
+        self._recorder.is_async_sdk_used |= isinstance(self, httpx.AsyncClient)
+        client: StripeClient = self._recorder.api.create_stripe_client(self)
+        return client
+
+
+def _track_coroutine(method: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap a request method, so that a missing ``await`` is not mistaken for success."""
+
+    @functools.wraps(method)
+    def create(self: ApiClient, *args: Any, **kwargs: Any) -> Any:
+        coroutine = method(self, *args, **kwargs)
+        self._recorder.coroutines.append(coroutine)
+        return coroutine
+
+    return create
+
+
+class ApiClient(_EffectClient, httpx.AsyncClient):
+    """The first argument of an ``async def`` effect: an ``httpx.AsyncClient`` for one attempt.
+
+    It has the API's base URL and headers, and adds the idempotency key to the write. The
+    response to that write determines the outcome, whatever the function returns or raises. A second
+    write raises ``BlockedWriteError`` before it is sent. Response bodies are buffered.
+    """
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        recorder.is_async_sdk_used |= any(one.is_async for one in recorder.via)
+        super().__init__(**_client_options(recorder))
+
+    async def _send(self, request: httpx.Request, *, stream: bool = False, **options: Any) -> Any:
+        response = await super().send(request, stream=True, **options)
+        if not stream and not isinstance(response, UnreadableResponse):
+            await response.aread()
+        return response
+
+    if not TYPE_CHECKING:  # the signatures are httpx's
+        send = _track_coroutine(functools.wraps(httpx.AsyncClient.send)(_send))
+        request = _track_coroutine(httpx.AsyncClient.request)
+        post = _track_coroutine(httpx.AsyncClient.post)
+        put = _track_coroutine(httpx.AsyncClient.put)
+        patch = _track_coroutine(httpx.AsyncClient.patch)
+        delete = _track_coroutine(httpx.AsyncClient.delete)
+
+
+class SyncApiClient(_EffectClient, httpx.Client):
+    """The first argument of a ``def`` effect: an ``httpx.Client`` that works like ``ApiClient``."""
+
+    def __init__(self, recorder: Recorder) -> None:
+        self._recorder = recorder
+        recorder.is_async_sdk_used |= not all(one.is_sync for one in recorder.via)
+        super().__init__(**_client_options(recorder))
+
+    def _send(self, request: httpx.Request, *, stream: bool = False, **options: Any) -> Any:
+        response = super().send(request, stream=True, **options)
+        if not stream and not isinstance(response, UnreadableResponse):
+            response.read()
+        return response
+
+    if not TYPE_CHECKING:  # the signature is httpx's
+        send = functools.wraps(httpx.Client.send)(_send)
+
+
+# --- The outcome of a recorded attempt
+
+_LOG: Final = logging.getLogger("landed")
+
+
+def conclude_attempt(
+    recorder: Recorder,
+    effect: EffectView,
+    *,
+    is_declared: bool,
+    expected_statuses: frozenset[str],
+    declared: NotSent | RejectedByApi | None = None,
+    returned: Any,
+    error: BaseException | None,
+) -> AttemptOutcome:
+    """Return the outcome of one call of an effect function, such as ``Success`` or ``NotSent``.
+
+    This also closes ``recorder``, so that the function can send no more requests.
+
+    Args:
+        recorder: The HTTP requests that the function made.
+        effect: The effect's row from when the attempt began.
+        is_declared: Whether the application set ``on_unknown``.
+        expected_statuses: The status codes that the application treats as business refusals.
+        declared: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
+        returned: The function's return value.
+        error: The exception that the function raised, or the timeout error.
+    """
+    sends, contract = recorder.close(), recorder.contract
+    first_unknown, is_found = effect.first_unknown_attempt, isinstance(returned, Found)
+    returned = returned.value if is_found else returned
+    is_chained = error is not None and (error.__cause__ or error.__context__) is not None
+    # At most once with a client that is not recorded: the write may have come before the read.
+    is_unobserved = is_declared and not (recorder.via or contract.is_same_key_safe)
+    may_follow_write = is_unobserved and not sends and contract.ambiguity == "manual"
+    read = recorder.last_read
+    # An SDK reports a status in its exception. Another exception may be that of a later, unrecorded write.
+    needs_status = is_declared or (
+        read is not None and read.is_sdk and not contract.is_same_key_safe
+    )
+    is_read_outage = _ended_by_outage(read, error, returned, needs_status=needs_status)
+    expects_write = not (is_found or is_read_outage)
+    statuses = [*map(status_of_error, iter_causes(error)), status_of(returned)]
+    outcome = classify_attempt(
+        Attempt(
+            contract=contract,
+            number=recorder.attempt_no,
+            follows_unknown=first_unknown is not None and first_unknown < recorder.attempt_no,
+            is_key_forgotten=may_have_forgotten_key(
+                effect.history, contract, at_us=effect.last_started_at or 0
+            ),
+            is_declared=is_declared,
+            sends=sends,
+            blocked=recorder.blocked,
+            blocked_reason=recorder.blocked_reason,
+            is_unawaited=error is None
+            and recorder.has_unawaited_request(expects_write=expects_write),
+            is_key_read=recorder.is_key_read,
+            is_read_outage=is_read_outage and not may_follow_write,
+            error="" if error is None else format_error(error),
+            claim=_read_claim(error),
+            is_claim_chained=is_chained and isinstance(error, Rejected),
+            has_later_read=recorder.last_read is not None,
+            declared=declared,
+            expected_statuses=expected_statuses,
+            is_lost=has_lost_response(error),
+            is_network_error=is_network_error(error),
+            error_status=next(filter(None, statuses), None),
+            doubt="" if sends else find_doubt(returned),
+            other_host=recorder.other_host,
+        )
+    )
+    if not isinstance(outcome, Success) or returned is None:
+        return outcome
+    if (body := body_of(returned)) is not None:
+        return outcome if sends else outcome._replace(result=_limit_body(body))
+    return outcome._replace(result=encode_result(returned, outcome.result if sends else b""))
+
+
+def has_api_failed(
+    recorder: Recorder, error: BaseException | None, *, is_declared: bool, uses_api: bool
+) -> bool:
+    """Return whether a failed call points to the API or the network, and not to the function.
+
+    ``uses_api`` means that the function writes through its first argument.
+    """
+    if uses_api and not (recorder.api.url or recorder.is_key_read or recorder.has_entered_host):
+        return False  # it would count against every host
+    exchanges = [*recorder.writes[-1:], *filter(None, [recorder.last_read])]
+    causes = [*iter_causes(error), *(one.error for one in exchanges)]
+    if any(isinstance(one, httpx.InvalidURL | httpx.UnsupportedProtocol) for one in causes):
+        return False
+    if any(isinstance(one.outcome, Ambiguous | NotSent) for one in exchanges):
+        return True
+    if error is None:  # the function may have returned another client's error response
+        return not exchanges
+    # An SDK that Landed does not record reports outages with classes of its own.
+    is_from_sdk = is_declared and not exchanges and type(error).__module__ != "builtins"
+    return is_from_sdk or any(
+        isinstance(one, NotSentError | ConnectionError | TimeoutError)
+        or (status_of_error(one) or 0) >= 500
+        for one in iter_causes(error)
+    )
+
+
+def encode_result(value: Any, response_body: bytes = b"") -> bytes:
+    """Return a function's return value as JSON, or else the response's body or a placeholder."""
+    try:
+        data = msgspec.json.encode(value, enc_hook=_to_builtins)
+        if len(data) <= RESULT_BYTES_MAX:
+            return data
+        reason = f"the return value has {len(data)} bytes, and the limit is {RESULT_BYTES_MAX}"
+    except Exception as e:  # noqa: BLE001  # the write has been executed all the same
+        if response_body:
+            return response_body
+        reason = f"the return value is not JSON: {prepare_error(e)}"[:200]
+    _LOG.warning("An effect succeeded, but its result is not stored: %s", reason)
+    return _omit_result(reason.encode(errors="replace").decode())
+
+
+def _limit_body(body: bytes) -> bytes:
+    is_small = len(body) <= RESULT_BYTES_MAX
+    return body if is_small else _omit_result(f"the response has {len(body)} bytes")
+
+
+def _omit_result(reason: str) -> bytes:
+    return msgspec.json.encode({"landed_omitted": reason})
+
+
+def _to_builtins(value: Any) -> Any:
+    if is_model(value):
+        for dump in (dump_model, dump_model_as_input):
+            dumped, is_restored = dump(value)
+            if is_restored:
+                return dumped
+        # The write has been executed, so the result is stored all the same.
+        _LOG.warning(
+            "An effect's result is stored by alias, but %s does not read it back.",
+            type(value).__name__,
+        )
+        return dump_model(value)[0]
+    if hasattr(value, "to_dict"):  # Stripe, and many generated SDKs
+        return value.to_dict()
+    raise TypeError(f"A value of type {type(value).__name__} cannot be stored as JSON.")
+
+
+def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
+    if isinstance(error, NotSentError):
+        return NotSent(format_error(error))
+    if not isinstance(error, Rejected):
+        return None
+    if error.retryable:
+        return NotExecuted(code=error.code)
+    return RejectedByApi(error.document(), error.code)
+
+
+def _ended_by_outage(
+    read: Exchange | None, error: BaseException | None, returned: Any, *, needs_status: bool
+) -> bool:
+    """Return whether an effect function failed because its last read request met an outage."""
+    if read is None or not isinstance(read.outcome, NOT_EXECUTED + UNKNOWN):
+        return False
+    if read.is_open:  # the function timed out while it waited for the read
+        return isinstance(error, TimeoutError)
+    if read.error is not None:
+        for one in iter_causes(error):
+            if one is read.error:
+                return True
+            if wrapped_by(one) is None and _read_claim(one) is None:
+                return False  # a handler for the read's error went on, and failed by itself
+        return False
+    # The function may have ignored the read's status, and failed in another client.
+    if 300 <= read.status < 400 or has_lost_response(error):
+        return False
+    if error is None:
+        return status_of(returned) == read.status
+    seen = [
+        status_of_error(one)
+        for one in iter_causes(error)
+        if status_of_error(one) or isinstance(one, OSError | httpx.HTTPError)
+    ]
+    return all(one == read.status for one in seen) and (bool(seen) or not needs_status)

@@ -1,0 +1,82 @@
+"""The check that a retry with the same idempotency key goes to the same endpoint.
+
+Many providers scope keys per endpoint, so they would execute a write to another one again.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Final
+
+import httpx
+
+from landed._internal.config import HIDDEN
+from landed.effects.network.transport import parse_url
+from landed.effects.rules.contracts import Contract
+from landed.effects.store.records import EffectView
+
+_WORD: Final = re.compile(r"[a-z_.-]{0,24}|v[0-9]{1,2}")
+
+
+class EndpointGuard:
+    """The endpoint of one attempt's write, and that of an earlier write whose outcome is unknown.
+
+    Args:
+        effect: The effect's row from when the attempt began.
+        contract: Its contract. Nothing is checked unless the key is what makes a retry safe.
+        digest: A keyed hash function. A path can contain personal data or a secret.
+    """
+
+    def __init__(
+        self, effect: EffectView, contract: Contract, digest: Callable[[bytes], bytes]
+    ) -> None:
+        self._effect = effect
+        self._digest = digest
+        self._is_enabled = (
+            contract.is_same_key_safe and contract.ambiguity != "duplicates_tolerated"
+        )
+        self._write: tuple[httpx.Request, str] | None = None
+
+    def admit(self, request: httpx.Request, base_url: str) -> bool:
+        """Record a write, and return ``False`` if an earlier one may have been executed elsewhere."""
+        self._write = request, base_url
+        if not self._is_enabled:
+            return True
+        earlier = self._effect.unknown_endpoint
+        return earlier is None or earlier == self.compute_digest()
+
+    def is_failover(self, request: httpx.Request, base_url: str) -> bool:
+        """Return whether a write to another host than the API's has the earlier one's method and path."""
+        return self._effect.unknown_endpoint == self._digest_of(request, base_url)
+
+    def compute_digest(self) -> bytes | None:
+        """Return the digest of the recorded write's endpoint, or ``None`` if there is none."""
+        return self._digest_of(*self._write) if self._write and self._is_enabled else None
+
+    def describe(self) -> str | None:
+        """Return the recorded write for an operator, such as ``POST /v1/charges/***/capture``.
+
+        Only the plain words of its path below the base URL are shown, because the rest may be a secret.
+        Without a base URL, only the host is shown.
+        """
+        if self._write is None:
+            return None
+        request, base_url = self._write
+        if not base_url:
+            return f"{request.method} {request.url.host}"
+        parts = _below(request, base_url).split("/")
+        path = "/".join(part if _WORD.fullmatch(part) else HIDDEN for part in parts)
+        return f"{request.method} {path[:200] or '/'}"
+
+    def _digest_of(self, request: httpx.Request, base_url: str) -> bytes:
+        # The query is left out, because it often has a timestamp or a signature. So is the base URL,
+        # because an operator may correct it during an outage.
+        host, path = request.url.netloc.decode(), request.url.path
+        if base_url:
+            host, path = "", _below(request, base_url)
+        return self._digest(f"{self._effect.effect_id} {request.method} {host}{path}".encode())
+
+
+def _below(request: httpx.Request, base_url: str) -> str:
+    return request.url.path.removeprefix(parse_url(base_url).path.rstrip("/"))

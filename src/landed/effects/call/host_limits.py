@@ -1,0 +1,318 @@
+"""The calls that this process has in progress at each host of one API, and their circuit breakers.
+
+A call that is not allowed now stays pending; no limit changes the outcome of an effect.
+
+An effect's function decides which host it calls, so the host is known only when it sends. Every attempt
+therefore starts with a slot of the API's own host, and exchanges it for a slot of another host when
+it sends there. That keeps one dead customer endpoint from delaying the others behind the same ``Api``.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Final, TypeVar
+from uuid import UUID
+
+from landed._internal.clock import Clock
+from landed._internal.instrumentation import EventCallback
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import Ambiguous, AttemptOutcome, NotSent
+from landed.worker.dispatch.context import WorkerSettings
+
+K = TypeVar("K")
+V = TypeVar("V")
+AdmitToHost = Callable[[UUID, str], Awaitable[bool]]
+
+CONCURRENCY: Final = 8
+"""The calls that one process has in progress per host, unless the API has a limit."""
+BUSY_WAIT_S: Final = 1.0
+"""The longest wait for a slot of a busy host. There is no wait if the host has been silent this long."""
+_POLL_S: Final = 0.1
+_REMEMBERED_MAX: Final = 50_000
+"""Effects whose host is remembered, and hosts. Forgetting one costs one more attempt."""
+
+
+@dataclass(slots=True, eq=False)
+class _Host:
+    """The number of calls in progress to one host, and the state of its circuit breaker.
+
+    Times are milliseconds on the monotonic clock.
+    """
+
+    name: str
+    active_ms: float = 0.0
+    """When a call last ended, or the first one began."""
+    in_flight: int = 0
+    failures: int = 0
+    opened_ms: float = 0.0
+    paused_until_ms: float = 0.0
+    is_probing: bool = False
+    freed: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class HostLimiter:
+    """This process's slots and circuit breakers for the hosts of one API.
+
+    The limits that all workers share are in ``worker/dispatch/shared_limits.py``.
+    """
+
+    def __init__(
+        self,
+        api: str,
+        contract: Contract,
+        *,
+        clock: Clock,
+        rng: random.Random,
+        worker_settings: WorkerSettings,
+        on_event: EventCallback,
+    ) -> None:
+        self.api = api
+        self.on_moved: Callable[[], None] = lambda: None
+        """Called when an attempt has moved to another host, which frees a slot."""
+        self.elsewhere = 0
+        """Attempts in progress at other hosts than the API's own."""
+        self._concurrency = contract.concurrency or CONCURRENCY
+        self._clock = clock
+        self._rng = rng
+        self._worker_settings = worker_settings
+        self._on_event = on_event
+        self._resends_waiting = 0
+        self.failures_by_type: Counter[str] = Counter()
+        """The consecutive failed attempts of each effect function."""
+        self._own = _Host("")
+        self._hosts: dict[str, _Host] = {}
+        self._host_of: dict[UUID, str] = {}
+
+    @property
+    def is_open(self) -> bool:
+        """Whether repeated failures of calls to the API have tripped the circuit breaker."""
+        return self._is_open(self._own)
+
+    def room(self, wanted: int) -> int:
+        """Return how many calls the slots and the circuit breaker allow now, up to ``wanted``."""
+        return min(wanted, self._room_at(self._own))
+
+    async def take_for_resend(self) -> bool:
+        """Reserve capacity to retry an effect with an unknown outcome, ahead of first attempts.
+
+        Wait up to a second for a running call to end. Return ``False`` if no capacity was reserved.
+        """
+        self._resends_waiting += 1
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(BUSY_WAIT_S):
+                    while self._own.in_flight >= self._concurrency and not self.is_open:
+                        await self._own.freed.wait()
+        finally:
+            self._resends_waiting -= 1
+        return self._reserve(self.room(1)) == 1
+
+    def available(self, wanted: int) -> int:
+        """Return how many first attempts could be sent to the API now, up to ``wanted``.
+
+        Capacity that waiting retries need is not counted. Nothing is reserved.
+        """
+        free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
+        return self.room(min(wanted, free))
+
+    def paused_for_s(self) -> float | None:
+        """Return the seconds until the circuit breaker allows the next call.
+
+        Return ``None`` if it allows a call now.
+        """
+        wait_s = (self._own.paused_until_ms - self._now_ms()) / 1000 if self.is_open else 0.0
+        return wait_s if wait_s > 0 else None
+
+    def take_some(self, wanted: int) -> int:
+        """Reserve up to ``wanted`` calls to the API, and return the number reserved."""
+        return self._reserve(self.available(wanted))
+
+    def _reserve(self, taken: int) -> int:
+        self._occupy(self._own, taken)
+        return taken
+
+    def release(self, calls: int = 1, *, host: _Host | None = None) -> None:
+        """Give back capacity reserved for calls, without counting them as successes or failures."""
+        if calls:
+            self._vacate(host or self._own, calls)
+
+    def record_outcome(
+        self, outcome: AttemptOutcome | None, *, host: _Host | None = None, is_costly: bool = False
+    ) -> None:
+        """Release a finished call's capacity, and update the circuit breaker.
+
+        Only timeouts, server errors and failed connections count as failures. ``None`` is a call that
+        failed for a reason of its own, and says nothing about the API. ``is_costly`` means that
+        the failure needs an operator, so the pause grows to the length of the outage so far.
+        """
+        host, settings = host or self._own, self._worker_settings
+        if outcome is None:
+            self._vacate(host, 1)
+            return
+        fields = {"api": self.api, **({"host": host.name} if host.name else {})}
+        if isinstance(outcome, Ambiguous | NotSent):
+            host.failures += 1
+            if host.failures == settings.breaker_after:
+                host.opened_ms = self._now_ms()
+        else:
+            if self._is_open(host):
+                self._on_event("api.resumed", fields)
+            host.failures = 0
+        if self._is_open(host):
+            doublings = min(host.failures - settings.breaker_after, 16)
+            longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)
+            if is_costly:
+                lasted_s = (self._now_ms() - host.opened_ms) / 1000
+                longest_s = max(longest_s, min(settings.breaker_costly_max_s, lasted_s))
+            pause_s = longest_s * (0.5 + self._rng.random() / 2)
+            host.paused_until_ms = self._now_ms() + pause_s * 1000
+            self._on_event("api.paused", {**fields, "seconds": pause_s})
+        self._vacate(host, 1)
+
+    def is_host_blocked(self, effect_id: UUID) -> bool:
+        """Return whether the host that an effect last called cannot take another request now.
+
+        The host is either at its concurrency limit, or paused after repeated failures.
+        """
+        name = self._host_of.get(effect_id)
+        return name in self._hosts and not self._room_at(self._hosts[name])
+
+    async def move(self, slot: Slot, name: str) -> bool:
+        """Move a running attempt's concurrency slot from its current host to the host ``name``.
+
+        Wait briefly if the new host is at its concurrency limit. Return ``False`` if no slot
+        becomes free, or if calls to that host are paused after repeated failures.
+        """
+        _remember(self._host_of, slot.effect_id, name)
+        until_ms = self._now_ms() + slot.wait_max_s * 1000
+        is_admitted = slot.admit is None
+        while not slot.is_released:
+            host = self._hosts.get(name) or _Host(name)
+            if host is slot.host:
+                return True
+            if slot.admit is not None and not is_admitted and self._room_at(host):
+                if not (is_admitted := await slot.admit(slot.effect_id, name)):
+                    if self._now_ms() >= until_ms:
+                        break
+                    await asyncio.sleep(_POLL_S)
+                continue
+            if self._room_at(host):
+                _remember(self._hosts, name, host)
+                self._occupy(host, 1)
+                self._vacate(slot.host or self._own, 1)
+                slot.host = host
+                self._own.failures = 0  # or its breaker would hold back the calls to other hosts
+                self.on_moved()
+                return True
+            # Waiting holds the old slot, which stops the executor from claiming more for a busy host.
+            wait_s = (min(until_ms, host.active_ms + BUSY_WAIT_S * 1000) - self._now_ms()) / 1000
+            if wait_s <= 0 or host.failures:
+                break
+            with suppress(TimeoutError):
+                async with asyncio.timeout(wait_s):
+                    await host.freed.wait()
+        return False
+
+    def forget(self, effect_id: UUID) -> None:
+        """Discard the record of which host an effect called, once it needs no more attempts."""
+        self._host_of.pop(effect_id, None)
+
+    def _is_open(self, host: _Host) -> bool:
+        return host.failures >= self._worker_settings.breaker_after
+
+    def _room_at(self, host: _Host) -> int:
+        room = max(0, self._concurrency - host.in_flight)
+        if not self._is_open(host):
+            return room
+        return 0 if host.is_probing or self._now_ms() < host.paused_until_ms else min(room, 1)
+
+    def _occupy(self, host: _Host, calls: int) -> None:
+        if not host.in_flight:
+            host.active_ms = self._now_ms()
+        host.in_flight += calls
+        host.is_probing |= calls > 0 and self._is_open(host)
+        if host is not self._own:
+            self.elsewhere += calls
+
+    def _vacate(self, host: _Host, calls: int) -> None:
+        host.in_flight -= calls
+        host.is_probing = False
+        host.freed.set()
+        host.freed.clear()
+        if host is self._own:
+            return
+        self.elsewhere -= calls
+        host.active_ms = self._now_ms()
+        if not host.in_flight and not host.failures:
+            self._hosts.pop(host.name, None)
+
+    def _now_ms(self) -> float:
+        return float(self._clock.monotonic_ms())
+
+
+class Slot:
+    """One attempt's reservation against the per-host concurrency limit.
+
+    ``admit`` takes a slot of a host from the limit that all workers share, if the API has one.
+    """
+
+    def __init__(
+        self, limiter: HostLimiter, effect_id: UUID, timeout_s: float, admit: AdmitToHost | None
+    ) -> None:
+        self.effect_id = effect_id
+        self.admit = admit
+        self.wait_max_s = min(BUSY_WAIT_S, timeout_s / 10)
+        self.host: _Host | None = None
+        """``None`` for the API's own host."""
+        self.is_denied = False
+        self.is_api_at_fault = True
+        """Whether a failure of the attempt counts toward the circuit breaker."""
+        self.is_released = False
+        self._limiter = limiter
+        self._loop = asyncio.get_running_loop()
+
+    async def enter(self, host: str) -> bool:
+        """Reserve capacity for one HTTP request to ``host``, and return whether that succeeded.
+
+        It fails if the host is at its concurrency limit, or is paused after repeated failures.
+        """
+        self.is_denied = not await self._limiter.move(self, host)
+        return not self.is_denied
+
+    def enter_sync(self, host: str) -> bool:
+        """Reserve a call at ``host``, blocking the calling thread.
+
+        The sync version of ``enter``.
+        """
+        if self.is_released:
+            return False
+        return asyncio.run_coroutine_threadsafe(self.enter(host), self._loop).result()
+
+    def release(self, outcome: AttemptOutcome | None, *, is_costly: bool = False) -> None:
+        """Release the reservation, and report the call's outcome to the circuit breaker.
+
+        Pass ``None`` if the outcome says nothing about the host's health.
+        """
+        self.is_released = True
+        if outcome is None or self.is_denied:
+            self._limiter.release(host=self.host)
+            return
+        has_failed = isinstance(outcome, Ambiguous | NotSent)
+        is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
+        is_neutral = is_mistake or (has_failed and not self.is_api_at_fault)
+        self._limiter.record_outcome(
+            None if is_neutral else outcome, host=self.host, is_costly=is_costly
+        )
+        if not has_failed:
+            self._limiter.forget(self.effect_id)
+
+
+def _remember(known: dict[K, V], key: K, value: V) -> None:
+    known[key] = value
+    if len(known) > _REMEMBERED_MAX:
+        del known[next(iter(known))]

@@ -1,0 +1,140 @@
+"""Calls of the application's effect, lookup and tombstone functions."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import partial
+from typing import Any, Final
+
+import httpx
+
+from landed._internal.config import log_exception
+from landed._internal.errors import (
+    NotSentError,
+    Rejected,
+    TenantError,
+)
+from landed._internal.process import on_thread
+from landed.effects.api import format_error
+from landed.effects.call.client import (
+    RESULT_BYTES_MAX,
+    ApiClient,
+    Recorder,
+    SyncApiClient,
+    encode_result,
+)
+from landed.effects.call.sdk_errors import is_network_error
+from landed.effects.network.sdk_recording import ATTEMPT
+from landed.effects.rules.contracts import (
+    Contract,
+)
+from landed.effects.store.records import EffectView
+from landed.worker.definitions.signatures import (
+    FunctionSpec,
+)
+from landed.worker.definitions.tenants import ActivationError, activate_tenant
+from landed.worker.runtime import Runtime
+
+_LOG: Final = logging.getLogger("landed")
+
+
+def client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncApiClient:
+    """Return the ``api`` argument for an effect, lookup or tombstone function."""
+    # A decorator may hide an `async def`, or run a `def` in a thread.
+    is_async = inspect.iscoroutinefunction(inspect.unwrap(function.function))
+    return ApiClient(recorder) if is_async else SyncApiClient(recorder)
+
+
+@contextmanager
+def recording(recorder: Recorder) -> Iterator[None]:
+    """Record the requests that the clients in ``recorder.via`` make in this context."""
+    token = ATTEMPT.set(recorder)
+    try:
+        yield
+    finally:
+        ATTEMPT.reset(token)
+
+
+async def invoke(
+    runtime: Runtime,
+    function: FunctionSpec,
+    client: object,
+    arguments: Mapping[str, Any],
+    tenant: str | None,
+    on_late: Callable[[Any], None] | None = None,
+    around: Callable[[], AbstractContextManager[object]] = nullcontext,
+) -> Any:
+    """Call an effect's function as its tenant. ``ActivationError`` means that it was not called.
+
+    ``around()`` surrounds the function's body, in the thread or task that runs it.
+    """
+    is_in_task = function.is_async or isinstance(client, ApiClient)
+    around_thread = nullcontext if is_in_task else around
+    around_task = around if is_in_task else nullcontext
+    call = partial(function.call, None, client, **arguments)
+
+    def call_as_tenant() -> Any:
+        with (
+            runtime.application_context(),
+            around_thread(),
+            activate_tenant(runtime.tenants, tenant),
+        ):
+            return call()
+
+    returned: Any = None
+    if not function.is_async:
+        # Not in a pool, which an API that hangs would fill for everyone else.
+        returned = await on_thread(call_as_tenant, name=f"landed {function.name}", on_late=on_late)
+        if not inspect.isawaitable(returned):
+            return returned
+    try:
+        with (
+            nullcontext() if tenant is None else runtime.application_context(),
+            around_task(),
+            activate_tenant(runtime.tenants, tenant),
+        ):
+            if function.is_async:
+                returned = call()
+            while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
+                returned = await runtime.await_in_context(returned)
+            return returned
+    except ActivationError as e:
+        if function.is_async:
+            raise
+        raise TenantError(str(e)) from e  # the synchronous part has already run
+
+
+def has_control_headers(contract: Contract, headers: Mapping[str, str]) -> bool:
+    """Return whether a write must carry a fence or an expiry header."""
+    controls = (contract.fence, contract.expiry)
+    return any(one is not None and one.header in headers for one in controls)
+
+
+def encode_found(value: Any) -> bytes:
+    """Return the stored form of the value in ``Found``. Raise ``ValueError`` for an error response."""
+    if not hasattr(value, "status_code"):
+        return encode_result(value)
+    if not 200 <= value.status_code < 300:
+        raise ValueError(
+            f"Found() was given a response with status {value.status_code}. "
+            "Pass only a successful response."
+        )
+    return (
+        bytes(value.content)
+        if len(value.content) <= RESULT_BYTES_MAX
+        else encode_result(value.text)
+    )
+
+
+def log_error(effect: EffectView, error: BaseException, *, is_expected: bool = False) -> None:
+    """Log an exception, with a traceback unless it is a network or API error."""
+    if isinstance(error, Rejected):
+        return
+    name, key = effect.function, effect.effect_key
+    if is_expected or isinstance(error, NotSentError | httpx.HTTPError) or is_network_error(error):
+        _LOG.warning("%s %s: %s", name, key, format_error(error))
+    else:
+        log_exception(_LOG, error, "%s %s raised an exception", name, key)

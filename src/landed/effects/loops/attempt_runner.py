@@ -1,0 +1,668 @@
+"""Execution of one attempt, and group commit of the outcomes.
+
+Both the executor and the reconciler's retry use this module. It is the only caller of an effect's
+function, and it always sends the effect's original idempotency key.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
+from uuid import UUID
+
+from msgspec.structs import replace
+from sqlalchemy import Connection, select
+
+from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
+from landed._internal.errors import StorageError
+from landed._internal.fences import FenceText, expires_text, fence_text
+from landed._internal.instrumentation import SpanUpdater, continue_trace
+from landed._internal.keys import UnreadablePayload
+from landed.db.connection import AppConnection, is_lock_timeout, is_outage
+from landed.db.database import Options
+from landed.db.tables import attempts as attempt_rows
+from landed.effects.call.endpoint_guard import EndpointGuard
+from landed.effects.call.host_limits import AdmitToHost, HostLimiter, Slot
+from landed.effects.loops.backoff import delays_of
+from landed.effects.network.transport import SendDeadline
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import (
+    DEFERRED,
+    Abandoned,
+    Accepted,
+    Ambiguous,
+    AttemptOutcome,
+    EffectState,
+    Inconclusive,
+    Method,
+    NotExecuted,
+    NotSent,
+    Success,
+)
+from landed.effects.rules.transitions import is_unknown_outcome
+from landed.effects.store import attempts, lookups
+from landed.effects.store.attempts import (
+    AttemptEnd,
+    AttemptNotBegun,
+    BegunAttempt,
+    FinishedAttempt,
+    outcome_of,
+    sanitize,
+)
+from landed.effects.store.records import EffectView, lock_leased, view
+from landed.worker.definitions.attempt_scope import Attempt, AttemptScope, log_attempt
+from landed.worker.dispatch.context import WorkerContext
+from landed.worker.dispatch.loops import GroupWindow, report_failure
+from landed.worker.dispatch.shared_limits import Permit, RateLimit
+from landed.worker.execution.failures import format_traceback
+from landed.worker.store.claims import Claim
+
+if TYPE_CHECKING:
+    from landed.effects.effect import Effect
+
+
+# --- Group commit
+
+GROUP_MAX: Final = 100
+"""The most outcomes that one transaction stores. This amortizes the commit and keeps it short."""
+SHUTDOWN_S: Final = 3.0
+"""How long to retry storing all remaining outcomes once the worker is shutting down."""
+
+
+@dataclass(slots=True, eq=False)
+class PendingOutcome:
+    """The outcome of an attempt that has not been stored yet."""
+
+    finished: FinishedAttempt
+    is_resend: bool
+    is_late: bool = False
+    """The attempt was already stored as timed out. Storing this outcome twice does no harm."""
+    is_blocked: bool = False
+    """A transaction may have locked the effect, for example to cancel it. No other outcome waits for it."""
+    done: asyncio.Future[AttemptEnd] = field(
+        default_factory=lambda: asyncio.get_running_loop().create_future()
+    )
+    """Wakes the waiting task. It may be cancelled, so ``outcome`` is authoritative."""
+    outcome: AttemptEnd | BaseException | None = None
+
+    def resolve(self, outcome: AttemptEnd | BaseException) -> None:
+        """Wake the task that is waiting for an attempt's outcome to be saved in the database.
+
+        The task receives ``outcome``: the effect's new state, or the exception that prevented
+        saving.
+        """
+        self.outcome = outcome
+        if self.done.done():
+            return
+        if isinstance(outcome, BaseException):
+            self.done.set_exception(outcome)
+        else:
+            self.done.set_result(outcome)
+
+
+WriteGroup = Callable[[Sequence[PendingOutcome]], Coroutine[Any, Any, list[AttemptEnd]]]
+WriteAlone = Callable[[PendingOutcome, bool], Coroutine[Any, Any, AttemptEnd]]
+"""Stores one outcome. The flag is set after a failed group commit, which may have stored it."""
+
+
+class AttemptCompleter:
+    """A writer that stores the outcomes of several attempts in one transaction (group commit).
+
+    A group briefly waits for the calls in progress. If it fails, its outcomes are stored one by one,
+    so that a bad one does not block the others.
+    """
+
+    def __init__(self, write: WriteGroup, write_alone: WriteAlone) -> None:
+        self.window = GroupWindow()
+        self._write = write
+        self._write_alone = write_alone
+        self._waiting: list[PendingOutcome] = []
+        self._writing: asyncio.Task[None] | None = None
+        self._blocked: set[asyncio.Task[None]] = set()
+        self._shutdown_s: float | None = None
+
+    def begin_shutdown(self) -> None:
+        """Record that the worker is shutting down.
+
+        From now on, failures to save an attempt's outcome are retried for only three more seconds.
+        """
+        if self._shutdown_s is None:
+            self._shutdown_s = asyncio.get_running_loop().time()
+        self.window.set_stopping(is_stopping=True)
+
+    def should_retry(self) -> bool:
+        """Return whether to keep trying to store an outcome, which only this process knows."""
+        return self._shutdown_s is None or (
+            asyncio.get_running_loop().time() < self._shutdown_s + SHUTDOWN_S
+        )
+
+    async def end(
+        self, finished: FinishedAttempt, *, is_resend: bool, is_late: bool = False
+    ) -> AttemptEnd:
+        """Store the outcome of an attempt to send an effect, and return after the commit.
+
+        Outcomes of concurrent attempts share one transaction. If the calling task is cancelled, the
+        outcome is stored before the cancellation propagates.
+
+        Raises:
+            StorageError: The outcome was not stored. A worker later marks the attempt's outcome as
+                unknown.
+        """
+        waiting = PendingOutcome(finished, is_resend, is_late)
+        self._waiting.append(waiting)
+        if self._writing is None:
+            self._writing = asyncio.create_task(self._write_all(), name="landed ends")
+        try:
+            return await waiting.done
+        except asyncio.CancelledError:
+            if waiting.outcome is None:
+                self.begin_shutdown()
+                waiting.done = asyncio.get_running_loop().create_future()
+                await asyncio.wait({waiting.done})
+                waiting.done.exception()  # mark the exception as retrieved
+            raise
+
+    async def _write_all(self) -> None:
+        group: list[PendingOutcome] = []
+        try:
+            while self._waiting:
+                async with self.window.writing(is_full=len(self._waiting) >= GROUP_MAX):
+                    group = self._waiting[:GROUP_MAX]
+                    del self._waiting[: len(group)]
+                    await self._write_group(group)
+        except asyncio.CancelledError as e:
+            # The event loop is closing. Wake every task that waits for this one.
+            for one in (*group, *self._waiting):
+                if one.outcome is None:
+                    one.resolve(e)
+            self._waiting.clear()
+            raise
+        finally:
+            self._writing = None
+
+    async def _write_group(self, group: Sequence[PendingOutcome]) -> None:
+        ended: Sequence[AttemptEnd] = ()
+        if len(group) > 1:
+            try:
+                ended = await self._write(group)
+            except Exception as e:  # noqa: BLE001  # it recurs for the outcome that caused it
+                if is_lock_timeout(e):
+                    for one in group:
+                        self._write_apart(one)
+                    return
+        if ended:
+            for one, end in zip(group, ended, strict=True):
+                one.resolve(end)
+            return
+        for one in group:
+            await self._write_one(one, is_retry=len(group) > 1)
+
+    async def _write_one(self, one: PendingOutcome, *, is_retry: bool) -> None:
+        try:
+            end = await self._write_alone(one, is_retry)
+        except asyncio.CancelledError:
+            raise
+        except BaseException as e:  # noqa: BLE001  # raised in the waiting task
+            if is_lock_timeout(e) and not one.is_blocked:
+                self._write_apart(one)
+            else:
+                one.resolve(e)
+        else:
+            one.resolve(end)
+
+    def _write_apart(self, one: PendingOutcome) -> None:
+        def on_done(task: asyncio.Task[None]) -> None:
+            self._blocked.discard(task)
+            if one.outcome is None:  # the event loop is closing
+                one.resolve(asyncio.CancelledError())
+
+        one.is_blocked = True
+        task = asyncio.create_task(self._write_one(one, is_retry=True), name="landed blocked end")
+        self._blocked.add(task)
+        task.add_done_callback(on_done)
+
+
+# --- Attempts
+
+EFFECT_OUTCOMES: Final = {
+    "success": "succeeded",
+    "accepted": "accepted",
+    "rejected": "rejected",
+    "fenced": "rejected",
+    "not_executed": "failed",
+    "not_sent": "failed",
+}
+"""The outcomes in logs and metrics, by the stored outcome. Any other is ``unknown``."""
+_MARGIN: Final = 0.05
+"""The share of the timeout that is reserved, so that the call ends before the send deadline."""
+_MARGIN_MAX_S: Final = 1.0
+_Call = Callable[..., Coroutine[Any, Any, AttemptOutcome]]
+_END_TRIES: Final = 5
+_END_PAUSE_S: Final = 0.2
+_END_PAUSE_MAX_S: Final = 1.0
+_BLOCKED: Final[Options] = {"by_key": True, "lock_wait_s": 0.05}
+"""A short wait, so that blocked outcomes do not fill the connection pool."""
+
+
+class Attempts:
+    """The component that sends effects to one API and stores the outcome of each attempt."""
+
+    def __init__(
+        self,
+        worker_context: WorkerContext,
+        hosts: HostLimiter,
+        admit: AdmitToHost | None,
+        rate: RateLimit | None,
+    ) -> None:
+        self._admit = admit
+        self._rate = rate
+        self._worker_context = worker_context
+        self._hosts = hosts
+        self._ends = AttemptCompleter(self._write, self._write_alone)
+        self._late: set[asyncio.Task[None]] = set()
+        self.calling: dict[UUID, BegunAttempt] = {}
+        """The attempts whose function is running or was cut off, by effect."""
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Set whether the worker is shutting down, and so stores each outcome at once."""
+        self._ends.window.set_stopping(is_stopping=is_stopping)
+
+    async def confirm(self, permit: Permit | None, calls: int) -> int:
+        """Return how many of ``calls`` the rate limit permits now. Without a limit, there is no permit."""
+        if self._rate is None or permit is None:
+            return calls
+        return await self._rate.confirm(permit, calls)
+
+    async def resend(
+        self,
+        effect: EffectView,
+        contract: Contract,
+        definition: Effect[Any],
+        *,
+        permit: Permit | None,
+        lease: Claim | None,
+    ) -> bool:
+        """Record an attempt, call the effect function and store the outcome. Return whether one began.
+
+        The caller must have reserved one call with the host limiter. This method releases the
+        reservation. ``lease`` is the claim that holds a slot of a concurrency limit, if there is one.
+
+        Raises:
+            StorageError: A transaction failed, or may not have committed. Nothing is sent unless
+                the attempt was recorded. A worker later marks a recorded attempt with no outcome as
+                unknown.
+        """
+        started_ms, is_permitted = self._worker_context.database.monotonic_ms(), False
+        try:
+            is_readable = not isinstance(effect.payload, UnreadablePayload)
+            begun = await self._begin(effect, contract, lease) if is_readable else None
+            is_permitted = bool(await self.confirm(permit, isinstance(begun, BegunAttempt)))
+        finally:
+            self._hosts.release(not is_permitted)
+        if not isinstance(begun, BegunAttempt):
+            return False
+        if is_permitted:
+            await self.finish(
+                begun, contract, definition, permit, started_ms=started_ms, is_resend=True
+            )
+        else:
+            self.withdraw_later(begun, contract)
+        return True
+
+    async def finish(
+        self,
+        begun: BegunAttempt,
+        contract: Contract,
+        definition: Effect[Any],
+        permit: Permit | None,
+        *,
+        started_ms: float,
+        is_resend: bool = False,
+    ) -> AttemptEnd:
+        """Call the effect function for a started attempt, and return the effect's new state.
+
+        The caller must have reserved one call with the host limiter. This method releases the
+        reservation.
+
+        Args:
+            begun: The attempt, whose start this worker has just committed.
+            contract: The guarantees that were declared for the API when the effect was
+                enqueued.
+            definition: The effect's ``@landed.effect`` definition.
+            permit: The attempt's share of the API's rate limit, if it has one.
+            started_ms: The monotonic clock's time just before the attempt started, in milliseconds.
+            is_resend: Whether this is a retry after an unknown outcome. If the outcome stays
+                unknown, the attempt is also recorded as an inconclusive status check.
+        """
+        effect, is_stored = begun.effect, asyncio.Event()
+
+        def on_late(outcome: AttemptOutcome) -> None:
+            if isinstance(outcome, Success):
+                task = asyncio.create_task(self._store_late(begun, contract, outcome, is_stored))
+                self._late.add(task)
+                task.add_done_callback(self._late.discard)
+
+        slot = Slot(self._hosts, effect.effect_id, to_seconds(contract.timeout), self._admit)
+        with continue_trace(
+            effect.traceparent,
+            "landed.attempt",
+            effect=effect.effect_id,
+            key=f"{effect.function}/{effect.effect_key}",
+            api=effect.api,
+            attempt=begun.attempt_no,
+        ) as update_span:
+            try:
+                call = partial(definition.attempt, begun, contract, slot=slot, on_late=on_late)
+                async with self._watching(permit) as on_write:
+                    return await self._finish(
+                        begun,
+                        contract,
+                        call,
+                        slot,
+                        update_span,
+                        on_write=on_write,
+                        started_ms=started_ms,
+                        is_resend=is_resend,
+                    )
+            finally:
+                is_stored.set()
+
+    def _watching(
+        self, permit: Permit | None
+    ) -> AbstractAsyncContextManager[Callable[[], None] | None]:
+        return (
+            nullcontext() if self._rate is None or permit is None else self._rate.watching(permit)
+        )
+
+    def withdraw_later(self, begun: BegunAttempt, contract: Contract) -> None:
+        """End an attempt that will not be sent as not executed, if its start was committed.
+
+        The attempt would otherwise time out, and its outcome be unknown.
+        """
+        task = asyncio.create_task(self._withdraw(begun, contract))
+        self._late.add(task)
+        task.add_done_callback(self._late.discard)
+
+    async def _withdraw(self, begun: BegunAttempt, contract: Contract) -> None:
+        database, effect = self._worker_context.database, begun.effect
+        while True:
+            try:
+                # Otherwise another worker may have started an attempt with the same number.
+                if not await database.transact(partial(attempts.is_recorded, begun=begun)):
+                    return
+                break
+            except StorageError as e:
+                if not is_outage(e):
+                    return
+                await asyncio.sleep(_END_PAUSE_MAX_S)
+        delays, outcome = delays_of(self._worker_context, effect), NotExecuted(code=DEFERRED)
+        finished = FinishedAttempt(effect, contract, outcome, delays, begun.attempt_no)
+        with suppress(StorageError):  # it is then recovered as unknown
+            await self._ends.end(finished, is_resend=False)
+
+    async def _store_late(
+        self, begun: BegunAttempt, contract: Contract, outcome: Success, is_stored: asyncio.Event
+    ) -> None:
+        """Store the success of a function that returned after its attempt had timed out."""
+        await is_stored.wait()
+        delays = delays_of(self._worker_context, begun.effect)
+        late = FinishedAttempt(begun.effect, contract, sanitize(outcome), delays, begun.attempt_no)
+        try:
+            await self._ends.end(late, is_resend=False, is_late=True)
+        except StorageError as e:  # the outcome stays unknown
+            report_failure(self._worker_context.on_event, "late outcome", e)
+
+    async def _finish(
+        self,
+        begun: BegunAttempt,
+        contract: Contract,
+        call: _Call,
+        slot: Slot,
+        update_span: SpanUpdater,
+        *,
+        on_write: Callable[[], None] | None,
+        started_ms: float,
+        is_resend: bool,
+    ) -> AttemptEnd:
+        worker_context, effect = self._worker_context, begun.effect
+        errors: list[BaseException] = []
+        endpoint = EndpointGuard(effect, contract, worker_context.database.context.content_digest)
+        scope = AttemptScope(describe_attempt(begun), worker_context.registry.around_hooks)
+        call = partial(call, endpoint=endpoint, scope=scope, on_error=errors.append)
+        self.calling[effect.effect_id] = begun
+        try:
+            with self._ends.window.calling():
+                outcome = await self._sent(begun, contract, call, on_write, started_ms=started_ms)
+        except BaseException:
+            # The worker is stopping. The attempt stays open and is recovered later.
+            slot.release(None)
+            raise
+        self.calling.pop(effect.effect_id, None)
+        is_manual = contract.ambiguity == "manual" and not contract.is_same_key_safe
+        is_costly = is_manual and contract.lookup is None and isinstance(outcome, Ambiguous)
+        slot.release(outcome, is_costly=is_costly)
+        if slot.is_denied and isinstance(outcome, NotSent | NotExecuted):
+            outcome = NotExecuted(code=DEFERRED)
+        label = outcome_of(outcome)
+        is_good = isinstance(outcome, Success | Accepted)
+        failures = self._hosts.failures_by_type
+        failures[effect.function] = 0 if is_good else failures[effect.function] + 1
+        update_span(
+            outcome=label, error=None if is_good else getattr(outcome, "detail", "") or label
+        )
+        trace = format_traceback(errors.pop()) if errors else None
+        write = (
+            (endpoint.compute_digest(), endpoint.describe()) if is_unknown_outcome(outcome) else ()
+        )
+        delays = delays_of(worker_context, effect)
+        finished = FinishedAttempt(
+            effect, contract, outcome, delays, begun.attempt_no, trace, *write
+        )
+        seconds = (worker_context.database.monotonic_ms() - started_ms) / 1000
+        scope.report(
+            partial(log_attempt, scope.attempt, EFFECT_OUTCOMES.get(label, "unknown"), seconds)
+        )
+        ended = await self._ends.end(finished, is_resend=is_resend)
+        worker_context.on_event(
+            "attempt.ended",
+            {
+                "effect_id": str(effect.effect_id),
+                "api": effect.api,
+                "type": effect.function,
+                "attempt": begun.attempt_no,
+                "outcome": label,
+                "state": ended.state.value,
+                "was_late": ended.was_late,
+                "seconds": (worker_context.database.monotonic_ms() - started_ms) / 1000,
+            },
+        )
+        return ended
+
+    # --- Start
+
+    async def _begin(
+        self, effect: EffectView, contract: Contract, lease: Claim | None
+    ) -> BegunAttempt | AttemptNotBegun:
+        worker_context = self._worker_context
+
+        def _work(db: AppConnection) -> BegunAttempt | AttemptNotBegun:
+            if lease is not None and not lock_leased(db, [lease]):
+                return AttemptNotBegun(effect)
+            begun = attempts.begin(db, effect, contract, worker=worker_context.worker)
+            if isinstance(begun, BegunAttempt):
+                worker_context.crash_point("crash-14")
+            return begun
+
+        begun = await worker_context.database.transact(_work)
+        if isinstance(begun, BegunAttempt):
+            worker_context.crash_point("crash-15")
+        return begun
+
+    # --- Send
+
+    async def _sent(
+        self,
+        begun: BegunAttempt,
+        contract: Contract,
+        call: _Call,
+        on_write: Callable[[], None] | None,
+        *,
+        started_ms: float,
+    ) -> AttemptOutcome:
+        """Call the effect function once, and return the attempt's outcome.
+
+        The outcome is unknown if the call times out or raises an unhandled exception.
+        """
+        margin_s = min(_MARGIN_MAX_S, to_seconds(contract.timeout) * _MARGIN)
+        until_ms = started_ms + (to_seconds(contract.timeout) - margin_s) * 1000
+        deadline = SendDeadline(self._worker_context.database.context.clock, until_ms, on_write)
+        left_s = deadline.left_s
+        if left_s <= 0:
+            # The process was suspended after it started the attempt.
+            return NotSent("the attempt timed out before the request was sent")
+        headers = headers_of(begun, contract)
+        self._worker_context.crash_point("crash-16")
+        try:
+            async with asyncio.timeout(left_s):
+                outcome = await call(headers=headers, deadline=deadline)
+        except TimeoutError:
+            return Ambiguous("TimeoutError: no response in time")
+        except asyncio.CancelledError:
+            if _is_being_cancelled():
+                raise
+            return Ambiguous("the function was cancelled")
+        except (Exception, SystemExit) as e:  # noqa: BLE001  # an error proves nothing
+            return sanitize(Ambiguous(prepare_error(e)[:500]))
+        self._worker_context.crash_point("crash-18")
+        return sanitize(outcome)
+
+    # --- Store the outcome
+
+    async def _write(self, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
+        """Store the outcomes of several attempts in one transaction."""
+        ended = await self._worker_context.database.transact(
+            lambda db: self._written(db, group), by_key=True
+        )
+        self._worker_context.crash_point("crash-20")
+        return ended
+
+    async def _write_alone(self, waiting: PendingOutcome, is_retry: bool) -> AttemptEnd:
+        """Store one outcome. Retry a few times after any failure, and longer during an outage.
+
+        Raises:
+            StorageError: The outcome was not stored. The attempt is later recovered as unknown.
+        """
+        worker_context, finished = self._worker_context, waiting.finished
+        effect_id = finished.effect.effect_id
+
+        def _work(db: AppConnection) -> AttemptEnd:
+            if is_retry and not waiting.is_late:
+                found = _closed(db.conn, effect_id, finished.attempt_no)
+                if found is not None:
+                    return AttemptEnd(found, was_late=False)
+            return self._written(db, [waiting])[0]
+
+        options: Options = _BLOCKED if waiting.is_blocked else {"by_key": True}
+        for tries in count(1):
+            try:
+                ended = await worker_context.database.transact(_work, **options)
+            except StorageError as e:
+                worker_context.on_event(
+                    "attempt.end_failed",
+                    {"effect_id": str(effect_id), "is_outcome_known": e.is_outcome_known},
+                )
+                is_retry = True
+                is_retryable = tries < _END_TRIES or is_outage(e)
+                is_first_block = is_lock_timeout(e) and not waiting.is_blocked
+                if is_first_block or not is_retryable or not self._ends.should_retry():
+                    raise
+                await asyncio.sleep(min(_END_PAUSE_MAX_S, _END_PAUSE_S * tries))
+            else:
+                worker_context.crash_point("crash-20")
+                return ended
+        raise AssertionError("The retry loop ended without returning or raising.")
+
+    def _written(self, db: AppConnection, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
+        ended = attempts.end_all(db, [one.finished for one in group])
+        for one, end in zip(group, ended, strict=True):
+            if one.is_resend and end.state is EffectState.UNKNOWN and not end.was_late:
+                self._count_check(db, one.finished)
+        self._worker_context.crash_point("crash-19")
+        return ended
+
+    def _count_check(self, db: AppConnection, finished: attempts.FinishedAttempt) -> None:
+        """Record a retry that left the outcome unknown as an inconclusive status check.
+
+        Each inconclusive check lengthens the delay before the next one. Repeated inconclusive
+        checks open an incident.
+        """
+        fresh = view(db.conn, finished.effect.effect_id)
+        assert fresh is not None, (
+            "an effect outlives its attempts and lookups by the retention period"
+        )
+        outcome, delays = finished.outcome, finished.delays
+        if (wait_s := getattr(outcome, "retry_after_s", None)) is not None:
+            checked_us = int(wait_s * 1_000_000)
+            delays = replace(delays, lookup_us=max(delays.lookup_us, checked_us))
+        lookups.record_lookup(
+            db,
+            fresh,
+            finished.contract,
+            Inconclusive(),
+            evidence=lookups.Evidence(method=Method.RESEND, text=f"resend: {outcome_of(outcome)}"),
+            delays=delays,
+        )
+
+
+def describe_attempt(begun: BegunAttempt) -> Attempt:
+    """Return the names of an attempt, for hooks and log messages."""
+    effect = begun.effect
+    return Attempt(
+        kind="effect",
+        function=effect.function,
+        key=effect.effect_key,
+        number=begun.attempt_no,
+        tenant=effect.tenant,
+    )
+
+
+def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
+    """Return the headers to add to an effect's write request.
+
+    They carry its idempotency key, version and deadline, each only if the API supports it.
+    """
+    effect, headers = begun.effect, {}
+    if contract.key is not None:
+        headers[contract.key.header] = contract.key.format.replace("{key}", str(effect.sent_key))
+    if contract.fence is not None and effect.order_key is not None and effect.version is not None:
+        fence = FenceText(effect.api, effect.order_key, effect.version)
+        headers[contract.fence.header] = fence_text(fence)
+    if contract.expiry is not None:
+        headers[contract.expiry.header] = expires_text(begun.send_deadline_us)
+    return headers
+
+
+def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:
+    """Return the effect's state if this attempt's outcome is already stored, or else ``None``."""
+    row = conn.execute(
+        select(attempt_rows.c.ended_at, attempt_rows.c.outcome, attempt_rows.c.late_outcome).where(
+            attempt_rows.c.task_id == effect_id, attempt_rows.c.attempt_no == attempt_no
+        )
+    ).one_or_none()
+    if row is None or row.ended_at is None:
+        return None
+    if row.outcome == outcome_of(Abandoned()) and row.late_outcome is None:
+        return None  # closed by recovery, without this outcome
+    found = view(conn, effect_id)
+    return None if found is None else found.state
+
+
+def _is_being_cancelled() -> bool:
+    task = asyncio.current_task()
+    return task is not None and task.cancelling() > 0

@@ -1,0 +1,51 @@
+"""Loads the completed effects that ``done`` functions receive."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from landed._internal.keys import readable
+from landed._internal.tenants import format_subject
+from landed.db.connection import AppConnection
+from landed.effects.store.records import claimed_views
+from landed.worker.definitions.registry import Handler, Registry
+from landed.worker.execution.failures import Call
+from landed.worker.execution.runner import CallBuilder
+from landed.worker.store.claims import Claim
+from landed.worker.store.tasks import TaskRow
+from landed.worker.transaction.sessions import Cause
+
+
+def load_results(
+    db: AppConnection | None, _registry: Registry, claims: Sequence[Claim]
+) -> CallBuilder:
+    """Load the finished effects that a batch of queued ``@effect.done`` callbacks will receive.
+
+    Return a function that takes a task and its callback, and builds the call to make.
+    """
+    effects = claimed_views(db, claims)
+
+    def build(row: TaskRow, handler: Handler) -> Call:
+        assert row.cause_id is not None, "a done task refers to its effect"
+        effect = effects[row.cause_id]
+        for stored in (effect.result, effect.payload):
+            readable(stored)  # without the encryption key, the function waits instead of failing
+        subject = format_subject(f"{effect.function}/{effect.effect_key}", effect.tenant)
+        since_us = effect.first_started_at or min(
+            effect.triggered_at or row.created_at, row.created_at
+        )
+        return Call(
+            argument=effect,
+            cause=Cause(
+                kind="effect",
+                id=str(row.cause_id),
+                handler=handler.name,
+                tenant=effect.tenant,
+                since_us=since_us,
+            ),
+            subject=subject,
+            key=effect.effect_key,
+            span={"key": subject, "effect": row.cause_id},
+        )
+
+    return build

@@ -1,0 +1,442 @@
+"""Resolution of unknown outcomes, and recovery of abandoned attempts.
+
+The reconciler runs a lookup if there is one, and then the step that ``steps.next_step`` gives. Only
+evidence resolves an unknown outcome. It never times out.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Final, TypeVar
+from uuid import UUID
+
+from sqlalchemy import ColumnElement, exists, select
+
+from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
+from landed._internal.instrumentation import continue_trace
+from landed.db import lineage
+from landed.db.connection import AppConnection
+from landed.db.statements import StatementParts
+from landed.db.tables import effects, reconciliations, tasks
+from landed.effects.call.host_limits import BUSY_WAIT_S
+from landed.effects.effect import Effect, find_effect
+from landed.effects.loops.backoff import delays_of
+from landed.effects.loops.executor import UNDECLARED_US, ApiLoop, mismatch_of
+from landed.effects.registry import EffectRegistry
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import (
+    TERMINAL,
+    Absent,
+    Certainty,
+    EffectState,
+    Inconclusive,
+    InProgress,
+    LookupOutcome,
+    Method,
+    Present,
+    TombstoneOutcome,
+)
+from landed.effects.rules.transitions import certainty_of, final_absence
+from landed.effects.store import attempts, lookups, ordering, restores, state_changes
+from landed.effects.store.attempts import sanitize
+from landed.effects.store.next_step import BEYOND_EVIDENCE, Step, can_look_up
+from landed.effects.store.records import (
+    EffectView,
+    bound_contract,
+    effect_queue,
+    reconcile_queue,
+    view,
+)
+from landed.worker.dispatch.context import WorkerContext
+from landed.worker.dispatch.dispatcher import ConditionalLoop
+from landed.worker.dispatch.loops import shielded
+from landed.worker.dispatch.shared_limits import NoPermitError
+from landed.worker.store import claims as queue
+
+# --- Reconciliation
+
+A = TypeVar("A", bound=tuple[Any, ...])
+
+_LATER_US: Final = 5_000_000
+_ADDED_LOOKUPS_MAX: Final = 1_000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UnresolvedEffect:
+    """An effect whose result is not known yet, with the data needed to decide how to check it.
+
+    The data is read before the API is called. Times use the database clock.
+    """
+
+    effect: EffectView
+    contract: Contract
+    definition: Effect[Any]
+    checked_us: int
+    """When the check started.
+
+    An absence is evaluated at this time, not when the response arrived.
+    """
+    newer_confirmed_us: int | None
+    step: Step
+
+
+class Reconciler(ApiLoop[queue.Claim]):
+    """The worker loop that finds out whether effects with an unknown outcome were executed.
+
+    It handles one API, using status lookups and safe retries. If neither can help, it opens
+    an incident.
+    """
+
+    queue_of = staticmethod(reconcile_queue)
+
+    def capacity(self) -> queue.ClaimRequest:
+        """Return how many more effects this loop may dequeue within its concurrency limit."""
+        free = 0 if self._awaits_restore() else self.slots - self.held.total()
+        return queue.ClaimRequest(limit=free, default_limit=free)
+
+    def is_paused(self, function: str) -> bool:
+        """Return whether a pause leaves nothing to do. Lookups and tombstones execute no effect, so they continue."""
+        if not super().is_paused(function):
+            return False
+        contract = self._definitions[function].contract
+        return contract.lookup is None and contract.tombstone is None
+
+    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
+        """Return the claims. Each effect is read when its check begins."""
+        return claims
+
+    def claims_of(self, item: queue.Claim) -> Sequence[queue.Claim]:
+        """Return the lease of an effect, as a sequence of one."""
+        return [item]
+
+    async def work(self, claim: queue.Claim) -> None:
+        """Try once to determine the outcome of one unresolved effect."""
+        try:
+            await self._check(claim)
+        except NoPermitError as e:
+            delay_us = int(e.retry_s * 1_000_000)
+            await self.database.transact(lambda db: queue.requeue(db, claim, delay_us=delay_us))
+
+    async def _check(self, claim: queue.Claim) -> None:
+        unresolved = await self._worker_context.database.transact(
+            lambda db: self._load_unresolved(db, claim)
+        )
+        if unresolved is None:
+            return
+        effect, contract, context = unresolved.effect, unresolved.contract, self._worker_context
+        if claim.expired_leases >= queue.EXPIRED_LEASES_MAX:
+            await context.database.transact(lambda db: self._suspend(db, claim, unresolved))
+            return
+        step = unresolved.step
+        is_cancelling = step is Step.TOMBSTONE and effect.is_cancel_requested
+        looks_up = can_look_up(effect, contract) and not is_cancelling
+        if looks_up and await self._is_resolved_by_lookup(unresolved):
+            return
+        if step is Step.TOMBSTONE:
+            await self._write_tombstone(unresolved, is_cancelling=is_cancelling)
+        elif not (step is Step.RESEND and await self._has_resent(claim, unresolved)):
+            delays = delays_of(context, effect)
+            await context.database.transact(
+                lambda db: state_changes.schedule(db, effect.effect_id, contract, delays)
+            )
+
+    # --- Loading
+
+    def _load_unresolved(self, db: AppConnection, claim: queue.Claim) -> UnresolvedEffect | None:
+        worker_context = self._worker_context
+        effect = view(db.conn, claim.task_id)
+        if effect is None or effect.state in TERMINAL:
+            if queue.finish(db.conn, [claim]) and effect and effect.state is EffectState.REJECTED:
+                state_changes.report_rejection(db, effect)  # its caller has not received it
+            return None
+        if effect.state is EffectState.PARKED and not effect.is_contradicted:
+            queue.finish(db.conn, [claim])
+            return None
+        if effect.state is EffectState.SENDING or lineage.is_sending_blocked(db):
+            # The schedule is updated when the open attempt ends or is recovered.
+            queue.requeue(db, claim, delay_us=_LATER_US, keep_expired_leases=True)
+            return None
+        contract = bound_contract(db.conn, worker_context.registry, effect)
+        if restores.recheck(db, effect, contract) is not effect:
+            return None  # it was marked as unknown, and its next check is scheduled
+        definition = find_effect(worker_context.registry, effect)
+        if contract is None or definition is None:
+            queue.requeue(db, claim, delay_us=UNDECLARED_US)
+            return None
+        if not definition.has_lookup:
+            contract = replace(contract, lookup=None)
+        now_us = db.now_us()
+        step = state_changes.step_of(db, effect, contract, now_us)
+        if step in (Step.SEND, Step.CANCEL, Step.PARK):
+            queue.requeue(db, claim, delay_us=0, queue=effect_queue(effect.api))
+            return None
+        return UnresolvedEffect(
+            effect=effect,
+            contract=contract,
+            definition=definition,
+            checked_us=now_us,
+            newer_confirmed_us=ordering.newer_confirmed_us(db.conn, effect),
+            step=step,
+        )
+
+    # --- Lookup
+
+    async def _is_resolved_by_lookup(self, unresolved: UnresolvedEffect) -> bool:
+        """Ask the API whether the effect was executed, and store the result.
+
+        Return ``True`` if it was executed, is still in progress, or was certainly not executed.
+        """
+        outcome = await self._run_lookup(unresolved)
+        if isinstance(outcome, Absent):
+            # Whether an absence is final depends on the contract and the time, not on the lookup.
+            outcome = Absent(
+                final_absence(
+                    unresolved.contract,
+                    checked_us=unresolved.checked_us,
+                    last_send_deadline_us=unresolved.effect.send_deadline,
+                    newer_confirmed_us=unresolved.newer_confirmed_us,
+                )
+            )
+        text = outcome.detail if isinstance(outcome, Inconclusive) else ""
+        digest = hashlib.sha256(outcome.result).digest() if isinstance(outcome, Present) else None
+        is_final = isinstance(outcome, Absent) and outcome.finality != "none"
+        is_resolved = is_final or isinstance(outcome, Present | InProgress)
+        found = lookups.Evidence(method=Method.LOOKUP, text=text, digest=digest)
+        # A resend holds its concurrency slot only for as long as its lease lasts.
+        keeps_lease = unresolved.step is Step.RESEND and not is_resolved
+        await self._record(unresolved, outcome, found, keeps_lease=keeps_lease)
+        return is_resolved
+
+    async def _run_lookup(self, unresolved: UnresolvedEffect) -> LookupOutcome:
+        return await self._call(unresolved.definition.run_lookup, unresolved)
+
+    async def _call(
+        self, run: Callable[[EffectView, Contract], Awaitable[A]], unresolved: UnresolvedEffect
+    ) -> A | Inconclusive:
+        """Call an effect's ``lookup`` or ``tombstone`` function, with a rate limit and timeout.
+
+        Return its result, or ``Inconclusive`` if it raises or times out.
+        """
+        if self._rate is not None:
+            await self._rate.wait_for_call()
+        effect = unresolved.effect
+        try:
+            with continue_trace(effect.traceparent, "landed.lookup", effect=effect.effect_id):
+                async with asyncio.timeout(to_seconds(unresolved.contract.timeout)):
+                    return sanitize(await run(effect, unresolved.contract))
+        except TimeoutError:
+            return Inconclusive("no response in time")
+        except Exception as e:  # noqa: BLE001  # a failure proves nothing, and the call is repeated
+            return sanitize(Inconclusive(prepare_error(e)[:500]))
+
+    async def _record(
+        self,
+        unresolved: UnresolvedEffect,
+        outcome: LookupOutcome,
+        found: lookups.Evidence,
+        *,
+        keeps_lease: bool,
+    ) -> lookups.CheckResult:
+        """Store what the API reported about an effect, and update the effect's state."""
+        worker_context = self._worker_context
+        certainty = Certainty.PROVEN
+        if isinstance(outcome, Absent):
+            so_far = unresolved.effect.certainty
+            certainty = certainty_of(
+                outcome.finality, so_far=None if so_far is None else Certainty(so_far)
+            )
+
+        def _work(db: AppConnection) -> lookups.CheckResult:
+            checked = lookups.record_lookup(
+                db,
+                unresolved.effect,
+                unresolved.contract,
+                outcome,
+                evidence=found,
+                delays=delays_of(worker_context, unresolved.effect),
+                certainty=certainty,
+                keeps_lease=keeps_lease,
+            )
+            worker_context.crash_point("crash-23")
+            return checked
+
+        checked = await shielded(worker_context.database.transact(_work))
+        self._emit_checked(unresolved, found.method, type(outcome).__name__, checked)
+        return checked
+
+    # --- Retry with the same key
+
+    async def _has_resent(self, claim: queue.Claim, unresolved: UnresolvedEffect) -> bool:
+        """Retry an effect whose outcome is unknown, using the same idempotency key.
+
+        It goes ahead of first attempts, because its key expires. Return ``False`` if no attempt could start.
+        """
+        effect = unresolved.effect
+        if (
+            not self._may_send(effect)
+            or mismatch_of(effect, unresolved.definition) is not None
+            or self._hosts.is_host_blocked(effect.effect_id)
+            or self._hosts.paused_for_s() is not None
+        ):
+            return False
+        if not await self._attempt_limits.wait_for_slots(claim, wait_max_s=BUSY_WAIT_S):
+            return False
+        # More patient than a lookup, so that other lookups cannot keep it from following its own.
+        permit = None if self._rate is None else await self._rate.wait_for_call(patience=2)
+        if not self._may_send(effect) or not await self._hosts.take_for_resend():
+            await self._attempts.confirm(permit, 0)
+            return False
+        # The row may have changed since it was read. The start's conditions guard against that.
+        lease = claim if self._attempt_limits.apply_to(claim) else None
+        self._timeout_max_s = max(self._timeout_max_s, to_seconds(unresolved.contract.timeout))
+        return await self._attempts.resend(
+            effect, unresolved.contract, unresolved.definition, permit=permit, lease=lease
+        )
+
+    def _may_send(self, effect: EffectView) -> bool:
+        # A call that began during a shutdown could outlast the grace period.
+        return not self._is_stopping and not super().is_paused(effect.function)
+
+    # --- Tombstone
+
+    async def _write_tombstone(self, unresolved: UnresolvedEffect, *, is_cancelling: bool) -> None:
+        worker_context = self._worker_context
+        outcome = await self._run_tombstone(unresolved)
+        worker_context.crash_point("crash-24")
+
+        def _work(db: AppConnection) -> lookups.CheckResult:
+            return lookups.record_tombstone(
+                db,
+                unresolved.effect,
+                unresolved.contract,
+                outcome,
+                is_cancelling=is_cancelling,
+                delays=delays_of(worker_context, unresolved.effect),
+            )
+
+        checked = await shielded(worker_context.database.transact(_work))
+        self._emit_checked(unresolved, Method.TOMBSTONE, type(outcome).__name__, checked)
+
+    async def _run_tombstone(self, unresolved: UnresolvedEffect) -> TombstoneOutcome:
+        return await self._call(unresolved.definition.run_tombstone, unresolved)
+
+    # --- Manual review
+
+    def _suspend(self, db: AppConnection, claim: queue.Claim, unresolved: UnresolvedEffect) -> None:
+        """Stop checking an effect whose functions keep crashing the worker, and open an incident."""
+        state_changes.request_review(
+            db,
+            unresolved.effect,
+            why=f"{queue.WORKER_DIED}, {claim.expired_leases} times in a row",
+        )
+        queue.requeue(db, claim, delay_us=None)
+
+    def _emit_checked(
+        self,
+        unresolved: UnresolvedEffect,
+        method: Method,
+        outcome: str,
+        checked: lookups.CheckResult,
+    ) -> None:
+        self._worker_context.on_event(
+            "effect.checked",
+            {
+                "effect_id": str(unresolved.effect.effect_id),
+                "api": unresolved.effect.api,
+                "method": method.value,
+                "outcome": outcome,
+                "state": checked.state.value,
+                "is_terminal": checked.is_terminal,
+            },
+        )
+
+
+def schedule_added_lookups(db: AppConnection, registry: EffectRegistry) -> int:
+    """Make the unresolved effects due that have never had the lookup that a later release added.
+
+    Return their number. Call it repeatedly: in a rolling deploy, an old worker may postpone them again.
+    """
+    names = [effect.name for effect in registry.definitions.values() if effect.contract.lookup]
+    digests = [
+        digest for digest, contract in list(registry.contracts.items()) if not contract.lookup
+    ]
+    if not names:
+        return 0
+    was_looked_up = exists().where(
+        reconciliations.c.effect_id == effects.c.effect_id,
+        reconciliations.c.method == Method.LOOKUP.value,
+    )
+    ready_at = select(tasks.c.ready_at).where(
+        tasks.c.task_id == effects.c.effect_id, tasks.c.lease_token.is_(None)
+    )
+    query = select(effects.c.effect_id).where(
+        state_changes.IS_UNRESOLVED,
+        effects.c.function.in_(names),
+        effects.c.contract_digest.in_(digests),
+        *(effects.c.reason.is_distinct_from(reason.value) for reason in BEYOND_EVIDENCE),
+        ready_at.scalar_subquery() > db.now,
+        ~was_looked_up,
+    )
+    effect_ids = db.conn.scalars(query.limit(_ADDED_LOOKUPS_MAX)).all()
+    queue.make_due(db, effect_ids)
+    return len(effect_ids)
+
+
+# --- Recovery of abandoned attempts
+
+BATCH: Final = 100
+
+
+class AttemptRecovery(ConditionalLoop):
+    """The worker loop that finds attempts with no outcome by their deadline, as after a crash.
+
+    The request may have been executed, so the effect is marked as unknown instead of simply
+    retried.
+    """
+
+    name = "rescue"
+
+    def __init__(self, worker_context: WorkerContext) -> None:
+        self._worker_context = worker_context
+
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return a SQL condition that is true if any attempt is past its deadline with no outcome."""
+        return exists().where(attempts.is_overdue(parts.at))
+
+    async def run_once(self) -> int:
+        """Mark attempts that passed their deadline as unknown, and return their number."""
+        worker_context, server = self._worker_context, self._worker_context.database.server
+        if server.has_failed_within(1.25 * server.timeout_s):
+            return 0  # after an outage, live workers first store the outcomes that they have kept
+        overdue = await worker_context.database.read(lambda db: attempts.overdue(db, limit=BATCH))
+        recovered = 0
+        for effect_id in overdue:
+            recovered += await self._recover(effect_id)
+        return recovered
+
+    async def _recover(self, effect_id: UUID) -> bool:
+        worker_context = self._worker_context
+
+        def _work(db: AppConnection) -> EffectView | None:
+            effect = view(db.conn, effect_id)
+            if effect is None or effect.send_deadline is None:
+                return None
+            if effect.send_deadline + attempts.GRACE_US >= db.now_us():
+                # A newer attempt has started since the query.
+                return None
+            contract = bound_contract(db.conn, worker_context.registry, effect)
+            if contract is None:
+                return None
+            delays = delays_of(worker_context, effect)
+            return effect if attempts.abandon(db, effect, contract, delays=delays) else None
+
+        recovered = await worker_context.database.transact(_work)
+        worker_context.crash_point("crash-25")
+        if recovered is not None:
+            fields = {"effect_id": str(effect_id), "type": recovered.function}
+            worker_context.on_event("attempt.recovered", fields)
+        return recovered is not None

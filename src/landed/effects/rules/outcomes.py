@@ -1,0 +1,270 @@
+"""The outcome table, which classifies one attempt of an effect function.
+
+The row numbers in the comments are those of the table in docs/reference/outcomes.md.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import (
+    Accepted,
+    Ambiguous,
+    AttemptOutcome,
+    EffectReason,
+    InFlight,
+    KeyConflict,
+    NotExecuted,
+    NotSent,
+    RejectedByApi,
+    Success,
+)
+
+EXECUTED: Final = (Success, Accepted)
+NOT_EXECUTED: Final = (NotSent, NotExecuted)
+UNKNOWN: Final = (Ambiguous, InFlight, KeyConflict)
+
+
+class Send(NamedTuple):
+    """The result of sending an effect's write request once."""
+
+    outcome: AttemptOutcome
+    is_replay: bool = False
+    """The API marked its response as the stored response of an earlier request."""
+    is_ambiguous_4xx: bool = False
+    """The API also sends this status for temporary errors, so only the function can make it final."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Attempt:
+    """The observations from one call of an effect function, which determine its outcome.
+
+    Attributes:
+        contract: The API's declared guarantees.
+        number: The attempt number, from 1.
+        follows_unknown: An earlier attempt may have been executed.
+        is_key_forgotten: The API may no longer know the idempotency key of that attempt.
+        is_declared: The application set ``on_unknown``, so the write may not be recorded.
+        sends: The result of each recorded write request, in order.
+        blocked: The reason why the ``api`` client blocked a write, or ``""``.
+        blocked_reason: The kind of incident for that write.
+        is_unawaited: The function returned without awaiting a request.
+        is_key_read: The function read ``api.key``.
+        is_read_outage: The function failed because a read request met an API outage.
+        error: A description of the exception that the function raised.
+        claim: The outcome that the function stated by raising ``Rejected`` or ``NotSentError``.
+        is_claim_chained: ``Rejected`` was raised while handling another exception.
+        has_later_read: The last request was a read, so a claim may not describe the write.
+        declared: The meaning of the exception according to ``retry_on`` and ``fail_on``.
+        expected_statuses: The status codes that the application treats as business refusals.
+        is_lost: The exception or one of its causes reports a lost response.
+        is_network_error: It reports any failed connection or error response.
+        error_status: The HTTP status that the exception or an unchecked response reports, or ``None``.
+        doubt: Why returning does not show that an unrecorded write succeeded, or ``""``.
+        other_host: Another host than the API's, if the last write of a recorded client went there.
+    """
+
+    contract: Contract
+    number: int = 1
+    follows_unknown: bool = False
+    is_key_forgotten: bool = False
+    is_declared: bool = False
+    sends: tuple[Send, ...] = ()
+    blocked: str = ""
+    blocked_reason: EffectReason = EffectReason.BLOCKED_WRITE
+    is_unawaited: bool = False
+    is_key_read: bool = False
+    is_read_outage: bool = False
+    error: str = ""
+    claim: AttemptOutcome | None = None
+    is_claim_chained: bool = False
+    has_later_read: bool = False
+    declared: NotSent | RejectedByApi | None = None
+    expected_statuses: frozenset[str] = frozenset()
+    is_lost: bool = False
+    is_network_error: bool = False
+    error_status: int | None = None
+    doubt: str = ""
+    other_host: str = ""
+
+    @property
+    def is_keyed(self) -> bool:
+        """Whether the effect's request had an idempotency key, and the API ignores duplicates."""
+        return self.contract.is_same_key_safe and (bool(self.sends) or self.is_key_read)
+
+    @property
+    def names_rejection(self) -> bool:
+        """Whether the function raised ``Rejected``, or an exception that matches ``fail_on``."""
+        return isinstance(self.declared, RejectedByApi) or isinstance(self.claim, RejectedByApi)
+
+    def expects_rejection(self, code: str) -> bool:
+        """Return whether a rejection with this status is a business refusal, and not a possible bug."""
+        return code == "402" or code in self.expected_statuses or self.names_rejection
+
+
+def classify_attempt(attempt: Attempt) -> AttemptOutcome:
+    """Decide whether one call of an effect function succeeded, failed or has an unknown outcome.
+
+    Return an outcome such as ``Success``, ``NotSent`` or ``Ambiguous`` (unknown). An ``Ambiguous``
+    has its ``halt`` field set if an automatic retry is forbidden.
+    """
+    if attempt.blocked:  # row 5
+        return Ambiguous(attempt.blocked, halt=attempt.blocked_reason)
+    if attempt.is_unawaited:  # row 5
+        return Ambiguous("a request was never awaited", halt=EffectReason.NOT_AWAITED)
+    if attempt.other_host and _may_have_written_elsewhere(attempt):  # row 5
+        detail = f"the client wrote to {attempt.other_host}, which is not the host of the Api's url"
+        return Ambiguous(detail, halt=EffectReason.UNRECORDED_ERROR)
+    send = _classify_recorded(attempt) if attempt.sends else _classify_unrecorded(attempt)
+    outcome = _account_for_earlier_sends(attempt, send)
+    if isinstance(outcome, RejectedByApi):
+        outcome = _refine_rejection(outcome, attempt)
+    return _limit_retries(attempt, outcome)
+
+
+def _may_have_written_elsewhere(attempt: Attempt) -> bool:
+    """Return whether a write to another host may be the effect's write, as after a failover."""
+    if attempt.contract.ambiguity == "duplicates_tolerated":
+        return False
+    if attempt.sends:
+        return not isinstance(attempt.sends[-1].outcome, EXECUTED)
+    return not attempt.is_keyed
+
+
+def _classify_recorded(attempt: Attempt) -> Send:
+    """Classify an attempt by the response to its write request.
+
+    The response takes precedence over what the function returned or raised.
+    """
+    send = attempt.sends[-1]
+    is_named = attempt.names_rejection
+    if send.is_ambiguous_4xx and isinstance(send.outcome, RejectedByApi) and not is_named:  # row 2
+        return Send(NotExecuted(code=send.outcome.code))
+    if not attempt.error or not isinstance(send.outcome, EXECUTED):  # rows 1 to 4
+        return send
+    is_error_in_body = isinstance(attempt.claim, RejectedByApi | NotExecuted)
+    is_indirect = attempt.is_claim_chained or attempt.has_later_read
+    if attempt.claim is not None and is_error_in_body and not is_indirect:
+        # Row 3. An API that deduplicates returns the same 2xx body for every repeat.
+        return Send(attempt.claim, is_replay=True)
+    detail = f"the write returned {send.outcome.code}, then: {attempt.error}"
+    halt = None if attempt.is_read_outage else EffectReason.ERROR_AFTER_WRITE  # row 5
+    return Send(Ambiguous(detail, halt=halt))
+
+
+def _classify_unrecorded(attempt: Attempt) -> Send:
+    """Determine the outcome of an attempt that bypassed Landed's HTTP client, as an SDK may.
+
+    Landed saw no write request, so it relies on what the function returned or raised.
+    """
+    if not attempt.error and not attempt.doubt:  # row 1
+        is_durable = attempt.contract.statuses.is_success_durable
+        return Send(Success(b"null") if is_durable else Accepted())
+    if attempt.is_read_outage and not attempt.is_key_read:  # row 2
+        return Send(NotSent(f"a read failed before the write: {attempt.error or 'outage'}"))
+    # `Rejected` may come from `except Exception`, so it does not explain the exception that it wraps.
+    stated = attempt.declared if attempt.is_claim_chained else attempt.declared or attempt.claim
+    # The SDKs of APIs that deduplicate retry by themselves and report only the last error.
+    may_hide_a_send = attempt.is_keyed and isinstance(attempt.declared, NotSent)
+    if stated is not None and not attempt.is_lost and not may_hide_a_send:  # rows 2 and 3
+        return Send(stated)
+    return Send(Ambiguous(attempt.error or attempt.doubt))  # row 4
+
+
+def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
+    """Return the outcome of the last request, taking earlier requests into account.
+
+    If an earlier request had an unknown outcome, a failed retry does not prove that the effect was
+    not executed.
+    """
+    outcome = send.outcome
+    is_repeat = any(isinstance(one.outcome, UNKNOWN + EXECUTED) for one in attempt.sends[:-1])
+    if not (is_repeat or attempt.follows_unknown) or isinstance(outcome, EXECUTED + UNKNOWN):
+        return outcome
+    if isinstance(outcome, NOT_EXECUTED):
+        # Across attempts, the state machine keeps the effect unknown.
+        wait_s = getattr(outcome, "retry_after_s", None)
+        detail = "the last send was not executed, but an earlier one may have been"
+        return Ambiguous(detail, retry_after_s=wait_s) if is_repeat else outcome
+    code = getattr(outcome, "code", "")
+    if not (attempt.follows_unknown and attempt.is_key_forgotten):
+        if not isinstance(outcome, RejectedByApi):
+            detail = "a response was lost, and the repeat was fenced"
+            return Ambiguous(detail) if is_repeat else outcome
+        if attempt.is_keyed and (code == "402" or send.is_replay):
+            return outcome
+        if attempt.is_keyed and code == "409":
+            return InFlight(code="409")
+    detail = f"the repeat was rejected ({code}), but an earlier send may have been executed"
+    return Ambiguous(
+        detail,
+        code,
+        halt=EffectReason.REJECTED_REPEAT,
+        is_expected_rejection=attempt.expects_rejection(code),
+    )
+
+
+def _refine_rejection(outcome: RejectedByApi, attempt: Attempt) -> AttemptOutcome:
+    """Combine an API's rejection with the exception that the effect function raised.
+
+    The function may add details to the rejection, or mark it as temporary.
+    """
+    if isinstance(attempt.declared, NotSent) and not attempt.is_lost:
+        return NotExecuted(code=outcome.code)
+    if isinstance(claim := attempt.claim, RejectedByApi):
+        return outcome._replace(result=claim.result)
+    if isinstance(claim, NotExecuted):
+        return claim
+    return outcome._replace(is_expected=attempt.expects_rejection(outcome.code))
+
+
+def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
+    """Return an attempt's outcome, marked to stop automatic retries where necessary.
+
+    Only an effect that may have been executed is marked. Reasons include a redirected write
+    request, a retry limit that was reached, and a write that Landed could not observe.
+    """
+    stays_unknown = attempt.follows_unknown and isinstance(outcome, NOT_EXECUTED)
+    if not (stays_unknown or isinstance(outcome, UNKNOWN)) or getattr(outcome, "halt", None):
+        return outcome
+    contract = attempt.contract
+    detail, code = getattr(outcome, "detail", ""), getattr(outcome, "code", "")
+    if isinstance(outcome, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
+        return Ambiguous(f"the write was redirected ({code})", code, halt=EffectReason.REDIRECTED)
+    if attempt.is_keyed or (stays_unknown and contract.is_same_key_safe):
+        # An outage passes, but the function's own error would recur until the key expires.
+        is_outage = attempt.is_read_outage or attempt.is_network_error or attempt.declared
+        is_explained = attempt.sends or is_outage
+        is_own_error = not is_explained or outcome is attempt.claim
+        limit = contract.max_attempts if is_own_error else contract.max_sends
+        if limit is None and contract.tolerates_duplicates:  # no expiring key ends these retries
+            limit = contract.max_attempts
+        if limit is None or attempt.number < limit:
+            return _mark_own_error(attempt, outcome) if contract.tolerates_duplicates else outcome
+        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
+    if contract.ambiguity == "duplicates_tolerated":
+        if attempt.number < contract.max_attempts:
+            return _mark_own_error(attempt, outcome)
+        return Ambiguous(detail, code, halt=EffectReason.UNKNOWN_AFTER_RETRIES)
+    if attempt.sends or stays_unknown:
+        return outcome  # the contract allows no retry
+    # Incidents of the function's own errors are grouped, so that an operator can retry them at once.
+    may_be_sent = attempt.is_declared or attempt.is_network_error or attempt.doubt
+    is_own = not (may_be_sent or attempt.follows_unknown)
+    halt = EffectReason.FUNCTION_ERROR if is_own else EffectReason.UNRECORDED_ERROR
+    return Ambiguous(detail, code, halt=halt)
+
+
+def _mark_own_error(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
+    """Tell a bug in the function from a failing recipient, which alerts nobody while it is retried."""
+    if not isinstance(outcome, Ambiguous) or attempt.sends:
+        return outcome
+    if attempt.is_read_outage or attempt.is_lost or attempt.declared:
+        return outcome
+    if (status := attempt.error_status) is None:
+        is_own_error = bool(attempt.error) and not attempt.is_network_error
+    else:
+        is_own_error = status < 500 and status not in (408, 429)
+    return outcome._replace(is_own_error=is_own_error)

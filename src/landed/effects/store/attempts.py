@@ -1,0 +1,858 @@
+"""Storage of attempts: their start, their outcome, and outcomes that arrive late.
+
+An attempt is committed before its request is sent. It ends once, either with an outcome or as
+abandoned after its deadline. One transaction can start or end several attempts.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, NamedTuple, TypeVar
+from uuid import UUID
+
+from msgspec import Struct
+from msgspec.structs import replace
+from sqlalchemy import (
+    ColumnElement,
+    Executable,
+    Update,
+    and_,
+    case,
+    exists,
+    func,
+    insert,
+    literal,
+    null,
+    or_,
+    select,
+    update,
+)
+
+from landed._internal.config import prepare_error
+from landed._internal.durations import to_seconds
+from landed._internal.task_errors import RetryTransactionError
+from landed.db import lineage
+from landed.db.connection import AppConnection, is_postgres
+from landed.db.statements import (
+    BYTES,
+    FLAG,
+    ID,
+    NUMBER,
+    TEXT,
+    Each,
+    StatementParts,
+    Values,
+    sql_literals,
+)
+from landed.db.tables import attempts, effects
+from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, storable
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import (
+    TERMINAL,
+    Abandoned,
+    Accepted,
+    AttemptOutcome,
+    Certainty,
+    EffectReason,
+    EffectState,
+    Fenced,
+    InFlight,
+    KeyConflict,
+    NotExecuted,
+    NotSent,
+    RejectedByApi,
+    Success,
+)
+from landed.effects.rules.transitions import (
+    EffectSituation,
+    LateMove,
+    OrderPolicy,
+    TransitionKind,
+    Trigger,
+    decide,
+    first_unknown_after,
+    late,
+    late_target,
+    reason_of,
+    resend_limit_us,
+    situation_of,
+    trigger_of,
+    weakest,
+)
+from landed.effects.store import restores, state_changes
+from landed.effects.store.records import EffectView, is_not_terminal, moved, view, views
+from landed.worker.store.subscriptions import effect_topic, select_subscribers
+
+_LOG: Final = logging.getLogger("landed")
+
+# --- Stored form of an outcome
+
+A = TypeVar("A", bound=tuple[Any, ...])
+RETRY_AFTER_S_MAX: Final = 86_400.0
+"""The longest ``Retry-After`` delay that is honored."""
+
+
+def sanitize(outcome: A) -> A:
+    """Return a copy of an outcome that both databases can store.
+
+    A response can contain anything, and that must not prevent storing the outcome. Characters that
+    cannot be stored become question marks, and a retry delay is limited to one day.
+
+    Raises:
+        TypeError: The result is not bytes.
+        ValueError: The retry delay is not a number.
+    """
+    values = {
+        name: _sanitize_field(name, value)
+        for name, value in zip(outcome._fields, outcome, strict=True)  # type: ignore[attr-defined]
+    }
+    return type(outcome)(**values)
+
+
+def _sanitize_field(name: str, value: Any) -> Any:
+    if name == "is_mistake":
+        return bool(value)
+    if name == "result":
+        if not isinstance(value, bytes | bytearray | memoryview | None):
+            raise TypeError(f"The result must be bytes, not {type(value).__name__}.")
+        return bytes(value or b"")
+    if value is None or isinstance(value, bool):
+        return value
+    if name == "retry_after_s":
+        seconds = float(value)
+        return None if math.isnan(seconds) else min(max(0.0, seconds), RETRY_AFTER_S_MAX)
+    if name == "detail":
+        return prepare_error(str(value))
+    return value if name in ("finality", "halt") else storable(str(value))
+
+
+def outcome_of(outcome: AttemptOutcome) -> str:
+    """Return the name under which an attempt's outcome is stored, such as ``"not_sent"``."""
+    match outcome:
+        case Success():
+            return "success"
+        case Accepted():
+            return "accepted"
+        case RejectedByApi():
+            return "rejected"
+        case Fenced():
+            return "fenced"
+        case NotExecuted():
+            return "not_executed"
+        case NotSent():
+            return "not_sent"
+        case InFlight():
+            return "in_flight"
+        case KeyConflict():
+            return "key_conflict"
+        case Abandoned():
+            return "abandoned"
+        case _:
+            return "ambiguous"
+
+
+def evidence_of(db: AppConnection, outcome: AttemptOutcome) -> dict[str, object]:
+    """Return the status code, response digest and error message of an attempt, by column name.
+
+    Values that the outcome does not have are ``None``.
+    """
+    result = getattr(outcome, "result", None)
+    return {
+        "response_code": getattr(outcome, "code", "") or None,
+        "response_digest": None if result is None else db.context.content_digest(result),
+        "error": getattr(outcome, "detail", "")[:500] or None,
+    }
+
+
+# --- Starting attempts
+
+_BEGUN: Final = decide(
+    Trigger.BEGIN, EffectSituation(state=EffectState.PENDING, has_unknown_attempt=False)
+).to
+"""The state of an effect with an open attempt, according to the transition table."""
+
+
+class BegunAttempt(Struct, frozen=True, gc=False):
+    """A started attempt. Its request may be sent only after the transaction has committed."""
+
+    effect: EffectView
+    attempt_no: int
+    send_deadline_us: int
+
+
+class AttemptNotBegun(NamedTuple):
+    """The result when an attempt to send an effect could not be started.
+
+    The effect was changed concurrently or may not be sent yet.
+    """
+
+    effect: EffectView | None
+
+
+class _Opened(Struct, frozen=True):
+    """The columns of an effect that the database computes when an attempt starts."""
+
+    effect_id: UUID
+    attempt_no: int
+    first_started_at: int
+    last_started_at: int
+    key_known_since: int
+    send_deadline: int
+
+
+def begin(
+    db: AppConnection, effect: EffectView, contract: Contract, *, worker: str
+) -> BegunAttempt | AttemptNotBegun:
+    """Start the next attempt of an effect: set it to ``sending`` and insert the attempt's row."""
+    return begin_all(db, [(effect, contract)], worker=worker)[0]
+
+
+def begin_all(
+    db: AppConnection, requested: Sequence[tuple[EffectView, Contract]], *, worker: str
+) -> list[BegunAttempt | AttemptNotBegun]:
+    """Start the next attempt of several effects, and return their results in the same order.
+
+    Each row is updated conditionally, so an effect that cannot start does not block the others.
+    """
+    # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
+    # except that its window can end. The statement below checks the window.
+    seen = lineage.last_sighting(db.context)
+    history = lineage.decode_restores(seen.restores)
+    tried = {
+        effect.effect_id: (effect, contract)
+        for effect, contract in requested
+        if decide(Trigger.BEGIN, situation_of(effect.history, contract, now_us=0)).kind
+        is TransitionKind.MOVE
+        and restores.suspicion_of(effect, history) is None
+    }
+    rows = [
+        {
+            "effect_id": effect_id,
+            "state": effect.state.value,
+            "attempt_no": effect.attempt_no,
+            "begin_before": _begin_before(effect, contract),
+            "timeout_us": int(to_seconds(contract.timeout) * 1_000_000),
+            "worker": worker,
+            "pinned_key": restores.pinned_key_of(effect, history),
+            **lineage.seen_values(seen),
+        }
+        for effect_id, (effect, contract) in tried.items()
+    ]
+    opened = {row.effect_id: row for row in _open(db, rows)}
+    if not is_postgres(db.conn.dialect):
+        _RECORD.run(
+            db,
+            [
+                {
+                    "task_id": effect_id,
+                    "attempt_no": row.attempt_no,
+                    "started_at": row.last_started_at,
+                    "worker": worker,
+                }
+                for effect_id, row in opened.items()
+            ],
+        )
+    missed = {
+        found.effect_id: found for found in views(db.conn, list(tried.keys() - opened.keys()))
+    }
+    return [
+        BegunAttempt(
+            replace(
+                effect,
+                state=_BEGUN,
+                attempt_no=row.attempt_no,
+                pinned_key=restores.pinned_key_of(effect, history),
+                reason=None,
+                is_absence_final=False,
+                first_started_at=row.first_started_at,
+                last_started_at=row.last_started_at,
+                key_known_since=row.key_known_since,
+                send_deadline=row.send_deadline,
+            ),
+            row.attempt_no,
+            row.send_deadline,
+        )
+        if (row := opened.get(effect.effect_id)) is not None
+        else AttemptNotBegun(missed.get(effect.effect_id) if effect.effect_id in tried else effect)
+        for effect, _ in requested
+    ]
+
+
+def _open(db: AppConnection, rows: Sequence[Values]) -> list[_Opened]:
+    """Set effects to ``sending``, skipping those that no longer meet the conditions to start."""
+    # Lock the rows in a consistent order, so that two workers cannot deadlock.
+    in_order = sorted(rows, key=lambda row: row["effect_id"].int)
+    return [_Opened(*row) for row in _OPEN.returned(db, in_order)]
+
+
+def _opening(each: StatementParts) -> Update:
+    older = effects.alias("older")
+    waits_for_older = and_(
+        effects.c.order_policy == OrderPolicy.STRICT.value,
+        exists().where(
+            older.c.order_domain == effects.c.order_domain,
+            older.c.order_key == effects.c.order_key,
+            older.c.version < effects.c.version,
+            is_not_terminal(older.c.state),
+        ),
+    )
+    return (
+        update(effects)
+        .where(
+            each.has_id(effects.c.effect_id, "effect_id"),
+            effects.c.state == each["state"],
+            effects.c.attempt_no == each["attempt_no"],
+            effects.c.is_cancel_requested.is_(False),
+            effects.c.awaits_operator.is_(False),
+            or_(effects.c.not_before.is_(None), effects.c.not_before <= each.at),
+            or_(effects.c.not_after.is_(None), effects.c.not_after > each.at),
+            or_(each["begin_before"].is_(None), each["begin_before"] > each.at),
+            ~func.coalesce(waits_for_older, False),
+            ~lineage.has_changed(each, on_postgres=each.is_postgres, or_paused=True),
+        )
+        .values(
+            state=_BEGUN.value,
+            attempt_no=effects.c.attempt_no + 1,
+            pinned_key=each["pinned_key"],
+            reason=None,
+            is_absence_final=False,
+            first_started_at=func.coalesce(effects.c.first_started_at, each.at),
+            last_started_at=each.at,
+            key_known_since=func.coalesce(effects.c.key_known_since, each.at),
+            send_deadline=each.at + each["timeout_us"],
+        )
+        .returning(*(effects.c[name] for name in _Opened.__struct_fields__))
+    )
+
+
+def _opening_and_recording(each: StatementParts) -> Executable:
+    """Build the SQL statement that starts attempts by setting their effects to ``sending``.
+
+    On PostgreSQL it also inserts the attempt rows. On SQLite, a second statement does that.
+    """
+    if not each.is_postgres:
+        return _opening(each)
+    opened = _opening(each).returning(each["worker"]).cte("opened")
+    recorded = insert(attempts).from_select(
+        ["task_id", "attempt_no", "started_at", "worker"],
+        select(*opened.c["effect_id", "attempt_no", "last_started_at", "worker"]),
+    )
+    return select(*opened.c[_Opened.__struct_fields__]).add_cte(recorded.cte("recorded"))
+
+
+_OPEN: Final = Each(
+    _opening_and_recording,
+    effect_id=ID,
+    state=TEXT,
+    attempt_no=NUMBER,
+    begin_before=NUMBER,
+    timeout_us=NUMBER,
+    worker=TEXT,
+    pinned_key=ID,
+    **lineage.SEEN_TYPES,
+)
+_RECORD: Final = Each(
+    lambda each: each.insert(attempts),
+    task_id=ID,
+    attempt_no=NUMBER,
+    started_at=NUMBER,
+    worker=TEXT,
+)
+
+
+def _begin_before(effect: EffectView, contract: Contract) -> int | None:
+    """Return the latest safe time to retry an effect whose outcome is unknown.
+
+    The time is in microseconds since the Unix epoch. Return ``None`` if there is no such limit.
+    """
+    if effect.first_unknown_attempt is None or effect.is_absence_final:
+        return None
+    return resend_limit_us(effect.history, contract)
+
+
+# --- Late outcomes
+
+_READS_MAX: Final = 8
+"""How often to reread an effect that other workers keep changing."""
+
+
+def end_late(
+    db: AppConnection,
+    effect_id: UUID,
+    contract: Contract,
+    outcome: AttemptOutcome,
+    *,
+    attempt_no: int,
+    delays: state_changes.Delays,
+) -> EffectState:
+    """Store an outcome that arrived after its attempt had ended, for example by timing out.
+
+    A late success can still confirm the effect, or open an incident if the effect was recorded as
+    failed. Return the effect's state afterwards.
+
+    Raises:
+        RetryTransactionError: The effect kept changing concurrently.
+    """
+    evidence = {
+        name: value for name, value in evidence_of(db, outcome).items() if value is not None
+    }
+    db.conn.execute(
+        update(attempts)
+        .where(
+            attempts.c.task_id == effect_id,
+            attempts.c.attempt_no == attempt_no,
+            # A timeout that was stored late can still be followed by the function's success.
+            or_(attempts.c.late_outcome.is_(None), literal(isinstance(outcome, Success))),
+        )
+        .values(late_outcome=outcome_of(outcome), late_at=db.now, **evidence)
+    )
+    for _ in range(_READS_MAX):
+        effect = view(db.conn, effect_id)
+        if effect is None:
+            _LOG.error(
+                "An attempt of effect %s ended (%s), but a restore or failover has lost the effect.",
+                effect_id,
+                outcome_of(outcome),
+            )
+            return EffectState.UNKNOWN
+        state = _apply(db, effect, contract, outcome, attempt_no, delays)
+        if state is not None:
+            return state
+    raise RetryTransactionError(
+        f"Effect {effect_id} was changed concurrently {_READS_MAX} times. Retry the transaction."
+    )
+
+
+def _apply(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    outcome: AttemptOutcome,
+    attempt_no: int,
+    delays: state_changes.Delays,
+) -> EffectState | None:
+    """Update an effect with an outcome that arrived after its attempt had been marked as ended.
+
+    Only a success changes anything. Return the effect's state, or ``None`` if another transaction
+    changed the effect first.
+    """
+    result = outcome.result if isinstance(outcome, Success) else None
+    is_same = (
+        result is None
+        or effect.result_digest is None
+        or not contract.is_response_final_for_all
+        or db.context.content_digest(result) == effect.result_digest
+    )
+    step = late(
+        trigger_of(outcome),
+        effect.state,
+        is_newest=attempt_no == effect.attempt_no,
+        is_same_result=is_same,
+    )
+    if step is LateMove.CONFIRM and effect.reason == EffectReason.MARKED_FAILED.value:
+        # An operator marked the effect as failed, but it succeeded. That requires an incident.
+        step = LateMove.CONTRADICT
+    if effect.is_given_up_automatically:
+        step = LateMove.RECORD
+    match step:
+        case LateMove.CONFIRM:
+            values = {
+                "first_unknown_attempt": None,
+                "reason": None,
+                **state_changes.terminal_values(db, result, Certainty.PROVEN),
+            }
+            to = late_target(step, effect.state)
+            if not moved(db.conn, effect, to, values):
+                return None
+            state_changes.after_move(db, effect, contract, to, outcome=outcome, delays=delays)
+            return to
+        case LateMove.NOTE_SUCCESS:
+            digest = None if result is None else db.context.content_digest(result)
+            values = {"has_late_success": True, "result": result, "result_digest": digest}
+            if not moved(db.conn, effect, effect.state, values):
+                return None
+        case LateMove.CONTRADICT:
+            state_changes.contradict(db, effect, f"attempt {attempt_no} reported success late")
+        case LateMove.RECORD:
+            if effect.state is EffectState.CONFIRMED:
+                _report_duplicate(db, effect, contract)
+    return effect.state
+
+
+def _report_duplicate(db: AppConnection, effect: EffectView, contract: Contract) -> None:
+    """Open an incident if several attempts of a confirmed effect succeeded, unless that is harmless."""
+    if contract.is_same_key_safe or contract.ambiguity == "duplicates_tolerated":
+        return
+    is_success = (attempts.c.outcome == "success") | (attempts.c.late_outcome == "success")
+    query = select(func.count()).where(attempts.c.task_id == effect.effect_id, is_success)
+    if (count := db.conn.execute(query).scalar_one()) > 1:
+        state_changes.report_duplicate(db, effect, count)
+
+
+# --- Ending attempts
+
+GRACE_US: Final = 5_000_000
+"""How long after its send deadline an open attempt counts as abandoned."""
+
+
+class FinishedAttempt(Struct, frozen=True, gc=False):
+    """An attempt whose call to the API has ended, with the outcome that is to be stored."""
+
+    effect: EffectView
+    """The effect as ``begin`` returned it, or as read later."""
+    contract: Contract
+    outcome: AttemptOutcome
+    delays: state_changes.Delays
+    """The delays for the next retry or lookup."""
+    attempt_no: int
+    traceback: str | None = None
+    """That of the exception that the effect's function raised."""
+    endpoint_digest: bytes | None = None
+    """The digest of the write's endpoint, if its outcome is unknown."""
+    request: str | None = None
+    """The write's method and masked URL, if its outcome is unknown."""
+
+    @property
+    def is_newest(self) -> bool:
+        """Whether this is the effect's latest attempt, and is still in progress."""
+        return (
+            self.effect.state is EffectState.SENDING and self.attempt_no == self.effect.attempt_no
+        )
+
+
+class AttemptEnd(NamedTuple):
+    """The state of an effect after an attempt's outcome was stored."""
+
+    state: EffectState
+    was_late: bool
+
+
+def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[AttemptEnd]:
+    """Store the outcomes of several attempts, and return each effect's new state in the same order.
+
+    The same transaction updates the queue and incidents, and enqueues the ``@effect.done``
+    callbacks.
+    """
+    if len({one.effect.effect_id for one in finished}) < len(finished):
+        # The group has a late outcome and that of the retry. The second depends on the first.
+        return [end_all(db, [one])[0] for one in finished]
+    _CLOSE.run(db, [_closing_values(db, one) for one in finished if not one.is_newest])
+    moved = _move(db, [one for one in finished if one.is_newest])
+    ended = []
+    for one in finished:
+        to = (moved.get(one.effect.effect_id) or _move_again(db, one)) if one.is_newest else None
+        ended.append(_late(db, one) if to is None else AttemptEnd(to, was_late=False))
+    return ended
+
+
+def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
+    """Try again to update an effect's state, after a conflict with another transaction.
+
+    This happens only if the other transaction recorded that an earlier attempt had succeeded.
+    Return the effect's new state, or ``None`` if nothing was updated.
+    """
+    fresh = view(db.conn, one.effect.effect_id)
+    if fresh is None or fresh.has_late_success == one.effect.has_late_success:
+        return None
+    one = replace(one, effect=fresh)
+    return _move(db, [one]).get(fresh.effect_id) if one.is_newest else None
+
+
+def _late(db: AppConnection, one: FinishedAttempt) -> AttemptEnd:
+    stands = end_late(
+        db,
+        one.effect.effect_id,
+        one.contract,
+        one.outcome,
+        attempt_no=one.attempt_no,
+        delays=one.delays,
+    )
+    return AttemptEnd(stands, was_late=True)
+
+
+def abandon(
+    db: AppConnection, effect: EffectView, contract: Contract, *, delays: state_changes.Delays
+) -> bool:
+    """Mark an attempt that passed its deadline as abandoned, which makes its outcome unknown.
+
+    The caller must have checked the deadline against the database clock. Return ``False`` if
+    another transaction ended the attempt first.
+    """
+    if effect.state is not EffectState.SENDING:
+        return False
+    one = FinishedAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
+    return effect.effect_id in _move(db, [one])
+
+
+def record_shutdown(db: AppConnection, begun: BegunAttempt) -> None:
+    """Store in an open attempt that a shutdown has cut it off. Its incident shows that as the cause."""
+    is_open = (
+        attempts.c.task_id == begun.effect.effect_id,
+        attempts.c.attempt_no == begun.attempt_no,
+        attempts.c.ended_at.is_(None),
+    )
+    error = "A shutdown of the worker cut off the call, because its grace period had ended."
+    db.conn.execute(update(attempts).where(*is_open).values(error=error))
+
+
+def is_recorded(db: AppConnection, begun: BegunAttempt) -> bool:
+    """Return whether the transaction that started an attempt has committed. Wait for it if necessary."""
+    effect = begun.effect
+    query = select(effects.c.attempt_no, effects.c.send_deadline).where(
+        effects.c.effect_id == effect.effect_id
+    )
+    found = db.conn.execute(query.with_for_update(key_share=True)).first()
+    return found is not None and tuple(found) == (begun.attempt_no, effect.send_deadline)
+
+
+def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
+    """Return a SQL condition for effects still sending five seconds after their deadline."""
+    (sending,) = sql_literals("sending")
+    return and_(effects.c.state == sending, effects.c.send_deadline + GRACE_US < now_us)
+
+
+def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
+    """Return the ids of effects still sending five seconds after their deadline, oldest first.
+
+    Those that a transaction has locked are left out, so that they delay no others.
+    """
+    rows = db.conn.execute(
+        select(effects.c.effect_id)
+        .where(is_overdue(db.now))
+        .order_by(effects.c.send_deadline)
+        .limit(limit)
+        .with_for_update(skip_locked=True, key_share=True)
+    )
+    return list(rows.scalars())
+
+
+def _closing_values(db: AppConnection, one: FinishedAttempt) -> Values:
+    return {
+        "effect_id": one.effect.effect_id,
+        "attempt_no": one.attempt_no,
+        "outcome": outcome_of(one.outcome),
+        "request": one.request,
+        "traceback": one.traceback,
+        **evidence_of(db, one.outcome),
+    }
+
+
+def _closing(each: StatementParts) -> Update:
+    """Build the statement that writes the outcomes of attempts that have not ended yet."""
+    return (
+        update(attempts)
+        .where(
+            each.has_id(attempts.c.task_id, "effect_id"),
+            attempts.c.attempt_no == each["attempt_no"],
+            attempts.c.ended_at.is_(None),
+        )
+        .values(
+            ended_at=each.at,
+            outcome=each["outcome"],
+            response_code=each["response_code"],
+            response_digest=each["response_digest"],
+            error=func.coalesce(each["error"], attempts.c.error),  # see record_shutdown
+            request=each["request"],
+            traceback=each["traceback"],
+        )
+    )
+
+
+_CLOSING: Final[Mapping[str, Any]] = {
+    "effect_id": ID,
+    "attempt_no": NUMBER,
+    "outcome": TEXT,
+    "response_code": TEXT,
+    "response_digest": BYTES,
+    "error": PAYLOAD_TEXT,
+    "request": PAYLOAD_TEXT,
+    "traceback": PAYLOAD_TEXT,
+}
+_CLOSE: Final = Each(_closing, **_CLOSING)
+
+
+class _Target(Struct, frozen=True, gc=False):
+    """The next state of an effect and the values of its columns."""
+
+    to: EffectState
+    first_unknown_attempt: int | None
+    reason: str | None
+    is_proven_unsent: bool
+    """Whether it is proven that no attempt so far has left the key with the API."""
+    api_ref: str | None
+    certainty: Certainty | None
+    """Set only for a terminal state."""
+    result: bytes | None
+
+
+def _target(one: FinishedAttempt) -> _Target:
+    """Return the effect's next state and column values, given the outcome of its current attempt."""
+    effect, contract, outcome = one.effect, one.contract, one.outcome
+    first_unknown_attempt = first_unknown_after(effect.history, contract, outcome, one.attempt_no)
+    transition = decide(
+        trigger_of(outcome), situation_of(effect.history, contract, attempt_no=one.attempt_no)
+    )
+    assert transition.kind is TransitionKind.MOVE, (
+        "every outcome changes the state of an open attempt"
+    )
+    to = transition.to
+    if effect.has_late_success and not isinstance(outcome, Success):
+        # An earlier attempt reported success while this one was open. That outranks even a rejection.
+        return _Target(
+            to=late_target(LateMove.CONFIRM, to),
+            first_unknown_attempt=None,
+            reason=None,
+            is_proven_unsent=False,
+            api_ref=outcome.api_ref if isinstance(outcome, Accepted) else None,
+            certainty=Certainty.PROVEN,
+            result=None,  # the earlier attempt's is already stored
+        )
+    is_terminal = to in TERMINAL
+    return _Target(
+        to=to,
+        first_unknown_attempt=None if is_terminal else first_unknown_attempt,
+        reason=_reason(outcome, to, first_unknown_attempt),
+        is_proven_unsent=first_unknown_attempt is None
+        and isinstance(outcome, NotSent | NotExecuted),
+        api_ref=outcome.api_ref if isinstance(outcome, Success | Accepted) else None,
+        certainty=_certainty(effect, outcome) if is_terminal else None,
+        result=outcome.result
+        if is_terminal and isinstance(outcome, Success | RejectedByApi)
+        else None,
+    )
+
+
+def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, EffectState]:
+    """End open attempts, and move each effect to the state that follows from its outcome.
+
+    Return the new states by effect id. Effects that another transaction changed first are left out.
+    """
+    targets = {one.effect.effect_id: _target(one) for one in finished}
+    rows = [
+        {
+            **_closing_values(db, one),
+            "has_late_success": one.effect.has_late_success,
+            "to": target.to.value,
+            "first_unknown_attempt": target.first_unknown_attempt,
+            "endpoint_digest": one.effect.unknown_endpoint or one.endpoint_digest,
+            "reason": target.reason,
+            "is_proven_unsent": target.is_proven_unsent,
+            "api_ref": target.api_ref,
+            "status_code": _final_status(one.outcome, target.to),
+            "certainty": None if target.certainty is None else target.certainty.value,
+            "result": bind_to_row(effects.c.result, one.effect.effect_id, target.result),
+            "result_digest": None
+            if target.result is None
+            else db.context.content_digest(target.result),
+        }
+        for one, target in ((one, targets[one.effect.effect_id]) for one in finished)
+    ]
+    if not is_postgres(db.conn.dialect):
+        _CLOSE.run(db, [{name: row[name] for name in _CLOSING} for row in rows])
+    written = dict(_MOVE.returned(db, rows))
+    moved = {effect_id: targets[effect_id].to for effect_id in targets if effect_id in written}
+    state_changes.after_moves(
+        db,
+        [
+            state_changes.Moved(
+                one.effect,
+                one.contract,
+                moved[one.effect.effect_id],
+                one.delays,
+                one.outcome,
+                written[one.effect.effect_id],
+            )
+            for one in finished
+            if one.effect.effect_id in moved
+        ],
+    )
+    for one in finished:
+        if one.effect.has_late_success and one.effect.effect_id in moved:
+            _report_duplicate(db, one.effect, one.contract)
+    return moved
+
+
+def _moving(each: StatementParts) -> Update:
+    """Build the statement that moves effects.
+
+    To save round trips on PostgreSQL, it also ends their attempts and reads their ``done`` functions.
+    """
+    is_terminal = each["certainty"].is_not(None)
+    moving = (
+        update(effects)
+        .where(
+            each.has_id(effects.c.effect_id, "effect_id"),
+            effects.c.state == EffectState.SENDING.value,
+            effects.c.attempt_no == each["attempt_no"],
+            effects.c.has_late_success == each["has_late_success"],
+        )
+        .values(
+            state=each["to"],
+            first_unknown_attempt=each["first_unknown_attempt"],
+            endpoint_digest=each["endpoint_digest"],
+            reason=each["reason"],
+            key_known_since=case((each["is_proven_unsent"], None), else_=effects.c.key_known_since),
+            api_ref=func.coalesce(each["api_ref"], effects.c.api_ref),
+            status_code=each["status_code"],
+            certainty=func.coalesce(each["certainty"], effects.c.certainty),
+            result=func.coalesce(each["result"], effects.c.result),
+            result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
+            finished_at=case((is_terminal, each.at), else_=effects.c.finished_at),
+        )
+    )
+    if not each.is_postgres:
+        return moving.returning(effects.c.effect_id, null())
+    subscribers = select_subscribers(effect_topic("") + effects.c.function)
+    closed = _closing(each).cte("closed")
+    return moving.returning(effects.c.effect_id, subscribers).add_cte(closed)
+
+
+_MOVE: Final = Each(
+    _moving,
+    **_CLOSING,
+    has_late_success=FLAG,
+    to=TEXT,
+    first_unknown_attempt=NUMBER,
+    endpoint_digest=BYTES,
+    reason=TEXT,
+    is_proven_unsent=FLAG,
+    api_ref=TEXT,
+    status_code=NUMBER,
+    certainty=TEXT,
+    result=PAYLOAD,
+    result_digest=BYTES,
+)
+
+
+def _final_status(outcome: AttemptOutcome, to: EffectState) -> int | None:
+    """Return the HTTP status of an outcome, if that outcome is what ends the effect."""
+    if to not in TERMINAL or (to is EffectState.CONFIRMED and not isinstance(outcome, Success)):
+        return None
+    code = getattr(outcome, "code", "")
+    return int(code) if len(code) == 3 and code.isdecimal() else None
+
+
+def _certainty(effect: EffectView, outcome: AttemptOutcome) -> Certainty:
+    """Return how reliable an effect's final state is: proven, assumed, or set by an operator.
+
+    A success is always proven. A failure is less certain if Landed only assumed, or an operator
+    declared, that an earlier attempt was not executed.
+    """
+    if isinstance(outcome, Success) or effect.certainty is None:
+        return Certainty.PROVEN
+    return weakest(Certainty.PROVEN, Certainty(effect.certainty))
+
+
+def _reason(
+    outcome: AttemptOutcome, to: EffectState, first_unknown_attempt: int | None
+) -> str | None:
+    if state_changes.is_unexpected_rejection(outcome, to):
+        return EffectReason.UNEXPECTED_STATUS.value
+    if to is not EffectState.UNKNOWN:
+        return None
+    reason = reason_of(outcome)
+    if reason is not None:
+        return reason.value
+    return EffectReason.INCONCLUSIVE.value if first_unknown_attempt is not None else None

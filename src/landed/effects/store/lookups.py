@@ -1,0 +1,276 @@
+"""Evidence for the outcome of an effect: lookup results and tombstones."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import (
+    insert,
+    select,
+    update,
+)
+
+from landed.db.connection import AppConnection
+from landed.db.tables import reconciliations
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import (
+    TERMINAL,
+    Absent,
+    AlreadyCompleted,
+    Certainty,
+    EffectReason,
+    EffectState,
+    Finality,
+    Inconclusive,
+    InProgress,
+    LookupOutcome,
+    Method,
+    Present,
+    TombstoneOutcome,
+    TombstoneWritten,
+)
+from landed.effects.rules.transitions import (
+    LateMove,
+    TransitionKind,
+    Trigger,
+    decide,
+    late,
+    situation_of,
+)
+from landed.effects.store import state_changes
+from landed.effects.store.next_step import LOOKUPS_BEFORE_INCIDENT, is_routinely_unknown
+from landed.effects.store.records import EffectView, moved, view
+
+REPEATS_KEPT: Final = 10
+"""Identical inconclusive results that get their own row. Later ones only increment a counter."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Evidence:
+    """A description of how an effect's outcome was determined, such as by a lookup.
+
+    ``text`` is shown to operators and must not contain a payload.
+    """
+
+    method: Method
+    text: str = ""
+    digest: bytes | None = None
+    actor: str | None = None
+
+
+class CheckResult(NamedTuple):
+    """An effect's state after a status check with the API, and whether that state is final."""
+
+    state: EffectState
+    is_terminal: bool
+
+
+def record_lookup(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    outcome: LookupOutcome,
+    *,
+    evidence: Evidence,
+    delays: state_changes.Delays,
+    certainty: Certainty = Certainty.PROVEN,
+    keeps_lease: bool = False,
+) -> CheckResult:
+    """Store the API's report on whether an effect was executed, and return the effect's state.
+
+    If the report is inconclusive, schedule another check. "Not found" is conclusive only if a
+    delayed request can no longer be executed, as ``outcome.finality`` indicates.
+    With ``keeps_lease``, the caller continues to work on the effect and schedules that check itself.
+    """
+    trigger = _trigger_of(outcome)
+    transition = decide(trigger, situation_of(effect.history, contract))
+    decision = "no_change"
+    to = effect.state
+    if transition.kind is TransitionKind.MOVE:
+        to = transition.to
+        decision = to.value
+    elif transition.kind is TransitionKind.LATE:
+        _late(db, effect, contract, trigger, outcome)
+        decision = "recorded_late"
+    _store_check(db, effect, evidence, outcome, decision)
+    if transition.kind is not TransitionKind.MOVE:
+        _schedule_next_check(db, effect, contract, None if keeps_lease else delays)
+        return CheckResult(effect.state, is_terminal=effect.state in TERMINAL)
+    values: dict[str, object] = {"reason": None, "first_unknown_attempt": None, "lookup_count": 0}
+    if isinstance(outcome, Present | AlreadyCompleted):
+        if outcome.api_ref is not None:
+            values["api_ref"] = outcome.api_ref
+        values |= state_changes.terminal_values(db, outcome.result, certainty)
+    elif to in TERMINAL:
+        values |= state_changes.terminal_values(db, None, certainty)
+    else:
+        assert isinstance(outcome, Absent), "only a final absence allows a retry"
+        values |= {"is_absence_final": True, "key_known_since": None, "certainty": certainty.value}
+    if not moved(db.conn, effect, to, values):
+        now = view(db.conn, effect.effect_id)
+        assert now is not None, (
+            "an effect outlives its attempts and lookups by the retention period"
+        )
+        return CheckResult(now.state, is_terminal=now.state in TERMINAL)
+    state_changes.after_move(db, effect, contract, to, delays=delays)
+    return CheckResult(to, is_terminal=to in TERMINAL)
+
+
+def record_tombstone(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    outcome: TombstoneOutcome,
+    *,
+    is_cancelling: bool,
+    delays: state_changes.Delays,
+) -> CheckResult:
+    """Store the API's response to a tombstone request.
+
+    Update the effect accordingly, and return its new state.
+    """
+    evidence = Evidence(method=Method.TOMBSTONE)
+    if isinstance(outcome, AlreadyCompleted):
+        present = Present(outcome.result, outcome.api_ref)
+        return record_lookup(db, effect, contract, present, evidence=evidence, delays=delays)
+    if isinstance(outcome, Inconclusive):
+        return record_lookup(db, effect, contract, outcome, evidence=evidence, delays=delays)
+    transition = decide(
+        Trigger.TOMBSTONED, situation_of(effect.history, contract, is_cancelling=is_cancelling)
+    )
+    _store_check(db, effect, evidence, outcome, transition.to.value, finality="tombstone")
+    if transition.kind is not TransitionKind.MOVE:
+        return CheckResult(effect.state, is_terminal=effect.state in TERMINAL)
+    values = {
+        "reason": EffectReason.TOMBSTONED.value,
+        "first_unknown_attempt": None,
+        **state_changes.terminal_values(db, None, Certainty.PROVEN),
+    }
+    if moved(db.conn, effect, transition.to, values):
+        state_changes.after_move(db, effect, contract, transition.to, delays=delays)
+    return CheckResult(transition.to, is_terminal=True)
+
+
+def _trigger_of(outcome: LookupOutcome) -> Trigger:
+    match outcome:
+        case Present():
+            return Trigger.PRESENT
+        case InProgress():
+            return Trigger.IN_PROGRESS
+        case Absent(finality="none"):
+            return Trigger.ABSENT
+        case Absent(finality="fence"):
+            return Trigger.ABSENT_FENCED
+        case Absent():
+            return Trigger.ABSENT_FINAL
+        case Inconclusive():
+            return Trigger.ABSENT
+
+
+def _late(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    trigger: Trigger,
+    outcome: LookupOutcome,
+) -> None:
+    """Handle an API's status report that arrived after the effect had finished.
+
+    Open an incident if the report contradicts the effect's stored result.
+    """
+    if effect.is_given_up_automatically:
+        return
+    is_same = True
+    if isinstance(outcome, Present) and effect.result_digest is not None:
+        same = db.context.content_digest(outcome.result) == effect.result_digest
+        is_same = same or not contract.is_response_final_for_all
+    if late(trigger, effect.state, is_newest=True, is_same_result=is_same) is LateMove.CONTRADICT:
+        state_changes.contradict(db, effect, "a lookup found that the effect was executed")
+
+
+def _schedule_next_check(
+    db: AppConnection, effect: EffectView, contract: Contract, delays: state_changes.Delays | None
+) -> None:
+    """Schedule another status check for an effect whose result is still not known.
+
+    The delay grows, but the checks never stop. The tenth check also opens an incident, unless
+    ``on_unknown="retry"`` covers the outcome.
+    """
+    if effect.state in TERMINAL:
+        return
+    moved(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
+    if delays is not None:
+        state_changes.schedule(db, effect.effect_id, contract, delays)
+    if effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT and not is_routinely_unknown(
+        effect, contract
+    ):
+        why = f"still {effect.state.value} after {LOOKUPS_BEFORE_INCIDENT} checks"
+        state_changes.report_unknown(db, effect.effect_id, why=why)
+
+
+def _store_check(
+    db: AppConnection,
+    effect: EffectView,
+    evidence: Evidence,
+    outcome: LookupOutcome | TombstoneOutcome,
+    decision: str,
+    *,
+    finality: Finality | None = None,
+) -> None:
+    """Add the result of a status check with the API to an effect's history.
+
+    After ten inconclusive checks, a repeated result increments a counter instead of adding a row.
+    """
+    label = _label(outcome)
+    why = finality or (outcome.finality if isinstance(outcome, Absent) else "none")
+    if decision == "no_change" and effect.lookup_count >= REPEATS_KEPT:
+        last: UUID | None = db.conn.execute(
+            select(reconciliations.c.reconciliation_id)
+            .where(
+                reconciliations.c.effect_id == effect.effect_id,
+                reconciliations.c.result == label,
+                reconciliations.c.decision == decision,
+            )
+            .order_by(reconciliations.c.checked_at.desc())
+            .limit(1)
+        ).scalar()
+        if last is not None:
+            db.conn.execute(
+                update(reconciliations)
+                .where(reconciliations.c.reconciliation_id == last)
+                .values(repeats=reconciliations.c.repeats + 1, checked_at=db.now)
+            )
+            return
+    db.conn.execute(
+        insert(reconciliations).values(
+            reconciliation_id=db.new_id(),
+            effect_id=effect.effect_id,
+            checked_at=db.now,
+            method=evidence.method.value,
+            result=label,
+            finality=why,
+            evidence_digest=None
+            if evidence.digest is None
+            else db.context.content_digest(evidence.digest),
+            evidence=evidence.text[:2000] or None,
+            decision=decision,
+        )
+    )
+
+
+def _label(outcome: LookupOutcome | TombstoneOutcome) -> str:
+    match outcome:
+        case Present():
+            return "present"
+        case InProgress():
+            return "in_progress"
+        case Absent():
+            return "absent"
+        case TombstoneWritten():
+            return "tombstoned"
+        case AlreadyCompleted():
+            return "already_completed"
+        case Inconclusive():
+            return "inconclusive"

@@ -1,0 +1,95 @@
+"""The markers that remain of an effect after retention has deleted its rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from sqlalchemy import Row, select, tuple_, update
+
+from landed.db.connection import AppConnection
+from landed.db.markers import Marker, digest_of, of_call
+from landed.db.tables import effect_causes, effects, order_heads
+from landed.db.types import hashed
+from landed.effects.rules.states import EffectState
+
+COLUMNS: Final = list(
+    effects.c[
+        "effect_id",
+        "idempotency_key",
+        "api",
+        "function",
+        "fingerprint",
+        "state",
+        "reason",
+        "order_domain",
+        "order_key",
+        "version",
+        "supersedes",
+        "superseded_by",
+        "finished_at",
+        "tenant",
+    ]
+)
+"""The columns that are needed to delete an effect."""
+
+
+def markers_of(row: Row[Any]) -> Iterator[Marker]:
+    """Yield the markers that replace a finished effect. ``row`` has ``COLUMNS``."""
+    # An effect's id is needed only to recognize it as the replacement of another.
+    links = {"id": row.supersedes and row.effect_id, "superseded_by": row.superseded_by}
+    yield Marker(row.idempotency_key.bytes, row.state, bytes(row.fingerprint), details=links)
+    yield from version_markers_of(row)
+
+
+def call_markers_of(db: AppConnection, rows: Sequence[Row[Any]]) -> list[Marker]:
+    """Return the markers of the causes that may repeat the ``later`` of an effect that was not executed."""
+    keys = {
+        one.effect_id: one.idempotency_key for one in rows if one.state != EffectState.CONFIRMED
+    }
+    causes = select(*effect_causes.c["effect_id", "cause_id"]).where(
+        effect_causes.c.effect_id.in_(keys), effect_causes.c.function.is_not(None)
+    )
+    found = db.conn.execute(causes) if keys else ()
+    return [of_call(keys[id].bytes, hashed(cause)) for id, cause in found]
+
+
+def version_markers_of(row: Row[Any]) -> Iterator[Marker]:
+    """Yield the marker of an ordered effect's version. ``row`` has ``COLUMNS``."""
+    if row.order_domain is not None:
+        yield Marker(version_digest(row.order_domain, row.order_key, row.version))
+
+
+def version_digest(domain: str, key: str, version: int) -> bytes:
+    """Return the digest of the marker that keeps a version of an order key from being used again."""
+    return digest_of("version", domain, key, str(version))
+
+
+def release_order(db: AppConnection, rows: Sequence[Any]) -> Sequence[Any]:
+    """Move what later effects need to the heads of the order keys.
+
+    Return the effects that may be deleted, which are those whose order key is not in use.
+    """
+    keys = {(row.order_domain, row.order_key) for row in rows if row.order_domain is not None}
+    if not keys:
+        return rows
+    key = order_heads.c["order_domain", "order_key"]
+    heads = select(order_heads).where(tuple_(*key).in_(keys)).with_for_update(skip_locked=True)
+    plain = {hashed(name): name for _, name in keys}
+    confirmed = {
+        (head.order_domain, plain[head.order_key]): head.confirmed_version
+        for head in db.conn.execute(heads)
+    }
+    ordered = [row for row in rows if (row.order_domain, row.order_key) in confirmed]
+    newest = {}
+    for row in sorted(ordered, key=lambda row: row.version):
+        known = confirmed[row.order_domain, row.order_key]
+        if row.state == EffectState.CONFIRMED and (known is None or known < row.version):
+            newest[row.order_domain, row.order_key] = row
+    for (domain, name), row in newest.items():
+        db.conn.execute(
+            update(order_heads)
+            .where(order_heads.c.order_domain == domain, order_heads.c.order_key == name)
+            .values(confirmed_version=row.version, confirmed_at=row.finished_at)
+        )
+    return [*ordered, *(row for row in rows if row.order_domain is None)]

@@ -1,0 +1,147 @@
+"""What happens next to an effect, and what an operator may do about it.
+
+``next_step`` is the only place that interprets an effect's state together with its cancellation, its
+deadline and its contract. The worker executes the step. An incident's text describes it, and the
+buttons are derived from it. These functions do no I/O.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+from typing import Final
+
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import TERMINAL, EffectReason, EffectState
+from landed.effects.rules.transitions import may_resend
+from landed.effects.store.records import EffectView
+
+UNRESOLVED: Final = (EffectState.UNKNOWN, EffectState.ACCEPTED)
+"""The states of an effect that may have been executed, and has no attempt in progress."""
+LOOKUPS_BEFORE_INCIDENT: Final = 10
+"""Inconclusive checks before an incident is opened."""
+BEYOND_EVIDENCE: Final = (EffectReason.BLOCKED_WRITE, EffectReason.ENQUEUED_AGAIN)
+"""A lookup or a tombstone could be about another write than the one in question."""
+
+
+class Step(Enum):
+    """The next thing that happens to an effect."""
+
+    NOTHING = auto()
+    """The effect has finished."""
+    AWAIT_ATTEMPT = auto()
+    SEND = auto()
+    """No attempt was executed. Start one when the effect is due and no older one blocks it."""
+    CANCEL = auto()
+    """No attempt was executed, and the effect was cancelled or its deadline has passed."""
+    PARK = auto()
+    """No attempt was executed, and only an operator may start another."""
+    RESEND = auto()
+    """The outcome is unknown. Send the effect again with the same idempotency key."""
+    TOMBSTONE = auto()
+    RESOLVE = auto()
+    """Wait for evidence. Proof that the effect was not executed leads to another attempt."""
+    REVIEW = auto()
+    """An incident is open, and nothing is sent until an operator decides."""
+
+
+def next_step(
+    effect: EffectView,
+    contract: Contract | None,
+    *,
+    now_us: int,
+    failed_attempts: int = 0,
+    is_newer_waiting: bool = False,
+    is_overtaken: bool = False,
+) -> Step:
+    """Return an effect's next step. If ``can_look_up`` is true, a lookup precedes it.
+
+    Args:
+        effect: The effect's row.
+        contract: Its contract in the running release. A reader that does not run the effect passes
+            ``None``, and gets ``RESOLVE`` for an unknown outcome that no worker has given up on.
+        now_us: The database time, in microseconds since the Unix epoch.
+        failed_attempts: The attempts since an operator last retried it.
+        is_newer_waiting: Whether a newer effect with its order key waits to be sent.
+        is_overtaken: Whether a newer effect was sent, and the API cannot reject this one.
+    """
+    if effect.state in TERMINAL:
+        return Step.NOTHING
+    if effect.state is EffectState.SENDING:
+        return Step.AWAIT_ATTEMPT
+    if effect.state in UNRESOLVED:
+        return _resolving_step(effect, contract, now_us, is_newer_waiting=is_newer_waiting)
+    if effect.is_contradicted:
+        return Step.REVIEW
+    if is_stopped(effect, now_us):
+        return Step.CANCEL
+    if effect.state is EffectState.PARKED:
+        return Step.REVIEW
+    is_exhausted = contract is not None and failed_attempts >= contract.max_attempts
+    if is_exhausted or effect.awaits_operator:
+        return Step.PARK
+    return Step.TOMBSTONE if is_overtaken else Step.SEND
+
+
+def _resolving_step(
+    effect: EffectView, contract: Contract | None, now_us: int, *, is_newer_waiting: bool
+) -> Step:
+    if effect.reason in BEYOND_EVIDENCE:
+        return Step.REVIEW
+    # An operator who was told that nothing is sent may have repeated the operation by hand. After a
+    # key conflict, the API has seen the key with another payload, so a retry proves nothing.
+    is_manual = effect.awaits_operator or effect.reason == EffectReason.KEY_CONFLICT
+    if contract is None or effect.state is EffectState.ACCEPTED:
+        return Step.REVIEW if is_manual else Step.RESOLVE
+    may_send = not is_manual and not is_stopped(effect, now_us)
+    if may_send and may_resend(effect.history, contract, now_us=now_us):
+        return Step.RESEND
+    if contract.tombstone is not None and (
+        effect.is_cancel_requested or (is_newer_waiting and contract.fence is None)
+    ):
+        return Step.TOMBSTONE
+    return Step.REVIEW if is_manual or contract.lookup is None else Step.RESOLVE
+
+
+def is_stopped(effect: EffectView, now_us: int) -> bool:
+    """Return whether a cancellation or the deadline forbids any further attempt."""
+    return effect.is_cancel_requested or is_past_deadline(effect, now_us)
+
+
+def is_past_deadline(effect: EffectView, now_us: int) -> bool:
+    """Return whether the effect has a deadline that has passed."""
+    return effect.not_after is not None and effect.not_after <= now_us
+
+
+def is_routinely_unknown(effect: EffectView, contract: Contract) -> bool:
+    """Return whether ``on_unknown="retry"`` covers an unknown outcome, so that it is no reason to alert."""
+    is_bug = effect.reason in (EffectReason.KEY_CONFLICT, EffectReason.OWN_ERROR)
+    needs_operator = is_bug or effect.awaits_operator or effect.history.is_halted
+    is_unknown = effect.state is EffectState.UNKNOWN
+    return contract.tolerates_duplicates and is_unknown and not needs_operator
+
+
+def can_look_up(effect: EffectView, contract: Contract) -> bool:
+    """Return whether the API can be asked about an effect that may have been executed."""
+    may_have_run = effect.state in UNRESOLVED or effect.is_contradicted
+    return may_have_run and contract.lookup is not None and effect.reason not in BEYOND_EVIDENCE
+
+
+def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
+    """Return the operator actions that can be applied to an effect now, such as ``"retry"``."""
+    step, may_send = next_step(effect, None, now_us=now_us), not is_stopped(effect, now_us)
+    if effect.is_contradicted:
+        return ("acknowledge",) if step is Step.NOTHING else ("mark-succeeded",)
+    if effect.state in UNRESOLVED:
+        if may_send and effect.reason == EffectReason.FUNCTION_ERROR:
+            return "retry", "mark-succeeded", "mark-failed", "discard"
+        return "mark-succeeded", "mark-failed" if may_send else "mark-failed-only", "discard"
+    if effect.state is EffectState.REJECTED:
+        # A copy of an ordered effect would overwrite its successors.
+        is_copyable = effect.erased_level == 0 and effect.order_key is None
+        may_retry = may_send and is_copyable and effect.superseded_by is None
+    elif step in (Step.NOTHING, Step.AWAIT_ATTEMPT):
+        return ()
+    else:
+        may_retry = may_send and effect.state is not EffectState.PENDING
+    ending = "accept" if effect.is_held else "discard"
+    return ("retry", ending) if may_retry else (ending,)

@@ -1,0 +1,204 @@
+"""The relations between effects with the same order key: who waits for whom, and who is outdated."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+from uuid import UUID
+
+from sqlalchemy import ColumnElement, Connection, Integer, and_, cast, exists, func, select, update
+
+from landed.db.connection import AppConnection, is_postgres
+from landed.db.statements import sql_literals
+from landed.db.tables import effects, order_heads, tasks
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import EffectReason, EffectState
+from landed.effects.rules.transitions import OrderPolicy
+from landed.effects.store.records import (
+    EffectView,
+    effect_queue,
+    is_not_terminal,
+    reconcile_queue,
+)
+from landed.worker.store import claims
+
+# Each condition matches a partial index.
+_IS_CONFIRMED: Final = effects.c.state.in_(sql_literals("confirmed"))
+_IS_UNSETTLED: Final = is_not_terminal(effects.c.state)
+_START_LOCKS: Final = 1818521459
+"""The class of the advisory locks under which attempts of one order key start."""
+
+
+def _is_open_in_order_of(effect: EffectView) -> ColumnElement[bool]:
+    return and_(
+        effects.c.order_domain == effect.order_domain,
+        effects.c.order_key == effect.order_key,
+        effects.c.api == effect.api,
+        _IS_UNSETTLED,
+    )
+
+
+def lock_older(
+    conn: Connection, effect: EffectView, *, limit: int | None = None
+) -> dict[UUID, int]:
+    """Return the versions of the older unfinished effects by id, newest first.
+
+    None of them can finish until this transaction ends.
+    """
+    older = select(effects.c.effect_id, effects.c.version).where(
+        _is_open_in_order_of(effect), effects.c.version < effect.version
+    )
+    locked = older.order_by(effects.c.version.desc()).limit(limit).with_for_update(key_share=True)
+    found = {row.effect_id: row.version for row in conn.execute(locked)}
+    if found:
+        # A cancellation at REPEATABLE READ cannot see what now waits for it. The write makes it fail.
+        is_found = effects.c.effect_id.in_(found)
+        conn.execute(update(effects).where(is_found).values(reason=effects.c.reason))
+    return found
+
+
+def waits_for_older(conn: Connection, effect: EffectView) -> bool:
+    """Return whether an older effect must finish first. That one then wakes this effect."""
+    is_strict = effect.order_policy == OrderPolicy.STRICT.value
+    return is_strict and bool(lock_older(conn, effect, limit=1))
+
+
+def done_domain(effect: EffectView) -> str:
+    """Return the namespace of the order keys of an effect's ``done`` tasks."""
+    return f"done:{effect.api}"
+
+
+def hold_done_tasks(db: AppConnection, effect: EffectView) -> None:
+    """Make the ``done`` tasks of a finished effect wait until the older effects have finished."""
+    if effect.order_key is not None:
+        domain, older = done_domain(effect), lock_older(db.conn, effect).items()
+        claims.put(db, [claims.placeholder(id, domain, effect.order_key, seq) for id, seq in older])
+
+
+def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
+    """Make the ``done`` tasks of newer effects wait until ``wake_successors`` is called for this one."""
+    if effect.order_key is not None and effect.version is not None:
+        domain = done_domain(effect)
+        claims.put(
+            db, [claims.placeholder(effect.effect_id, domain, effect.order_key, effect.version)]
+        )
+
+
+def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
+    """Let the effects and ``done`` tasks continue that waited for these finished effects."""
+    ordered = [effect for effect in finished if effect.order_key is not None]
+    claims.drop(db.conn, *(claims.placeholder_id(one.effect_id) for one in ordered))
+    for effect in ordered:
+        # Its own policy does not matter, because a later release may have removed latest_wins.
+        if effect.version is None:  # it is not committed yet, so nothing waits for it
+            continue
+        newer = select(effects.c.effect_id).where(
+            _is_open_in_order_of(effect), effects.c.version > effect.version
+        )
+        name = tasks.c.queue.concat("")  # not by its index
+        is_waiting = and_(name == effect_queue(effect.api), tasks.c.ready_at.is_(None))
+        if effect.order_policy == OrderPolicy.STRICT.value:
+            is_waiting |= and_(
+                name == reconcile_queue(effect.api),
+                tasks.c.ready_at > db.now,
+                tasks.c.lease_token.is_(None),
+            )
+        is_next = tasks.c.task_id == newer.order_by(effects.c.version).limit(1).scalar_subquery()
+        db.conn.execute(update(tasks).where(is_next, is_waiting).values(ready_at=db.now))
+
+
+def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
+    """Return when a newer effect with the same ``order_by`` value first succeeded, or ``None``.
+
+    The time is in microseconds since the Unix epoch.
+    """
+    if effect.order_domain is None:
+        return None
+    since: int | None = conn.execute(
+        select(func.min(effects.c.finished_at)).where(
+            effects.c.order_domain == effect.order_domain,
+            effects.c.order_key == effect.order_key,
+            effects.c.version > effect.version,
+            effects.c.api == effect.api,  # each API has its own order
+            _IS_CONFIRMED,
+        )
+    ).scalar()
+    return min(filter(None, (since, _deleted_newer_us(conn, effect))), default=None)
+
+
+def _deleted_newer_us(conn: Connection, effect: EffectView) -> int | None:
+    """Return when a newer effect succeeded that retention has deleted since, or ``None``.
+
+    Call this after reading the effects, so that it includes one that is deleted in between.
+    """
+    return conn.scalar(
+        select(order_heads.c.confirmed_at).where(
+            order_heads.c.order_domain == effect.order_domain,
+            order_heads.c.order_key == effect.order_key,
+            order_heads.c.confirmed_version > effect.version,
+        )
+    )
+
+
+def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bool:
+    """Return whether sending an effect could overwrite data that a newer effect already sent.
+
+    "Newer" means the same ``order_by`` value and a higher version number. On ``True``, ask the
+    API to block the effect's idempotency key instead of sending the effect.
+
+    The result is always ``False`` if the effect is not strictly ordered, if the API cannot
+    block keys, or if the API rejects outdated writes by itself.
+
+    Call this in the transaction that starts the attempt. The ``order_by`` value stays locked until
+    that transaction ends.
+    """
+    if (
+        effect.order_policy != OrderPolicy.STRICT.value
+        or contract.tombstone is None
+        or contract.fence is not None
+    ):
+        return False
+    if is_postgres(conn.dialect):
+        # Not the key's head row, which the application's commits lock in another order.
+        key = func.hashtext(f"{effect.order_domain}/{effect.order_key}")
+        conn.execute(select(func.pg_advisory_xact_lock(cast(_START_LOCKS, Integer), key)))
+    may_have_executed = and_(
+        _IS_UNSETTLED,
+        effects.c.key_known_since.is_not(None),
+        effects.c.state.in_(
+            [EffectState.SENDING.value, EffectState.UNKNOWN.value, EffectState.ACCEPTED.value]
+        ),
+    )
+    # In this order, a later query sees an effect that finishes in between.
+    is_sent = _any_newer(conn, effect, may_have_executed & (effects.c.api == effect.api))
+    is_sent = is_sent or newer_confirmed_us(conn, effect) is not None
+    return is_sent or _is_newer_unproven(conn, effect)
+
+
+def _is_newer_unproven(conn: Connection, effect: EffectView) -> bool:
+    """Return whether a newer effect may have been executed, although it did not end as succeeded."""
+    is_unproven = (effects.c.reason == EffectReason.GIVEN_UP.value) | effects.c.is_contradicted
+    return _any_newer(conn, effect, is_unproven & effects.c.order_policy.is_not(None))
+
+
+def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
+    """Return whether a newer effect with the same ``order_by`` value is waiting to be sent."""
+    if effect.order_domain is None:
+        return False
+    waiting = effects.c.state.in_([EffectState.PENDING.value, EffectState.RETRY.value])
+    return _any_newer(conn, effect, and_(_IS_UNSETTLED, waiting))
+
+
+def _any_newer(conn: Connection, effect: EffectView, condition: ColumnElement[bool]) -> bool:
+    return bool(
+        conn.execute(
+            select(
+                exists().where(
+                    effects.c.order_domain == effect.order_domain,
+                    effects.c.order_key == effect.order_key,
+                    effects.c.version > effect.version,
+                    condition,
+                )
+            )
+        ).scalar()
+    )

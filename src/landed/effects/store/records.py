@@ -1,0 +1,812 @@
+"""Storage of effects: reading and inserting their rows, their order versions, and their contracts.
+
+A state is changed only by ``moved`` or by the conditional updates in attempts.py, and only as the
+table in transitions.py allows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from operator import itemgetter
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from msgspec import Struct
+from msgspec.structs import replace
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Text,
+    exists,
+    literal,
+    literal_column,
+    select,
+    update,
+)
+from sqlalchemy.types import TypeEngine
+
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import Fingerprint
+from landed._internal.instrumentation import current_traceparent
+from landed._internal.keys import StoredPayload, if_readable
+from landed._internal.task_errors import (
+    ActionRejectedError,
+    KeyEndedError,
+    NotReplaceableError,
+    OrderConflictError,
+    PayloadMismatchError,
+)
+from landed.db import markers
+from landed.db.connection import AppConnection, insert_into, is_postgres
+from landed.db.deadlines import limit_idle_time
+from landed.db.migrations import installation
+from landed.db.statements import (
+    BYTES,
+    ID,
+    NUMBER,
+    TEXT,
+    Each,
+    Insert,
+    Prepared,
+    StatementParts,
+    Step,
+    insert_and_run,
+    sql_literals,
+)
+from landed.db.tables import contracts, effect_causes, effects, lineage, order_heads
+from landed.db.types import PAYLOAD, bind_to_row, check_row
+from landed.effects.registry import effects_of
+from landed.effects.rules.contracts import Contract, contract_of, idempotency_key, key_after
+from landed.effects.rules.states import HALTING, TERMINAL, Certainty, EffectReason, EffectState
+from landed.effects.rules.transitions import AttemptHistory, OrderPolicy
+from landed.effects.store import markers as compacted
+from landed.worker.definitions.registry import Registry
+from landed.worker.definitions.signatures import changed_arguments
+from landed.worker.jobs import ResultState
+from landed.worker.store import claims as queue
+from landed.worker.transaction.sessions import Cause
+
+# --- Reading and updating
+
+
+class EffectView(Struct, frozen=True, gc=False):
+    """A snapshot of an effect's row. Times are microseconds since the Unix epoch."""
+
+    effect_id: UUID
+    api: str
+    function: str
+    effect_key: str | None
+    payload: StoredPayload | None
+    fingerprint: bytes
+    idempotency_key: UUID
+    pinned_key: UUID | None
+    triggered_at: int | None
+    contract_digest: bytes
+    order_domain: str | None
+    order_key: str | None
+    version: int | None
+    order_policy: str | None
+    state: EffectState
+    reason: str | None
+    certainty: str | None
+    attempt_no: int
+    first_unknown_attempt: int | None
+    endpoint_digest: bytes | None
+    first_started_at: int | None
+    last_started_at: int | None
+    key_known_since: int | None
+    send_deadline: int | None
+    not_before: int | None
+    not_after: int | None
+    is_absence_final: bool
+    has_late_success: bool
+    is_contradicted: bool
+    is_cancel_requested: bool
+    awaits_operator: bool
+    result: StoredPayload | None
+    result_digest: bytes | None
+    api_ref: str | None
+    status_code: int | None
+    lookup_count: int
+    supersedes: UUID | None
+    superseded_by: UUID | None
+    origin: str
+    traceparent: str | None
+    created_at: int
+    finished_at: int | None
+    erased_level: int
+    tenant: str | None
+
+    @property
+    def is_compacted(self) -> bool:
+        """Whether retention has deleted the effect, so that only its state and fingerprint are known."""
+        return self.erased_level == _COMPACTED
+
+    @property
+    def sent_key(self) -> UUID:
+        """The idempotency key that the API receives. It is final once an attempt has started."""
+        return self.pinned_key or self.idempotency_key
+
+    @property
+    def unknown_endpoint(self) -> bytes | None:
+        """The digest of the endpoint that may have executed the effect, if a write was recorded."""
+        return None if self.first_unknown_attempt is None else self.endpoint_digest
+
+    @property
+    def has_stable_key(self) -> bool:
+        """Whether the effect was enqueued with ``stable_key=True``."""
+        return self.pinned_key == self.idempotency_key
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the effect was ended while its outcome was unknown."""
+        return self.reason == EffectReason.GIVEN_UP.value
+
+    @property
+    def reported_state(self) -> ResultState:
+        """The state to show. A given-up effect is stored in a state that would suggest it was not executed."""
+        return "given_up" if self.is_given_up else self.state.value
+
+    @property
+    def is_given_up_automatically(self) -> bool:
+        """Whether ``on_unknown="retry"`` gave the effect up. A late success then contradicts nobody."""
+        return self.is_given_up and self.certainty == Certainty.CONTRACTUAL
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the effect was rejected unexpectedly, and waits for Retry or Accept."""
+        return self.reason == EffectReason.UNEXPECTED_STATUS
+
+    def has_arguments(self, digest: bytes) -> bool:
+        """Return whether this is the digest of the effect's arguments. A marker has only a prefix."""
+        return digest.startswith(self.fingerprint)
+
+    @property
+    def has_ended_unexecuted(self) -> bool:
+        """Whether it is certain that the effect was not executed and never will be."""
+        has_failed = self.state in TERMINAL and self.state is not EffectState.CONFIRMED
+        return has_failed and not (self.is_given_up or self.is_contradicted or self.is_held)
+
+    @property
+    def history(self) -> AttemptHistory:
+        """A summary of the attempts to send this effect, used to decide its next state."""
+        return AttemptHistory(
+            state=self.state,
+            attempt_no=self.attempt_no,
+            first_unknown_attempt=self.first_unknown_attempt,
+            key_known_since_us=self.key_known_since,
+            is_absence_final=self.is_absence_final,
+            is_halted=self.reason in HALTING,
+        )
+
+
+_COMPACTED: Final = 3
+_COLUMNS: Final = EffectView.__struct_fields__
+_PICK_COLUMNS: Final = itemgetter(*map(effects.c.keys().index, _COLUMNS))
+_STATE: Final = _COLUMNS.index("state")
+_PAYLOADS: Final = [(_COLUMNS.index(name), effects.c[name]) for name in ("payload", "result")]
+_STATES: Final = {state.value: state for state in EffectState}
+
+
+def view(conn: Connection, effect_id: UUID) -> EffectView | None:
+    """Return an effect by id, or ``None`` if it does not exist."""
+    return next(iter(views(conn, [effect_id])), None)
+
+
+def views(conn: Connection, effect_ids: list[UUID]) -> list[EffectView]:
+    """Read several effects in one statement, in no particular order."""
+    if not effect_ids:
+        return []
+    return [_view(row) for row in _VIEWS.execute(conn, ids=effect_ids).all()]
+
+
+def claimed_views(
+    db: AppConnection | None, claims: Sequence[queue.Claim]
+) -> dict[UUID, EffectView]:
+    """Return the effects of claimed schedules or ``done`` tasks by id.
+
+    ``db`` is needed only for those that their claims have not read.
+    """
+    found = [_view(_PICK_COLUMNS(one.subject)) for one in claims if one.subject is not None]
+    if missing := [one.row.cause_id or one.task_id for one in claims if one.subject is None]:
+        assert db is not None, "a claim without its effect is loaded with a connection"
+        found += views(db.conn, missing)
+    return {effect.effect_id: effect for effect in found}
+
+
+def locked_view(db: AppConnection, effect_id: UUID) -> tuple[EffectView, int] | None:
+    """Lock and read an effect in one of Landed's own transactions. Return it with the database time."""
+    row = _LOCKED.execute(db, ids=[effect_id]).first()
+    return None if row is None else (_view(row[:-1]), row[-1])
+
+
+def lock_leased(db: AppConnection, claims: Sequence[queue.Claim]) -> set[UUID]:
+    """Lock claimed effects, and return the ids of those whose leases have not ended.
+
+    A slot of a concurrency limit lasts as long as its lease, so an attempt must not start without one.
+    Whatever ends another worker's lease locks the effect first, and leaves an effect that is being sent alone.
+    """
+    ids = [claim.task_id for claim in claims]
+    _LOCKED.execute(db, ids=ids).all()
+    leases = queue.find_leases(db, ids)
+    return {claim.task_id for claim in claims if (claim.task_id, claim.token) in leases}
+
+
+def view_by_key(
+    db: AppConnection, api: str, function: str, effect_key: str, tenant: str | None = None
+) -> EffectView | None:
+    """Return an effect by its API, its name and the application's key for it, or ``None``.
+
+    The search uses a hash of these values, so it works even if the stored key has been erased.
+    """
+    return view_by_identity(
+        db.conn,
+        idempotency_key(installation(db), api, function, effect_key, tenant),
+    )
+
+
+def is_not_terminal(state: ColumnElement[str]) -> ColumnElement[bool]:
+    """Return a SQL condition for unfinished effects, written so that it uses the partial index."""
+    return state.not_in(sql_literals(*(one.value for one in EffectState if one in TERMINAL)))
+
+
+def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> bool:
+    """Set an effect's state to ``to``, write the column ``values``, and return ``True``.
+
+    If another transaction changed the effect since it was read, write nothing and return ``False``.
+    """
+    if "result" in values:
+        values = values | {
+            "result": bind_to_row(effects.c.result, effect.effect_id, values["result"])
+        }
+    result = conn.execute(
+        update(effects)
+        .where(
+            effects.c.effect_id == effect.effect_id,
+            effects.c.state == effect.state.value,
+            effects.c.attempt_no == effect.attempt_no,
+            effects.c.has_late_success == effect.has_late_success,
+        )
+        .values(state=to.value, **values)
+    )
+    return result.rowcount == 1
+
+
+def view_by_identity(
+    conn: Connection, identity: UUID, *, only_rows: bool = False
+) -> EffectView | None:
+    """Return an effect by idempotency key, from its row or, unless ``only_rows``, its marker.
+
+    If it was rejected and retried, return the latest retry.
+    """
+    row = _BY_IDENTITY.execute(conn, identity=identity).first()
+    if row is None and only_rows:
+        return None
+    found = _view_of_marker(conn, identity) if row is None else _view(row)
+    if found is None:
+        return None
+    again = found.superseded_by and view_by_identity(conn, key_after(identity))
+    return again or found
+
+
+def _view_of_marker(conn: Connection, identity: UUID) -> EffectView | None:
+    marker = markers.find(conn, identity.bytes)
+    if marker is None:
+        return None
+    links = {
+        name: UUID(id) for name, id in marker.details.items() if name in ("id", "superseded_by")
+    }
+    unknown: dict[str, Any] = dict.fromkeys(_COLUMNS)
+    return replace(
+        EffectView(**unknown),
+        effect_id=links.get("id", identity),
+        idempotency_key=identity,
+        fingerprint=marker.fingerprint,
+        state=_STATES[marker.state],
+        superseded_by=links.get("superseded_by"),
+        erased_level=_COMPACTED,
+    )
+
+
+def _view(row: Sequence[Any]) -> EffectView:
+    values = list(row)
+    values[_STATE] = _STATES[values[_STATE]]
+    for at, column in _PAYLOADS:
+        values[at] = check_row(column, values[0], values[at])
+    return EffectView(*values)
+
+
+_VIEWS: Final = Prepared(
+    lambda shape: select(*(effects.c[name] for name in _COLUMNS)).where(
+        shape.among(effects.c.effect_id, "ids")
+    )
+)
+_LOCKED: Final = Prepared(
+    lambda shape: (
+        select(*(effects.c[name] for name in _COLUMNS), shape.at.label("now"))
+        .where(shape.among(effects.c.effect_id, "ids"))
+        .order_by(effects.c.effect_id)
+        .with_for_update(key_share=True, of=effects)
+    )
+)
+_BY_IDENTITY: Final = Prepared(
+    lambda shape: select(*(effects.c[name] for name in _COLUMNS)).where(
+        effects.c.idempotency_key == shape["identity"]
+    ),
+    identity=ID,
+)
+
+
+# --- Order versions
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OrderedEffect:
+    """The ordering options of a new effect that must be sent in order with other effects.
+
+    Effects with the same ``domain`` and ``key`` are ordered by their ``version`` number. If
+    ``version`` is ``None``, the new effect goes last.
+    """
+
+    domain: str
+    key: str
+    version: int | None
+    policy: OrderPolicy
+    is_numbered_at_commit: bool = False
+    """Whether a trigger locks the order key, and assigns a missing version (``db/routines.py``)."""
+
+
+def _take_version(conn: Connection, order: OrderedEffect) -> int | None:
+    """Return a new effect's version, or ``None`` if it gets one at the commit.
+
+    Raises:
+        OrderConflictError: Another effect has the requested version. Nothing was written.
+    """
+    version, key = order.version, {"order_domain": order.domain, "order_key": order.key}
+    if not order.is_numbered_at_commit:
+        head = insert_into(conn, order_heads).values(**key, last_seq=0)
+        locked = head.on_conflict_do_update(index_elements=list(key), set_={"last_seq": 0})
+        floor = select(lineage.c.version_floor).scalar_subquery()
+        limit = literal_column(limit_idle_time(conn) if is_postgres(conn.dialect) else "NULL", Text)
+        last, restored, _ = conn.execute(
+            locked.returning(order_heads.c.last_version, floor, limit)
+        ).one()
+        version = max(last or 0, restored or 0) + 1 if version is None else version
+        if last is None or last < version:
+            conn.execute(update(order_heads).filter_by(**key).values(last_version=version))
+    if order.version is not None:
+        used = select(effects.c.effect_id).filter_by(**key, version=order.version)
+        digest = compacted.version_digest(order.domain, order.key, order.version)
+        # The marker is read second, because retention replaces the row with it.
+        if conn.scalar(used.where(effects.c.order_policy.is_not(None))) or markers.find(
+            conn, digest
+        ):
+            raise _version_conflict(order, order.version)
+    return version
+
+
+def _version_conflict(order: OrderedEffect, version: int) -> OrderConflictError:
+    return OrderConflictError(
+        f"Version {version} of {order.key} belongs to another effect. Each effect "
+        "with the same order_by= value needs its own version number."
+    )
+
+
+# --- Enqueuing
+
+Ordered = OrderedEffect
+EFFECT = "effect"
+"""The subject kind of an effect in the queue and in incidents."""
+
+
+def effect_queue(api: str) -> str:
+    """Return the name of the queue of effects to send to an API, such as ``"effect:stripe"``."""
+    return f"effect:{api}"
+
+
+def reconcile_queue(api: str) -> str:
+    """Return the name of an API's queue of status checks, such as ``"reconcile:stripe"``."""
+    return f"reconcile:{api}"
+
+
+class EffectRequest(Struct, frozen=True, kw_only=True):
+    """The data needed to enqueue an effect: its API, type, key, payload and options."""
+
+    api: str
+    function: str
+    effect_key: str
+    payload: StoredPayload
+    fingerprint: Fingerprint
+    contract_digest: bytes
+    cause: Cause
+    order: Ordered | None = None
+    after_us: int | None = None
+    """The delay before the first attempt."""
+    not_after_us: int | None = None
+    tenant: str | None = None
+    has_stable_key: bool = False
+    after: EffectView | None = None
+    """The rejected effect that this one retries."""
+    returns_result: bool = False
+    """Whether the caller receives the effect's result, and so learns if it was not executed."""
+
+
+class EffectRef(NamedTuple):
+    """A reference to an enqueued effect. The effect is stored only if your transaction commits."""
+
+    effect_id: UUID
+    key: str
+    idempotency_key: UUID
+    state: EffectState
+    is_created: bool
+    """``False`` if an effect with this key already existed."""
+    reported_state: ResultState = "pending"
+
+
+def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
+    """Enqueue an effect in the caller's transaction, and return a reference to the effect.
+
+    If an effect with the same API, name and key exists, return a reference to that one
+    instead.
+
+    Raises:
+        KeyEndedError: The existing effect ended unexecuted, and had other causes. Nothing was written.
+        PayloadMismatchError: The existing effect has a different payload. Nothing was written.
+        OrderConflictError: Another effect has the same ``order_by`` value and version number.
+            Nothing was written.
+    """
+    identity = _identity(db, intent)
+    if intent.order is not None:
+        # Look for a duplicate first, so that it does not wait for the lock on the order key.
+        found = view_by_identity(db.conn, identity, only_rows=True)
+        if found is not None:
+            return _found(db, intent, found)
+    effect_id = db.new_id()
+    try:
+        version = None if intent.order is None else _take_version(db.conn, intent.order)
+    except OrderConflictError:  # the version may be this effect's own, if its row was deleted
+        if (found := view_by_identity(db.conn, identity)) is None:
+            raise
+        return _found(db, intent, found)
+    values = {
+        "effect_id": effect_id,
+        "api": intent.api,
+        "function": intent.function,
+        "effect_key": intent.effect_key,
+        "payload": bind_to_row(effects.c.payload, effect_id, intent.payload),
+        "payload_form": intent.fingerprint.form,
+        "fingerprint": _fingerprint(db, intent),
+        "idempotency_key": identity,
+        "pinned_key": identity if intent.has_stable_key else None,
+        "triggered_at": intent.cause.delayed_since_us(intent.after_us),
+        "marker": identity.bytes,
+        "contract_digest": intent.contract_digest,
+        "order_domain": None if intent.order is None else intent.order.domain,
+        "order_key": None if intent.order is None else intent.order.key,
+        "version": version,
+        "order_policy": None if intent.order is None else intent.order.policy.value,
+        "after_us": intent.after_us,
+        "not_after": intent.not_after_us,
+        "supersedes": None if intent.after is None else intent.after.effect_id,
+        "origin": intent.cause.origin,
+        "tenant": intent.tenant,
+        "traceparent": current_traceparent(),
+    }
+    is_strict = intent.order is not None and intent.order.policy is OrderPolicy.STRICT
+    order = intent.order if is_strict else None
+    entry = queue.QueueEntry(
+        effect_id,
+        EFFECT,
+        effect_queue(intent.api),
+        intent.function,
+        order_domain=None if order is None else order.domain,
+        order_key=None if order is None else order.key,
+        order_seq=None if order is None else version,
+        after_us=intent.after_us or 0,
+        tenant=intent.tenant,
+    )
+    if not insert_and_run(
+        db,
+        Step(_INSERT, [values]),
+        _cause_step(effect_id, intent.cause),
+        queue.put_step([entry]),
+    ):
+        found = view_by_identity(db.conn, identity)
+        if found is None and intent.order is not None and version is not None:
+            raise _version_conflict(intent.order, version)  # a concurrent transaction took it
+        assert found is not None, "the conflicting row is visible in the same transaction"
+        return _found(db, intent, found)
+    return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
+
+
+def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRef:
+    """Enqueue an effect that replaces an earlier one, and link the two.
+
+    Raises:
+        ActionRejectedError: The earlier effect does not exist.
+        NotReplaceableError: The earlier effect may still be executed.
+    """
+    before = view(db.conn, previous)
+    if before is None:
+        raise ActionRejectedError(f"Effect {previous} does not exist, so it cannot be replaced.")
+    never_begun = before.state is EffectState.PENDING and before.attempt_no == 0
+    if before.state not in TERMINAL and not never_begun:
+        raise NotReplaceableError(
+            f"Effect {before.effect_key!r} is {before.state} and may still be executed. "
+            "Resolve or cancel it first.",
+            is_in_progress=True,
+        )
+    requested = request(db, intent)
+    db.conn.execute(
+        update(effects)
+        .where(effects.c.effect_id == previous)
+        .values(superseded_by=requested.effect_id)
+    )
+    db.conn.execute(
+        update(effects)
+        .where(effects.c.effect_id == requested.effect_id)
+        .values(supersedes=previous)
+    )
+    return requested
+
+
+def revise_compacted(db: AppConnection, previous: EffectView, intent: EffectRequest) -> EffectRef:
+    """Enqueue an effect that replaces one of which only the marker remains.
+
+    Raises:
+        NotReplaceableError: Another transaction replaced it first. The caller must roll back.
+    """
+    requested = request(db, intent)
+    marker = markers.find(db.conn, previous.idempotency_key.bytes)
+    assert marker is not None, "markers are never deleted"
+    if "superseded_by" in marker.details or not markers.amend(
+        db.conn, marker, superseded_by=requested.effect_id
+    ):
+        raise NotReplaceableError(
+            f"{intent.function} {intent.effect_key!r} cannot replace an effect that already has "
+            "a replacement. Pass the replacement's key as replaces= instead."
+        )
+    is_new = effects.c.effect_id == requested.effect_id
+    db.conn.execute(update(effects).where(is_new).values(supersedes=previous.effect_id))
+    return requested
+
+
+def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
+    """Enqueue a copy of an effect that the API rejected, and return a reference to the copy.
+
+    Lookups by the application's key then find the copy. The copy gets a new idempotency key,
+    because the API may replay the rejection for the old one.
+
+    Raises:
+        ActionRejectedError: The effect was not rejected, was already retried, uses ``order_by``, or
+            has had its arguments erased.
+    """
+    if rejected.state is not EffectState.REJECTED or rejected.superseded_by is not None:
+        raise ActionRejectedError(
+            "Only a rejected effect that has not been retried yet can be retried."
+        )
+    if rejected.payload is None or rejected.effect_key is None or rejected.order_key is not None:
+        raise ActionRejectedError(
+            f"Effect {rejected.effect_id} cannot be retried, because its arguments were "
+            "erased or it has an order key (order_by=). Enqueue it again with a new key."
+        )
+    mine = effects.c.effect_id == rejected.effect_id
+    form = db.conn.execute(
+        select(effects.c.payload_form).where(mine).with_for_update(key_share=True)
+    ).scalar_one()
+    intent = EffectRequest(
+        api=rejected.api,
+        function=rejected.function,
+        effect_key=rejected.effect_key,
+        payload=rejected.payload,
+        fingerprint=Fingerprint(form, rejected.fingerprint),
+        contract_digest=rejected.contract_digest,
+        cause=cause,
+        not_after_us=rejected.not_after,
+        tenant=rejected.tenant,
+        has_stable_key=rejected.has_stable_key,
+        after=rejected,
+    )
+    requested = request(db, intent)
+    db.conn.execute(
+        update(effects).where(mine).values(superseded_by=requested.effect_id, reason=None)
+    )
+    return requested
+
+
+def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
+    if intent.after is not None:
+        return key_after(intent.after.idempotency_key)
+    made_at = installation(db)
+    return idempotency_key(made_at, intent.api, intent.function, intent.effect_key, intent.tenant)
+
+
+def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
+    """Return the hash of an effect's payload.
+
+    A retry of a rejected effect keeps the original hash.
+    """
+    if intent.after is not None:
+        return intent.after.fingerprint
+    return db.context.content_digest(intent.fingerprint.digest)
+
+
+def _inserting(shape: StatementParts) -> Insert:
+    return shape.insert(
+        effects,
+        markers.is_new(shape, "effect", shape["idempotency_key"]),
+        state=literal(EffectState.PENDING.value, TEXT),
+        is_absence_final=literal(value=False),
+        has_late_success=literal(value=False),
+        is_contradicted=literal(value=False),
+        is_cancel_requested=literal(value=False),
+        awaits_operator=literal(value=False),
+        not_before=shape.at + shape["after_us"],
+        created_at=shape.at,
+    ).on_conflict_do_nothing()  # with its idempotency key, or with its version
+
+
+_NEW: Final[Mapping[str, TypeEngine[Any]]] = {
+    "effect_id": ID,
+    "api": TEXT,
+    "function": TEXT,
+    "effect_key": TEXT,
+    "payload": PAYLOAD,
+    "payload_form": TEXT,
+    "fingerprint": BYTES,
+    "idempotency_key": ID,
+    "pinned_key": ID,
+    "triggered_at": NUMBER,
+    "marker": BYTES,
+    "contract_digest": BYTES,
+    "order_domain": TEXT,
+    "order_key": TEXT,
+    "version": NUMBER,
+    "order_policy": TEXT,
+    "after_us": NUMBER,
+    "not_after": NUMBER,
+    "supersedes": ID,
+    "origin": TEXT,
+    "tenant": TEXT,
+    "traceparent": TEXT,
+}
+_INSERT: Final = Prepared(lambda shape: _inserting(shape).returning(effects.c.effect_id), **_NEW)
+_CAUSE_COLUMNS: Final[Mapping[str, TypeEngine[Any]]] = {
+    "effect_id": ID,
+    "cause_kind": TEXT,
+    "cause_id": TEXT,
+    "function": TEXT,
+    "origin": TEXT,
+}
+_CAUSE: Final = Each(
+    lambda each: each.insert(effect_causes, requested_at=each.at).on_conflict_do_nothing(),
+    **_CAUSE_COLUMNS,
+)
+
+
+def _adding_cause(shape: StatementParts) -> Insert:
+    # The lock keeps retention from deleting the effect without its new cause.
+    effect = select(effects.c.effect_id).where(effects.c.effect_id == shape["effect_id"])
+    is_stored = exists(effect.with_for_update(read=True, key_share=True))
+    return shape.insert(effect_causes, is_stored, requested_at=shape.at).on_conflict_do_nothing()
+
+
+_LATER_CAUSE: Final = Prepared(_adding_cause, **_CAUSE_COLUMNS)
+
+
+def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> EffectRef:
+    if found.has_ended_unexecuted and not (intent.returns_result or _is_repeat(db, intent, found)):
+        raise KeyEndedError.of_keys(intent.function, {intent.effect_key: found.state.value})
+    if not found.has_arguments(_fingerprint(db, intent)):
+        changed = changed_arguments(if_readable(found.payload), if_readable(intent.payload))
+        raise PayloadMismatchError.of_key(intent.function, intent.effect_key, changed)
+    _LATER_CAUSE.execute(db, **_cause_step(found.effect_id, intent.cause).rows[0])
+    return EffectRef(
+        found.effect_id,
+        intent.effect_key,
+        found.idempotency_key,
+        found.state,
+        is_created=False,
+        reported_state=found.reported_state,
+    )
+
+
+def _is_repeat(db: AppConnection, intent: EffectRequest, found: EffectView) -> bool:
+    """Return whether the request's cause has enqueued this key before."""
+    digest = intent.cause.digest_as_repeat(intent.function, intent.effect_key)
+    if digest is None:
+        return False
+    keys = [_identity(db, intent)]
+    while keys[-1] != found.idempotency_key:  # an operator's retries of a rejection
+        keys.append(key_after(keys[-1]))
+    known = select(effects.c.effect_id).where(
+        effects.c.idempotency_key.in_(keys),
+        effect_causes.c.effect_id == effects.c.effect_id,
+        effect_causes.c.cause_id == intent.cause.id,
+    )
+    calls = [markers.of_call(key.bytes, digest).digest for key in keys]
+    return bool(db.conn.scalar(known) or markers.find_all(db.conn, calls))
+
+
+def _cause_step(effect_id: UUID, cause: Cause) -> Step:
+    row = {
+        "effect_id": effect_id,
+        "cause_kind": cause.kind,
+        "cause_id": cause.id,
+        "function": cause.handler,
+        "origin": cause.origin,
+    }
+    return Step(_CAUSE, [row])
+
+
+# --- Stored contracts
+
+
+def register(db: AppConnection, api: str, contract: Contract) -> None:
+    """Store an API's contract unless this transaction can see it. This never waits for a lock."""
+    digest = contract.digest()
+    if db.conn.scalar(select(contracts.c.api).where(contracts.c.digest == digest)) is None:
+        db.conn.execute(
+            contracts.insert().values(
+                digest=digest,
+                registration_id=db.new_id(),
+                api=api,
+                declaration=contract.declaration(),
+                registered_at=db.now,
+            )
+        )
+
+
+def load(conn: Connection, digest: bytes) -> Contract | None:
+    """Read an API's contract by digest.
+
+    Return ``None`` if it is not stored.
+    """
+    declaration = conn.execute(
+        select(contracts.c.declaration).where(contracts.c.digest == digest)
+    ).scalar()
+    return None if declaration is None else contract_of(declaration)
+
+
+def load_all(conn: Connection) -> dict[bytes, Contract]:
+    """Return every stored API contract, keyed by its SHA-256 hash."""
+    rows = conn.execute(select(contracts.c.digest, contracts.c.declaration))
+    return {row.digest: contract_of(row.declaration) for row in rows}
+
+
+def register_all(db: AppConnection, registry: Registry) -> None:
+    """Store the contract of each API, and load all stored contracts.
+
+    Older contracts are needed because an effect keeps the one that it was enqueued with.
+    """
+    own = [
+        (effect.api_name, effect.contract) for effect in effects_of(registry).definitions.values()
+    ]
+    for api, contract in dict.fromkeys([*effects_of(registry).apis.items(), *own]):
+        register(db, api, contract)
+    try:
+        effects_of(registry).contracts.update(load_all(db.conn))
+    except ValueError as e:
+        raise ConfigurationError(
+            f"A stored contract was written by a newer version of Landed ({e}). Upgrade Landed."
+        ) from None
+
+
+def bound_contract(conn: Connection, registry: Registry, effect: EffectView) -> Contract | None:
+    """Return the contract that an effect was enqueued with, or ``None`` if it is missing or unreadable.
+
+    The timeout and retry limits are taken from the effect's current definition.
+    """
+    contracts_by_digest = effects_of(registry).contracts
+    known = contracts_by_digest.get(effect.contract_digest)
+    if known is None:
+        try:
+            known = load(conn, effect.contract_digest)
+        except ValueError:
+            return None
+        if known is None:
+            return None
+        contracts_by_digest[effect.contract_digest] = known
+    definition = effects_of(registry).definitions.get((effect.api, effect.function))
+    return known if definition is None else definition.adjust(known)

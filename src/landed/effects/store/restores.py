@@ -1,0 +1,218 @@
+"""The rule for effects in a database that has lost committed transactions.
+
+An effect is suspect if it, or the work that enqueued it, was due before a restore. It may then have
+been executed in the lost interval, so its outcome is unknown.
+
+- A suspect effect from the backup still has the idempotency key with which it would have been sent.
+- A suspect effect that was enqueued again has that key only if its application key is reproducible
+  (``stable_key=True``). Otherwise the lost twin may have had another id, and this id may have
+  belonged to another operation. Neither a retry nor a lookup proves anything, so it becomes an incident.
+- Any other new effect gets a key with the restore's epoch, in case its id was used in the lost interval.
+
+The rule is applied when an effect is about to be sent or cancelled, so the process that enqueues
+the effect need not know about the restore.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import insert, update
+
+from landed._internal.durations import to_seconds
+from landed._internal.task_errors import RetryTransactionError
+from landed.db import lineage
+from landed.db.connection import AppConnection
+from landed.db.lineage import Restore
+from landed.db.tables import attempts
+from landed.effects.rules.contracts import Contract, key_in_epoch
+from landed.effects.rules.states import HALTING, TERMINAL, EffectReason, EffectState
+from landed.effects.rules.transitions import TransitionKind, Trigger, decide, situation_of
+from landed.effects.store import records
+from landed.effects.store.records import EFFECT, EffectView
+from landed.worker.store import claims, incidents
+
+UNKNOWN_OUTCOME: Final = "unknown_outcome"
+"""The incident kind for an unknown outcome that requires manual review."""
+_COMMIT_SKEW_US: Final = 1_000_000
+"""Concurrent commits are not logged in the exact order of their times."""
+_KEPT_REASONS: Final = frozenset({*HALTING, EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED})
+
+
+class Suspicion(NamedTuple):
+    """The period in which an effect may have been sent, in microseconds since the Unix epoch."""
+
+    since_us: int
+    until_us: int
+    is_key_known: bool
+    """Whether it would have been sent with the idempotency key that it has now."""
+
+
+def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion | None:
+    """Return when an effect may have been sent by lost transactions, or ``None`` if it was not."""
+    found = []
+    due_us = max(effect.created_at, effect.not_before or 0)
+    for restore in restores:
+        if effect.last_started_at is not None and effect.last_started_at >= restore.at:
+            continue  # the rule was applied before that attempt
+        is_copied = effect.created_at <= restore.copied_until
+        since_us = due_us if is_copied or effect.triggered_at is None else effect.triggered_at
+        if not is_copied and min(effect.created_at, since_us) < restore.suspect_until:
+            since_us = 0  # any work of that period may be a retry
+        elif _is_new_after_failover(effect, restore):
+            continue
+        if since_us < restore.at:
+            is_key_known = is_copied or effect.has_stable_key
+            found.append(Suspicion(max(since_us, restore.lost_from), restore.at, is_key_known))
+    if not found:
+        return None
+    since, until, is_known = zip(*found, strict=True)
+    return Suspicion(min(since), max(until), all(is_known))
+
+
+def may_have_lost_retry(effect: EffectView, restores: Sequence[Restore]) -> bool:
+    """Return whether an operator may have retried an effect in transactions that a restore has lost."""
+    is_copyable = effect.state is EffectState.REJECTED and effect.order_key is None
+    is_retryable = (
+        is_copyable
+        or effect.state is EffectState.PARKED
+        or effect.reason == EffectReason.FUNCTION_ERROR
+    )
+    return is_retryable and suspicion_of(effect, restores) is not None
+
+
+def pinned_key_of(effect: EffectView, restores: Sequence[Restore]) -> UUID | None:
+    """Return the value for an effect's ``pinned_key`` column when its first attempt starts."""
+    if effect.pinned_key is not None or effect.attempt_no > 0:
+        return effect.pinned_key
+    restore = restore_before(effect, restores)
+    return None if restore is None else key_in_epoch(effect.idempotency_key, restore.epoch)
+
+
+def restore_before(effect: EffectView, restores: Sequence[Restore]) -> Restore | None:
+    """Return the latest restore after which an effect may have been enqueued, or ``None``."""
+    return next((one for one in reversed(restores) if one.copied_until < effect.created_at), None)
+
+
+def _is_new_after_failover(effect: EffectView, restore: Restore) -> bool:
+    """Return whether the application enqueued an effect on the promoted server, as new work.
+
+    No lost transaction has seen its row, and its key will include the epoch, so that key is unused.
+    """
+    is_later = effect.created_at > restore.copied_until + _COMMIT_SKEW_US
+    return restore.is_failover and is_later and effect.triggered_at is None
+
+
+def shared_cause(effect: EffectView) -> str:
+    """Return the id of the one incident for a function's effects that a restore has made unknown."""
+    reason = effect.reason or ""
+    if reason not in (EffectReason.RESTORED, EffectReason.ENQUEUED_AGAIN):
+        return ""
+    return incidents.cause_digest(reason, effect.api, effect.function)
+
+
+def needs_operator(suspicion: Suspicion, contract: Contract) -> bool:
+    """Return whether neither a retry nor a lookup may resolve a suspect effect."""
+    return not suspicion.is_key_known and contract.ambiguity != "duplicates_tolerated"
+
+
+def recheck(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract | None = None,
+    *,
+    is_cancelling: bool = False,
+) -> EffectView:
+    """Mark an effect as unknown if a restore makes it suspect, and return its current row.
+
+    Call this before you rely on the effect not having been executed.
+
+    Args:
+        db: The connection, in a transaction.
+        effect: The effect as it was read in this transaction.
+        contract: The effect's contract with its current timeout. By default, the stored one.
+        is_cancelling: Whether the caller wants to cancel the effect. It is then not resent.
+
+    Raises:
+        RetryTransactionError: The effect was changed concurrently.
+    """
+    if effect.state in TERMINAL:
+        return effect
+    restores = lineage.read_restores(db.conn)
+    suspicion = suspicion_of(effect, restores)
+    if suspicion is None:
+        return effect
+    contract = contract or records.load(db.conn, effect.contract_digest) or Contract()
+    transition = decide(Trigger.RESTORED, situation_of(effect.history, contract))
+    if transition.kind is not TransitionKind.MOVE:
+        return effect
+    is_manual = needs_operator(suspicion, contract)
+    reason = effect.reason if effect.reason in _KEPT_REASONS else EffectReason.RESTORED.value
+    if reason == EffectReason.FUNCTION_ERROR:  # a lost retry may have got further
+        reason = EffectReason.UNRECORDED_ERROR.value
+    attempt_no = effect.attempt_no + 1
+    is_sending = effect.state is EffectState.SENDING
+    if is_sending:  # before the effect's row, which is the lock order of a finishing attempt
+        is_open = attempts.c.task_id == effect.effect_id, attempts.c.ended_at.is_(None)
+        is_same = attempts.c.attempt_no == effect.attempt_no
+        closed = {"ended_at": db.now, "outcome": "abandoned"}
+        db.conn.execute(update(attempts).where(*is_open, is_same).values(closed))
+    values: dict[str, object] = {
+        "reason": EffectReason.ENQUEUED_AGAIN.value if is_manual else reason,
+        "pinned_key": pinned_key_of(effect, restores),
+        "attempt_no": attempt_no,
+        "first_unknown_attempt": effect.first_unknown_attempt or attempt_no - is_sending,
+        "first_started_at": effect.first_started_at or suspicion.since_us,
+        "key_known_since": effect.key_known_since or suspicion.since_us,
+        "last_started_at": suspicion.until_us,
+        "send_deadline": max(
+            effect.send_deadline or 0,
+            suspicion.until_us + int(to_seconds(contract.timeout) * 1_000_000),
+        ),
+        "is_absence_final": False,
+    }
+    if is_cancelling:
+        values["is_cancel_requested"] = True
+    if not records.moved(db.conn, effect, transition.to, values):
+        raise RetryTransactionError(
+            f"Effect {effect.effect_id} was changed concurrently. Retry the transaction."
+        )
+    # One row stands for all the attempts that the lost transactions may have started.
+    db.conn.execute(
+        insert(attempts).values(
+            task_id=effect.effect_id,
+            attempt_no=attempt_no,
+            started_at=suspicion.since_us,
+            ended_at=db.now,
+            worker="restore",
+            outcome="abandoned",
+            error="The database was restored, and may have lost the record of an attempt.",
+        )
+    )
+    marked = records.view(db.conn, effect.effect_id)
+    assert marked is not None, "this transaction has just updated the row"
+    _schedule(db, effect, is_manual=is_manual, cause=shared_cause(marked))
+    return marked
+
+
+def _schedule(db: AppConnection, effect: EffectView, *, is_manual: bool, cause: str) -> None:
+    claims.move(
+        db,
+        effect.effect_id,
+        queue=records.reconcile_queue(effect.api),
+        delay_us=None if is_manual else 0,
+    )
+    if effect.state is EffectState.PARKED:  # its incident says that nothing was executed
+        incidents.close_subject(db, subject_id=effect.effect_id, note="unknown after a restore")
+    if is_manual:
+        incident = incidents.NewIncident(
+            kind=UNKNOWN_OUTCOME,
+            subject_kind=EFFECT,
+            subject_id=str(effect.effect_id),
+            severity="warning",
+            description=f"{effect.api}: it may repeat an effect that a restore has lost",
+            cause=cause,
+        )
+        incidents.open_incident(db, incident)

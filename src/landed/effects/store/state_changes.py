@@ -1,0 +1,879 @@
+"""State changes of an effect and their consequences: completion, cancellation and deadlines."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from msgspec import Struct
+from msgspec.structs import replace
+from sqlalchemy import ColumnElement, Connection, func, select, update
+
+from landed._internal.durations import to_seconds
+from landed._internal.task_errors import NotReplaceableError
+from landed.db.connection import AppConnection
+from landed.db.lineage import is_sending_blocked, read_restores
+from landed.db.statements import sql_literals
+from landed.db.tables import attempts, effect_causes, effects
+from landed.db.tables import tasks as task_rows
+from landed.effects.rules.contracts import Contract
+from landed.effects.rules.states import (
+    DEFERRED,
+    TERMINAL,
+    Abandoned,
+    Ambiguous,
+    AttemptOutcome,
+    Certainty,
+    EffectReason,
+    EffectState,
+    NotSent,
+    RejectedByApi,
+)
+from landed.effects.rules.transitions import (
+    EffectSituation,
+    OrderPolicy,
+    TransitionKind,
+    Trigger,
+    decide,
+    resend_limit_us,
+    situation_of,
+    weakest,
+)
+from landed.effects.store import ordering, records
+from landed.effects.store.next_step import (
+    LOOKUPS_BEFORE_INCIDENT,
+    UNRESOLVED,
+    Step,
+    can_look_up,
+    is_past_deadline,
+    is_routinely_unknown,
+    is_stopped,
+    next_step,
+)
+from landed.effects.store.records import (
+    EFFECT,
+    EffectView,
+    effect_queue,
+    moved,
+    reconcile_queue,
+    view,
+    view_by_key,
+    views,
+)
+from landed.effects.store.restores import (
+    UNKNOWN_OUTCOME,
+    may_have_lost_retry,
+    recheck,
+    shared_cause,
+    suspicion_of,
+)
+from landed.worker.store import claims, incidents, tasks
+from landed.worker.store.subscriptions import Subscribers, effect_topic
+
+# --- Consequences of a transition
+
+CALL: Final = "call"
+"""The cause kind of an effect whose result a caller is waiting for."""
+RECHECK_US: Final = 900_000_000
+"""How often to check an effect that nothing can resolve, in case a later release adds a lookup."""
+_CALLER_US: Final = 5_000_000
+"""How long a waiting caller has to receive a rejection before an incident is opened."""
+_CRITICAL: Final = (EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED)
+"""The reasons for an unknown outcome that are also the kinds of their incidents."""
+_ERROR_TYPE: Final = re.compile(r"\w+(?=: )")
+_CANCELLING: Final = {
+    EffectReason.EXPIRED: Trigger.EXPIRED,
+    EffectReason.SUPERSEDED: Trigger.SUPERSEDED,
+}
+
+
+class Delays(Struct, frozen=True, kw_only=True):
+    """The settings for scheduling an effect's follow-up work.
+
+    ``retry_us`` and ``lookup_us`` are the microseconds to wait before the next retry and the next
+    status check. ``done_handlers`` names the ``@effect.done`` callbacks to enqueue when the effect
+    finishes.
+    """
+
+    retry_us: int = 1_000_000
+    lookup_us: int = 1_000_000
+    done_handlers: tuple[str, ...] = ()
+    """The names of the effect's ``done`` functions. Each gets a task when the effect ends."""
+
+
+def terminal_values(
+    db: AppConnection, result: bytes | None, certainty: Certainty
+) -> dict[str, object]:
+    """Return the column values to write when an effect finishes, such as its end time."""
+    values: dict[str, object] = {
+        "finished_at": db.now,
+        "certainty": certainty.value,
+        "first_unknown_attempt": None,
+    }
+    if result is not None:
+        values["result"] = result
+        values["result_digest"] = db.context.content_digest(result)
+    return values
+
+
+class Moved(Struct, frozen=True, gc=False):
+    """An effect's change of state that has been written to the database."""
+
+    effect: EffectView
+    """The effect before the transition."""
+    contract: Contract
+    to: EffectState
+    delays: Delays
+    outcome: AttemptOutcome | None = None
+    subscribers: Sequence[str] | None = None
+    """The effect's ``done`` functions in all releases, if they have been read."""
+
+    @property
+    def is_done_local(self) -> bool:
+        """Whether it is known that no other release has further ``done`` functions."""
+        return self.subscribers is not None and {*self.subscribers} <= {*self.delays.done_handlers}
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the effect's ``done`` functions must wait for an operator."""
+        return is_unexpected_rejection(self.outcome, self.to)
+
+
+def is_unexpected_rejection(outcome: AttemptOutcome | None, to: EffectState) -> bool:
+    """Return whether an outcome ends an effect with a rejection that the application does not expect."""
+    return (
+        to is EffectState.REJECTED
+        and isinstance(outcome, RejectedByApi)
+        and not outcome.is_expected
+    )
+
+
+def after_move(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    to: EffectState,
+    *,
+    delays: Delays,
+    outcome: AttemptOutcome | None = None,
+) -> None:
+    """Do the follow-up work for one effect that has changed to the state ``to``.
+
+    Schedule its next retry or status check. If it has finished, enqueue its ``@effect.done``
+    callbacks instead. Open or close incidents as needed. ``effect`` is the row from before the
+    change.
+    """
+    after_moves(db, [Moved(effect, contract, to, delays, outcome)])
+
+
+def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
+    """Do the follow-up work for several effects that have changed state.
+
+    Finished effects leave the queue, and their ``@effect.done`` callbacks are enqueued. The others
+    get their next step scheduled. Incidents are opened or closed as needed.
+    """
+    ended = [move for move in moves if move.to in TERMINAL]
+    notified = _finish(
+        db,
+        [
+            (move.effect, move.to, None if move.is_held else move.delays.done_handlers)
+            for move in ended
+        ],
+        is_done_local=all(move.is_done_local for move in ended),
+    )
+    for move in ended:
+        if move.is_held:
+            assert isinstance(move.outcome, RejectedByApi)
+            _hold(db, move.effect, move.outcome.code)
+        elif move.to is EffectState.REJECTED:
+            _after_rejection(db, move.effect, has_done=move.effect.effect_id in notified)
+        if (
+            move.to is EffectState.CONFIRMED
+            and move.effect.order_policy == OrderPolicy.LATEST_WINS.value
+        ):
+            _supersede_older(db, move.effect, move.delays)
+    for move in moves:
+        if move.to not in TERMINAL:
+            schedule(db, move.effect.effect_id, move.contract, move.delays, move.outcome)
+
+
+def _finish(
+    db: AppConnection,
+    ended: Sequence[tuple[EffectView, EffectState, tuple[str, ...] | None]],
+    *,
+    is_done_local: bool = False,
+) -> set[UUID]:
+    """Dequeue finished effects, enqueue their ``done`` tasks, and wake whatever waited for them.
+
+    Each item has an effect's earlier row, its final state and this process's ``done`` functions, or
+    ``None`` to call none. Return the ids of the effects that got a ``done`` task.
+    """
+    # During a rolling deploy, another release may have callbacks that this one lacks.
+    topics = {effect_topic(effect.function) for effect, *_ in ended}
+    subscribers = Subscribers(db.conn, () if is_done_local else topics)
+    done = [
+        _done_task(effect, handler)
+        for effect, _, local in ended
+        if local is not None
+        for handler in subscribers.including(local, effect_topic(effect.function))
+    ]
+    notified = {task.cause_id for task in done if task.cause_id is not None}
+    finished = [effect for effect, *_ in ended]
+    for effect in finished:
+        if effect.effect_id in notified:
+            ordering.hold_done_tasks(db, effect)
+    ids = [effect.effect_id for effect in finished]
+    tasks.add(db, done, claims.drop_step(ids))
+    ordering.wake_successors(db, finished)
+    closed = [effect for effect, to, _ in ended if to is not EffectState.REJECTED]
+    incidents.close_subjects(db, [one.effect_id for one in closed if _may_have_incident(one)])
+    return notified
+
+
+def _done_task(effect: EffectView, handler: str) -> tasks.NewTask:
+    return tasks.NewTask(
+        kind="done",
+        function=handler,
+        key=str(effect.effect_id),
+        cause_id=effect.effect_id,
+        type=effect.function,
+        order_domain=effect.order_key and ordering.done_domain(effect),
+        order_key=effect.order_key,
+        order_seq=effect.version,
+        tenant=effect.tenant,
+        traceparent=effect.traceparent,
+    )
+
+
+def _hold(db: AppConnection, effect: EffectView, status: str) -> None:
+    """Open the incident for an unexpected rejection, which also keeps it from retention."""
+    ordering.hold_later_done_tasks(db, effect)
+    kind = EffectState.REJECTED.value
+    note = f"{effect.api} rejected the effect with the unexpected status {status}"
+    cause = incidents.cause_digest(kind, effect.api, effect.function, status)
+    open_incident(db, effect, kind, note, severity="warning", cause=cause)
+
+
+def end_hold(
+    db: AppConnection,
+    effect: EffectView,
+    reason: EffectReason,
+    done_handlers: tuple[str, ...] | None,
+) -> bool:
+    """Make a held rejection final. Return ``False`` if it is no longer held.
+
+    Its ``done`` functions are called, unless ``done_handlers`` is ``None``.
+    """
+    release = update(effects).where(
+        effects.c.effect_id == effect.effect_id,
+        effects.c.reason == EffectReason.UNEXPECTED_STATUS.value,
+    )
+    if not db.conn.execute(release.values(reason=reason.value)).rowcount:
+        return False
+    _finish(db, [(effect, effect.state, done_handlers)])
+    return True
+
+
+def _after_rejection(db: AppConnection, effect: EffectView, *, has_done: bool) -> None:
+    """Make sure that a ``done`` function, a waiting caller or an operator learns of a rejection."""
+    called = select(effect_causes.c.effect_id).where(
+        effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_kind == CALL
+    )
+    if not has_done and db.conn.execute(called).first() is None:
+        report_rejection(db, effect)
+        return
+    if not has_done:  # the caller removes this entry, unless it was cancelled or its process died
+        _requeue(db, effect, reconcile_queue(effect.api), _CALLER_US)
+    if _may_have_incident(effect):
+        incidents.close_subject(db, subject_id=effect.effect_id)
+
+
+def report_rejection(db: AppConnection, effect: EffectView) -> None:
+    """Open an incident for a rejection that the application has not received."""
+    if effect.is_contradicted:
+        return
+    kind = EffectState.REJECTED.value
+    note = f"{effect.api} rejected the effect, and no done function handles the rejection"
+    cause = incidents.cause_digest(kind, effect.api, effect.function)
+    open_incident(db, effect, kind, note, severity="warning", cause=cause)
+
+
+def end_call(db: AppConnection, seen: EffectView, call_id: str) -> None:
+    """Record that the caller with the cause ``call_id`` returns ``seen``, and waits no longer."""
+    if seen.state is EffectState.REJECTED:
+        claims.drop(db.conn, seen.effect_id)
+        return
+    is_call = effect_causes.c.effect_id == seen.effect_id, effect_causes.c.cause_id == call_id
+    db.conn.execute(update(effect_causes).where(*is_call).values(cause_kind="local"))
+
+
+def _may_have_incident(effect: EffectView) -> bool:
+    """Return whether the effect may have an open incident, without querying the database.
+
+    A new effect that is still in its first attempt cannot have an incident yet.
+    """
+    is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
+    return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
+
+
+def step_of(db: AppConnection, effect: EffectView, contract: Contract, now_us: int) -> Step:
+    """Read the facts that ``next_step`` needs for an effect, and return its next step."""
+    is_retry, has_tombstone = effect.state is EffectState.RETRY, contract.tombstone is not None
+    return next_step(
+        effect,
+        contract,
+        now_us=now_us,
+        failed_attempts=_count_failed_attempts(db.conn, effect.effect_id, contract)
+        if is_retry
+        else 0,
+        is_newer_waiting=has_tombstone and ordering.is_newer_waiting(db.conn, effect),
+        is_overtaken=effect.state in _WAITING and ordering.is_overtaken(db.conn, effect, contract),
+    )
+
+
+def schedule(
+    db: AppConnection,
+    effect_id: UUID,
+    contract: Contract,
+    delays: Delays,
+    outcome: AttemptOutcome | None = None,
+) -> None:
+    """Schedule an unfinished effect's next step, and make its incident agree with that step.
+
+    ``outcome`` is that of the attempt that has just ended, if any.
+    """
+    if (found := records.locked_view(db, effect_id)) is None:
+        return
+    effect, now_us = found
+    step = step_of(db, effect, contract, now_us)
+    is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
+    wait_us = int((getattr(outcome, "retry_after_s", None) or 0) * 1_000_000)
+    if step is Step.CANCEL:
+        cancel_unsent(db, effect, _stop_reason(effect), delays.done_handlers)
+    elif step is Step.PARK or (step is Step.SEND and is_mistake):
+        _park(db, effect)
+    elif step is Step.SEND:
+        _requeue(db, effect, effect_queue(effect.api), max(delays.retry_us, wait_us), outcome)
+        for kind in (UNKNOWN_OUTCOME, *_CRITICAL) if outcome is None else ():
+            incidents.close_subjects(db, [effect_id], only=kind, note="it was not executed")
+    elif effect.state is EffectState.PARKED:
+        claims.drop(db.conn, effect_id)
+    elif (
+        step is not Step.TOMBSTONE
+        and delays.done_handlers
+        and _can_give_up(effect, contract, outcome, now_us)
+    ):
+        _give_up(db, effect, contract, delays)
+    elif step not in (Step.NOTHING, Step.AWAIT_ATTEMPT):
+        is_idle = not can_look_up(effect, contract) and (
+            step in (Step.REVIEW, Step.RESOLVE)
+            # After a restore, an effect can be unknown although an older one has not finished.
+            or (step is Step.RESEND and ordering.waits_for_older(db.conn, effect))
+        )
+        delay_us = RECHECK_US if is_idle else max(delays.lookup_us, wait_us)
+        if step is Step.RESEND and contract.tolerates_duplicates and effect.not_after is not None:
+            delay_us = min(delay_us, effect.not_after - now_us)
+        _requeue(db, effect, reconcile_queue(effect.api), delay_us, outcome)
+        if is_key_expired(effect, contract, now_us=now_us):
+            report_expired_key(db, effect, contract)
+        if step is Step.REVIEW:
+            request_review(db, effect)
+        elif step is not Step.RESEND and _have_retries_ended(effect, contract, now_us):
+            report_unknown(db, effect_id, why="it is no longer retried")
+
+
+def _can_give_up(
+    effect: EffectView, contract: Contract, outcome: AttemptOutcome | None, now_us: int
+) -> bool:
+    """Return whether an unknown outcome goes to ``done`` instead of an operator.
+
+    With ``on_unknown="retry"`` and a deadline, the application has accepted that end. It comes early
+    if a cancellation or an expected rejection leaves nothing to retry.
+    """
+    if effect.not_after is None or not contract.tolerates_duplicates:
+        return False
+    if isinstance(outcome, Ambiguous) and outcome.is_expected_rejection:
+        return True
+    return is_routinely_unknown(effect, contract) and is_stopped(effect, now_us)
+
+
+def _give_up(db: AppConnection, effect: EffectView, contract: Contract, delays: Delays) -> None:
+    to = decide(Trigger.GIVEN_UP, situation_of(effect.history, contract)).to
+    values = terminal_values(db, None, Certainty.CONTRACTUAL)
+    if moved(db.conn, effect, to, {**values, "reason": EffectReason.GIVEN_UP.value}):
+        _finish(db, [(effect, to, delays.done_handlers)])
+
+
+def _have_retries_ended(effect: EffectView, contract: Contract, now_us: int) -> bool:
+    """Return whether the incident is due that ``on_unknown="retry"`` has put off, although checks go on."""
+    if not contract.tolerates_duplicates or effect.state is not EffectState.UNKNOWN:
+        return False
+    return (
+        effect.reason == EffectReason.UNKNOWN_AFTER_RETRIES
+        or is_past_deadline(effect, now_us)
+        or effect.lookup_count >= LOOKUPS_BEFORE_INCIDENT
+    )
+
+
+def request_review(
+    db: AppConnection, effect: EffectView, *, why: str = "only an operator can resolve it"
+) -> None:
+    """Open an incident for an unknown outcome, and send nothing until an operator has decided."""
+    if effect.state in UNRESOLVED and not effect.awaits_operator:
+        moved(db.conn, effect, effect.state, {"awaits_operator": True})
+    report_unknown(db, effect.effect_id, why=why)
+
+
+def report_unknown(db: AppConnection, effect_id: UUID, *, why: str) -> bool:
+    """Open an incident because an effect's outcome is not known. This does not stop the worker.
+
+    Return ``False`` if such an incident is already open.
+    """
+    effect, _ = records.locked_view(db, effect_id) or (None, 0)
+    if effect is None or effect.state in TERMINAL:
+        return False
+    kind = str(effect.reason) if effect.reason in _CRITICAL else UNKNOWN_OUTCOME
+    return _open_unknown(db, effect, kind, f"{effect.api}: {why}")
+
+
+def _open_unknown(db: AppConnection, effect: EffectView, kind: str, note: str) -> bool:
+    cause = _unknown_cause(db.conn, effect, kind)
+    is_known = incidents.leave_other_group(db, effect.effect_id, kind, cause)
+    severity = "warning" if kind == UNKNOWN_OUTCOME else "critical"
+    return open_incident(db, effect, kind, note, severity=severity, cause=cause, is_known=is_known)
+
+
+def _unknown_cause(conn: Connection, effect: EffectView, kind: str) -> str:
+    """Return the id of the incident that a function's unknown outcomes with the same error share.
+
+    Effects that Landed may still send are kept apart from those that wait for an operator, because
+    the text of an incident must be true of all its effects.
+    """
+    is_halted = effect.history.is_halted
+    if (effect.awaits_operator or is_halted) and (restored := shared_cause(effect)):
+        return restored
+    number = effect.attempt_no if is_halted else effect.first_unknown_attempt or effect.attempt_no
+    query = select(attempts.c.outcome, attempts.c.response_code, attempts.c.error).where(
+        attempts.c.task_id == effect.effect_id, attempts.c.attempt_no == number
+    )
+    outcome, code, error = conn.execute(query).first() or (None, None, None)
+    # The message is left out, since it often has an id.
+    error = error or ""
+    error_type = _ERROR_TYPE.match(error)
+    line = error.rpartition(", at ")[2] if is_halted and ", at " in error else ""
+    parts = (is_halted and effect.reason, outcome, code, error_type and error_type[0], line)
+    return incidents.cause_digest(
+        kind, effect.api, effect.function, *map(str, (effect.awaits_operator, *parts))
+    )
+
+
+def _park(db: AppConnection, effect: EffectView) -> None:
+    """Stop retrying an effect that was not executed (state ``parked``), and open an incident."""
+    transition = decide(
+        Trigger.RETRIES_EXHAUSTED, EffectSituation(state=effect.state, has_unknown_attempt=False)
+    )
+    kind = EffectReason.RETRIES_EXHAUSTED.value
+    if transition.kind is not TransitionKind.MOVE or not moved(
+        db.conn, effect, transition.to, {"reason": kind}
+    ):
+        return
+    claims.drop(db.conn, effect.effect_id)
+    note = "automatic retries have stopped, and no attempt was executed"
+    # An operator may have repeated an effect under review by hand, so it is not retried with others.
+    shared = incidents.cause_digest("not done", effect.api, effect.function)
+    cause = "" if effect.awaits_operator else shared
+    open_incident(db, effect, kind, note, severity="warning", cause=cause)
+
+
+def _stop_reason(effect: EffectView) -> EffectReason:
+    return EffectReason.APPLICATION if effect.is_cancel_requested else EffectReason.EXPIRED
+
+
+def cancel_unsent(
+    db: AppConnection,
+    effect: EffectView,
+    reason: EffectReason,
+    done_handlers: tuple[str, ...] | None,
+    **values: object,
+) -> bool:
+    """Cancel an effect that is known not to have been executed, and return whether it was.
+
+    Its ``done`` functions are called, unless ``done_handlers`` is ``None``.
+    """
+    trigger = _CANCELLING.get(reason, Trigger.CANCEL)
+    transition = decide(trigger, EffectSituation(state=effect.state, has_unknown_attempt=False))
+    if transition.kind is not TransitionKind.MOVE or effect.is_contradicted:
+        return False
+    certainty = weakest(None if effect.certainty is None else Certainty(effect.certainty))
+    values |= {"reason": reason.value, **terminal_values(db, None, certainty)}
+    if not moved(db.conn, effect, transition.to, values):
+        return False
+    _finish(db, [(effect, transition.to, done_handlers)])
+    return True
+
+
+def open_incident(
+    db: AppConnection,
+    effect: EffectView,
+    kind: str,
+    note: str,
+    *,
+    severity: str = "critical",
+    cause: str = "",
+    is_only: bool = True,
+    is_known: bool = False,
+) -> bool:
+    """Open an incident about an effect. Return ``False`` if one of this kind is already open.
+
+    With ``is_only`` it replaces the effect's other incidents, which describe an earlier state.
+    """
+    id = str(effect.effect_id)
+    incident = incidents.NewIncident(
+        kind=kind,
+        subject_kind=EFFECT,
+        subject_id=id,
+        severity=severity,
+        description=note,
+        cause=cause,
+        is_known=is_known,
+    )
+    is_new = incidents.open_incident(db, incident)
+    if is_new and is_only:
+        incidents.close_subjects(db, [id], note=f"now: {kind}", but=kind)
+    return is_new
+
+
+def cancel(
+    db: AppConnection, api: str, function: str, key: str, *, tenant: str | None = None
+) -> bool:
+    """Cancel an effect for the application, and return whether it is certain never to execute.
+
+    No attempt begins afterwards. If the result is ``True``, the effect's ``@effect.done`` callbacks
+    are not called, because the caller learns the result directly.
+    """
+    effect = _locked(db, api, function, key, tenant)
+    if effect is None:
+        return False
+    if effect.state is EffectState.CANCELLED or effect.reason == EffectReason.APPLICATION:
+        return not effect.is_given_up and not effect.is_contradicted
+    if cancel_unsent(db, effect, EffectReason.APPLICATION, None):
+        return True
+    if effect.is_held and not may_have_lost_retry(effect, read_restores(db.conn)):
+        end_hold(db, effect, EffectReason.APPLICATION, None)
+        incidents.close_subject(db, subject_id=effect.effect_id, note="cancelled")
+        return True
+    if not effect.is_cancel_requested:
+        moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
+        if effect.state is EffectState.UNKNOWN:
+            claims.make_due(db, [effect.effect_id])
+    return False
+
+
+def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
+    """Flag a finished effect as contradicted by new evidence, and open an incident.
+
+    An example is a success that is reported for a cancelled effect. The effect's state is
+    unchanged.
+    """
+    _set_contradicted(db, effect)
+    if effect.is_held:  # neither Retry nor Accept is right now, so `done` receives None
+        end_hold(db, effect, EffectReason.GIVEN_UP, ())
+    note = f"the stored state is {effect.state.value}, but {what}"
+    open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
+
+
+def report_duplicate(db: AppConnection, effect: EffectView, successes: int) -> None:
+    """Flag a confirmed effect that may have been executed more than once, and open an incident."""
+    _set_contradicted(db, effect)
+    open_incident(db, effect, "duplicate", f"{successes} attempts reported success")
+
+
+def _set_contradicted(db: AppConnection, effect: EffectView) -> None:
+    db.conn.execute(
+        update(effects).where(effects.c.effect_id == effect.effect_id).values(is_contradicted=True)
+    )
+
+
+def _requeue(
+    db: AppConnection,
+    effect: EffectView,
+    queue: str,
+    delay_us: int,
+    outcome: AttemptOutcome | None = None,
+) -> None:
+    claims.move(
+        db,
+        effect.effect_id,
+        queue=queue,
+        delay_us=delay_us,
+        # Only an attempt with an outcome shows that the function does not crash the worker.
+        is_crash=None if outcome is None else isinstance(outcome, Abandoned),
+    )
+
+
+def _count_failed_attempts(conn: Connection, effect_id: UUID, contract: Contract) -> int:
+    """Count an effect's failed attempts since an operator last retried it.
+
+    A 429 counts only after ``retry_window``, so that an exhausted quota still opens an incident.
+    """
+    window_us = int(to_seconds(contract.retry_window) * 1_000_000)
+    is_late = attempts.c.started_at - effects.c.first_started_at > window_us
+    return conn.execute(
+        select(func.count())
+        .select_from(attempts.join(effects, effects.c.effect_id == attempts.c.task_id))
+        .where(
+            attempts.c.task_id == effect_id,
+            attempts.c.attempt_no > effects.c.retry_budget_start,
+            attempts.c.response_code.is_distinct_from(DEFERRED),
+            attempts.c.response_code.is_distinct_from("429") | is_late,
+        )
+    ).scalar_one()
+
+
+def _supersede_older(db: AppConnection, newer: EffectView, delays: Delays) -> None:
+    """Cancel the unfinished effects that the successful effect ``newer`` has made obsolete.
+
+    These effects have the same order key and a lower version number. Any that may already have been
+    executed get an immediate status check instead.
+    """
+    for found in views(db.conn, list(ordering.lock_older(db.conn, newer))):
+        older = found if found.state is EffectState.SENDING else recheck(db, found)
+        # The done functions of another effect are found by their subscriptions.
+        local = delays.done_handlers if older.function == newer.function else ()
+        if older.state in UNRESOLVED:
+            _requeue(db, older, reconcile_queue(older.api), 0)
+        else:
+            cancel_unsent(db, older, EffectReason.SUPERSEDED, local, superseded_by=newer.effect_id)
+
+
+# --- Changes by the application
+
+_WAITING = (EffectState.PENDING, EffectState.RETRY)
+
+
+def reschedule(
+    db: AppConnection,
+    api: str,
+    name: str,
+    key: str,
+    *,
+    after_us: int,
+    tenant: str | None = None,
+    lost_due_us: int | None = None,
+) -> bool:
+    """Set the time of the next attempt. Return ``False`` if the effect is not waiting for one.
+
+    ``lost_due_us`` is the time that the same call may have set, in a transaction that a restore lost.
+    """
+    effect = _locked(db, api, name, key, tenant)
+    if effect is None or effect.state not in _WAITING:
+        return False
+    values: dict[str, object] = {"not_before": db.now + after_us}
+    if lost_due_us is not None:
+        since_us = min(lost_due_us, effect.triggered_at or lost_due_us)
+        lost: dict[str, object] = {"not_before": lost_due_us, "triggered_at": since_us}
+        if suspicion_of(replace(effect, **lost), read_restores(db.conn)) is not None:
+            values = lost  # it is marked as unknown when its new delay has passed
+    if not moved(db.conn, effect, effect.state, values):
+        return False
+    queue = records.effect_queue(api)
+    claims.move(db, effect.effect_id, queue=queue, delay_us=after_us)
+    return True
+
+
+def replace_effect(
+    db: AppConnection, old_key: str, request: records.EffectRequest
+) -> records.EffectRef:
+    """Cancel an effect and enqueue another in its place, so that at most one of them is executed.
+
+    Raises:
+        NotReplaceableError: The old effect is in progress, missing, executed or already replaced.
+        PayloadMismatchError: The new key is in use with other arguments.
+    """
+    api, name = request.api, request.function
+    old = _locked(db, api, name, old_key, request.tenant)
+    existing = view_by_key(db, api, name, request.effect_key, request.tenant)
+    prefix = f"{name} {old_key!r} cannot be replaced:"
+    if old is None:
+        raise NotReplaceableError(f"{prefix} no effect has this key.")
+    if existing is not None and old.superseded_by == existing.effect_id:
+        return records.request(db, request)
+    if existing is not None:
+        raise NotReplaceableError(
+            f"{prefix} the key {request.effect_key!r} is in use. A replacement needs a new key, such as "
+            'one with a revision number: key="{order}/{revision}".'
+        )
+    if old.superseded_by is not None:
+        raise NotReplaceableError(
+            f"{prefix} it already has a replacement. Pass the replacement's key as replaces= "
+            "instead."
+        )
+    is_suspect = old.is_held and may_have_lost_retry(old, read_restores(db.conn))
+    if old.state is EffectState.CONFIRMED or old.is_contradicted or old.is_given_up or is_suspect:
+        raise NotReplaceableError(
+            f"{prefix} it was, or may have been, executed. To execute another one, omit replaces=."
+        )
+    if old.state not in (*TERMINAL, *_WAITING, EffectState.PARKED):
+        raise NotReplaceableError(
+            f"{prefix} it is {old.state.value} and may have been executed. Wait for its result.",
+            is_in_progress=True,
+        )
+    if old.is_compacted:
+        return records.revise_compacted(db, old, request)
+    cancel(db, api, name, old_key, tenant=request.tenant)
+    incidents.close_subject(db, subject_id=old.effect_id, note="replaced")
+    return records.revise(db, old.effect_id, request)
+
+
+def _locked(
+    db: AppConnection, api: str, name: str, key: str, tenant: str | None
+) -> EffectView | None:
+    """Read an effect, and keep workers from changing it until the transaction ends."""
+    found = view_by_key(db, api, name, key, tenant)
+    if found is None:
+        return None
+    # An update, because SQLite has no FOR UPDATE and its driver begins a transaction only to write.
+    is_it = effects.c.effect_id == found.effect_id
+    db.conn.execute(update(effects).where(is_it).values(reason=effects.c.reason))
+    locked = view(db.conn, found.effect_id) or view_by_key(db, api, name, key, tenant)
+    if locked is not None and locked.superseded_by != found.superseded_by:
+        return _locked(db, api, name, key, tenant)  # an operator's retry may now have the key
+    return locked and recheck(db, locked)
+
+
+# --- Deadlines and unresolved effects
+#
+# The passage of time can cancel an effect that was never executed, or open an incident. It never
+# resolves an unknown outcome or allows a retry.
+
+# Each condition matches a partial index. Otherwise every poll would scan all effects.
+_MAY_EXPIRE: Final = effects.c.state.in_(sql_literals("pending", "retry", "parked"))
+IS_UNRESOLVED: Final = effects.c.state.in_(sql_literals("unknown", "accepted"))
+
+
+def is_expired(now_us: ColumnElement[int]) -> ColumnElement[bool]:
+    """Return a SQL condition for effects that are still waiting to be sent after their deadline."""
+    # As a subquery the clock is read once, so that it can bound the index scan.
+    is_past = effects.c.not_after <= select(now_us).scalar_subquery()
+    return effects.c.not_after.is_not(None) & _MAY_EXPIRE & is_past & ~effects.c.is_contradicted
+
+
+def expired(db: AppConnection, *, limit: int) -> list[UUID]:
+    """Return the ids of unlocked effects still waiting to be sent after their deadline, earliest first."""
+    rows = db.conn.execute(
+        select(effects.c.effect_id)
+        .where(is_expired(db.now))
+        .order_by(effects.c.not_after)
+        .limit(limit)
+        .with_for_update(skip_locked=True, key_share=True)
+    )
+    return list(rows.scalars())
+
+
+def expire(
+    db: AppConnection,
+    effect: EffectView,
+    contract: Contract,
+    *,
+    now_us: int,
+    delays: Delays,
+) -> bool:
+    """Cancel an effect that may no longer be sent, unless it may have been executed.
+
+    Return whether the effect was cancelled.
+    """
+    if next_step(effect, contract, now_us=now_us) is not Step.CANCEL or is_sending_blocked(db):
+        return False
+    effect = recheck(db, effect, contract)
+    return cancel_unsent(db, effect, _stop_reason(effect), delays.done_handlers)
+
+
+def find_unresolved(conn: Connection, *, limit: int, after: UUID | None = None) -> list[UUID]:
+    """Return one page of ids of the effects whose result is not known yet.
+
+    The ids are in ascending order, starting after ``after``.
+    """
+    conditions: list[ColumnElement[bool]] = [IS_UNRESOLVED]
+    if after is not None:
+        conditions.append(effects.c.effect_id > after)
+    rows = conn.execute(
+        select(effects.c.effect_id).where(*conditions).order_by(effects.c.effect_id).limit(limit)
+    )
+    return list(rows.scalars())
+
+
+def is_key_expired(effect: EffectView, contract: Contract, *, now_us: int) -> bool:
+    """Return whether it is too late to safely retry an effect whose outcome is unknown.
+
+    The API may have forgotten the idempotency key by now, so a retry could execute the effect
+    twice.
+    """
+    limit = resend_limit_us(effect.history, contract)
+    return (
+        effect.state is EffectState.UNKNOWN
+        and effect.first_unknown_attempt is not None
+        and contract.is_same_key_safe
+        and not effect.history.is_halted
+        and limit is not None
+        and now_us >= limit
+    )
+
+
+def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract) -> bool:
+    """Open an incident because the API may have forgotten an effect's idempotency key.
+
+    Return ``False`` if nothing was changed, for example because this was already reported.
+    """
+    if effect.reason in _CRITICAL:
+        return False
+    transition = decide(Trigger.RESEND_OVER, situation_of(effect.history, contract))
+    if transition.kind is not TransitionKind.STAY:
+        return False
+    if not moved(db.conn, effect, transition.to, {"reason": EffectReason.KEY_EXPIRED.value}):
+        return False
+    note = (
+        f"{effect.api}: the outcome is unknown, and the idempotency key may have "
+        "expired. A lookup, a tombstone or an operator can still resolve it"
+    )
+    _open_unknown(db, effect, EffectReason.KEY_EXPIRED.value, note)
+    return True
+
+
+class UnresolvedAge(NamedTuple):
+    """The number of an API's effects with no known result yet, and the age of the oldest."""
+
+    api: str
+    age_us: int
+    effects: int
+
+
+def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
+    """Count each API's effects with no known result yet, and return the age of the oldest.
+
+    Ages start at the first attempt that may have been executed.
+    """
+    since = func.min(func.coalesce(effects.c.key_known_since, effects.c.created_at))
+    rows = db.conn.execute(
+        select(
+            effects.c.api,
+            (db.now - since).label("age"),
+            func.count().label("n"),
+        )
+        .where(IS_UNRESOLVED)
+        .group_by(effects.c.api)
+    )
+    return [UnresolvedAge(row.api, max(0, int(row.age)), row.n) for row in rows]
+
+
+def alert_age_us(db: AppConnection) -> int:
+    """Return the age of the oldest undelivered alert in microseconds, or 0 if there is none."""
+    row = task_rows.c
+    alerts = select(row.created_at).where(
+        row.kind == "alert", row.function == "alerts", row.state.is_not(None)
+    )
+    # The order of an index, so that it is used even if most tasks are alerts.
+    ordered = alerts.order_by(row.state, row.task_id).limit(10_000).subquery()
+    age = db.conn.scalar(select(db.now - func.min(ordered.c.created_at)))
+    return 0 if age is None else max(0, int(age))

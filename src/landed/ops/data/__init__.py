@@ -1,0 +1,1 @@
+"""The lifetime of stored data: retention, erasure and disk usage."""

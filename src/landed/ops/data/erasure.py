@@ -1,0 +1,452 @@
+"""Erasure of the events, effects and jobs that have a subject, a key or an id, and of what they caused.
+
+Payloads are never searched. Erasure has two levels: payloads (1, the default) and readable identities
+(2). Digests and fingerprints are always retained, so duplicates are still detected and no effect is
+executed twice (rule H39).
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any, Final
+from uuid import UUID
+
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Select,
+    delete,
+    select,
+    update,
+)
+
+from landed._internal.keys import if_readable
+from landed._internal.tenants import format_subject, split_scoped
+from landed.db import markers
+from landed.db.connection import AppConnection
+from landed.db.tables import (
+    attempts,
+    audit_log,
+    effect_causes,
+    effects,
+    finished_tasks,
+    incidents,
+    quarantine,
+    receipt_conflicts,
+    receipts,
+    reconciliations,
+)
+from landed.db.types import Payload, PayloadText, hashed
+from landed.effects.rules.states import TERMINAL, EffectReason
+from landed.effects.store import markers as compacted
+from landed.effects.store.records import EFFECT
+from landed.inbox.receipts import ERASED_NAMES, RECEIPT
+from landed.ops.audit import Action, ActionResult, Details, details_of, perform
+from landed.ops.data.key_parts import has_part
+from landed.ops.timeline import subjects_named, tenants_of
+from landed.ops.triage.incident_text import Subjects
+from landed.ops.triage.incidents import VERB
+from landed.worker.store import subscriptions
+from landed.worker.store.tasks import MARKER_COLUMNS, TASK, all_tasks, markers_of
+
+_PAGE: Final = 500
+
+
+@dataclass
+class Matches:
+    """The ids of the events, effects and tasks that an erasure covers."""
+
+    receipts: set[UUID] = field(default_factory=set)
+    effects: set[UUID] = field(default_factory=set)
+    messages: set[UUID] = field(default_factory=set)
+    """Jobs and outbox messages."""
+    needed: set[UUID] = field(default_factory=set)
+    """The unfinished ones among them, whose payloads are still needed."""
+
+    @property
+    def ids(self) -> set[UUID]:
+        """The ids of all matching events, effects, jobs and messages."""
+        return self.receipts | self.effects | self.messages
+
+
+def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -> Matches:
+    """Find the stored events, effects and jobs that have ``reference`` as subject, key or id.
+
+    The result also has the effects, jobs and messages that the matches caused, the events that
+    caused matching effects, and what earlier erasures of ``reference`` left because it was unfinished.
+
+    Args:
+        db: A connection in a read-only transaction.
+        reference: An event's subject or id, a key such as ``order/77``, or one of Landed's ids.
+        tenant: Find only this tenant's rows. By default, those of all tenants are found.
+    """
+    conn, matches, postponed = db.conn, Matches(), _find_postponed(db, reference)
+    # An unfinished event that matches by itself still has its names. The others were only a cause.
+    origins = _among(conn, receipts.c.receipt_id, postponed)
+    found = (postponed - origins).union(
+        subjects_named(conn, reference, limit=None, is_certain=True), _find_by_key(conn, reference)
+    )
+    if tenant is not None:
+        own = {id for id, owner in tenants_of(conn, found | origins).items() if owner == tenant}
+        found, origins = found & own, origins & own
+    matches.effects = _among(conn, effects.c.effect_id, found)
+    matches.receipts = _among(conn, receipts.c.receipt_id, found)
+    matches.messages = _among(conn, all_tasks.c.task_id, found)
+    # The event that caused an effect is erased too. Its other effects are not, as they concern
+    # other subjects.
+    origins |= {
+        UUID(row.cause_id)
+        for row in _rows(conn, effect_causes.c.effect_id, matches.effects)
+        if row.cause_kind == "receipt"
+    }
+    _add_consequences(conn, matches)
+    matches.receipts |= _among(conn, receipts.c.receipt_id, origins)  # some may have been deleted
+    matches.needed = set(_needed(conn, matches))
+    return matches
+
+
+def _find_by_key(conn: Connection, reference: str) -> Iterator[UUID]:
+    """Yield the jobs and effects whose key, or an argument in it, is ``reference``, with or without a prefix."""
+    namings = subscriptions.load_namings(conn)
+    jobs = select(*all_tasks.c["task_id", "function", "key", "tenant"]).where(
+        all_tasks.c.kind == "job"
+    )
+    calls = select(*effects.c["effect_id", "function", "effect_key", "tenant"])
+    for query, payload in ((jobs, all_tasks.c.body), (calls, effects.c.payload)):
+        id_column = query.selected_columns[0]
+        for id, function, stored, tenant in conn.execute(query):
+            key, _ = split_scoped(stored or "")
+            sought = reference if tenant is None else reference.removeprefix(f"{tenant}:")
+            if sought.rpartition("/")[2] not in key:
+                continue
+            naming = namings.get(function) or subscriptions.Naming(function)
+            prefixed = [f"{prefix}/{key}" for prefix in (naming.about, *naming.names)]
+            read_argument = partial(_read_argument, conn, select(payload).where(id_column == id))
+            is_whole_key = key in (reference, sought) or sought in prefixed
+            if is_whole_key or has_part(naming.key_template, key, sought, read_argument):
+                yield id
+
+
+def _read_argument(conn: Connection, payload: Select[Any], path: str) -> object:
+    """Return the stored argument at a path such as ``order.id``, or ``None`` if it is gone."""
+    value = json.loads(if_readable(conn.scalar(payload)) or b"{}")
+    for name in path.split("."):
+        value = value.get(name) if isinstance(value, dict) else None
+    return value
+
+
+def _add_consequences(conn: Connection, matches: Matches) -> None:
+    """Add the effects, jobs and messages that the matches caused, directly or indirectly."""
+    tasks_by_cause: dict[str, list[UUID]] = {}
+    query = select(*all_tasks.c["task_id", "cause_digest"])
+    for id, digest in conn.execute(query.where(all_tasks.c.cause_digest.is_not(None))):
+        tasks_by_cause.setdefault(digest, []).append(id)
+    others, tasks = matches.receipts | matches.effects, set(matches.messages)
+    while others or tasks:
+        jobs = [row for row in _rows(conn, all_tasks.c.task_id, tasks) if row.kind == "job"]
+        causes = {*map(str, others), *(f"{row.function}/{row.key}" for row in jobs)}
+        others = {row.effect_id for row in _rows(conn, effect_causes.c.cause_id, causes)}
+        tasks = {id for cause in causes for id in tasks_by_cause.get(hashed(cause), ())}
+        others -= matches.effects
+        tasks -= matches.messages
+        matches.effects |= others
+        matches.messages |= tasks
+
+
+def _find_postponed(db: AppConnection, reference: str) -> set[UUID]:
+    """Return the ids that earlier erasures of ``reference`` skipped because they were unfinished.
+
+    They may have matched only through their cause, whose names are gone.
+    """
+    query = select(audit_log.c.after).where(audit_log.c.subject == _audit_subject(db, reference))
+    entries = [details_of(after) for after in db.conn.scalars(query)]
+    return {UUID(id) for entry in entries for id in entry.get("postponed", ())}
+
+
+def _audit_subject(db: AppConnection, reference: str) -> str:
+    return f"data/{db.context.content_digest(reference.encode()).hex()[:16]}"
+
+
+def forget(
+    db: AppConnection,
+    action: Action,
+    reference: str,
+    matches: Matches,
+    *,
+    with_names: bool = False,
+    tenant: str | None = None,
+) -> ActionResult:
+    """Erase the stored payloads that ``find_matches`` found, such as for a GDPR request.
+
+    Payloads that are still needed for processing are kept. With ``with_names``, event ids and
+    business keys such as ``order/77`` are erased too, and so are operators' notes about them.
+    Hashes remain, so duplicates are still detected. The audit log records only how many items were
+    erased, and the ids of the unfinished ones.
+    """
+
+    def work() -> tuple[Details, Details]:
+        matches.needed = set(_needed(db.conn, matches))
+        finished = {name: sorted(getattr(matches, name) - matches.needed) for name in _PARTS}
+        every = [id for ids in finished.values() for id in ids]
+        every += [row.task_id for row in _rows(db.conn, all_tasks.c.cause_id, every)]
+        # First, because decisions are found by the names that are erased next.
+        decisions = _erase_audit(db.conn, every, reference, tenant) if with_names else 0
+        for page in _pages(finished["receipts"]):
+            receipt_payloads(db, page)
+            if with_names:
+                receipt_identities(db.conn, page)
+        for page in _pages(finished["effects"]):
+            effect_payloads(db.conn, page)
+            if with_names:
+                matches.needed |= effect_identities(db, page)
+        for page in _pages(finished["messages"]):
+            message_bodies(db.conn, page)
+        for page in _pages(every):
+            notes(db.conn, page)
+            if with_names:
+                task_identities(db, page)
+        return {}, {
+            **{name: len(ids) for name, ids in finished.items()},
+            "needed": len(matches.needed),
+            "postponed": sorted(map(str, matches.needed)),
+            "decisions": decisions,
+        }
+
+    action = replace(action, reason=action.reason.replace(reference, "[erased]"))
+    return perform(db, action, "data.erase", _audit_subject(db, reference), work)
+
+
+_PARTS: Final = ("receipts", "effects", "messages")
+
+
+def _erase_audit(conn: Connection, ids: Sequence[UUID], reference: str, tenant: str | None) -> int:
+    """Empty the reasons of operators' actions on these items. Return the number of erased decisions.
+
+    A decision on an incident also stores the name of its subject, and outlives it. Its details are
+    therefore emptied if that name is ``reference``, or the name of one of the items.
+    """
+    names = {format_subject(reference, tenant)}
+    for page in _pages([str(id) for id in ids]):
+        subjects = [f"{kind}/{id}" for kind in (RECEIPT, EFFECT, TASK) for id in page]
+        conn.execute(update(audit_log).where(audit_log.c.subject.in_(subjects)).values(reason=""))
+        query = select(incidents).where(incidents.c.subject_id.in_(page))
+        rows = conn.execute(query).mappings().all()
+        names.update(one.about for one in map(Subjects(conn, rows).describe, rows))
+    decided = select(*audit_log.c["action_id", "before"]).where(audit_log.c.action.startswith(VERB))
+    found = [
+        id for id, before in conn.execute(decided) if details_of(before).get("subject") in names
+    ]
+    for page in _pages(found):
+        emptied = update(audit_log).values(reason="", before="", after="")
+        conn.execute(emptied.where(audit_log.c.action_id.in_(page)))
+    return len(found)
+
+
+def _needed(conn: Connection, matches: Matches) -> Iterator[UUID]:
+    """Yield the ids of the matched items that are still in use, and so cannot be erased yet."""
+    for row in _rows(conn, all_tasks.c.cause_id, matches.receipts | matches.effects):
+        if row.state not in ("done", "cancelled"):
+            yield row.cause_id
+    for row in _rows(conn, quarantine.c.receipt_id, matches.receipts):
+        if row.decision == "open":
+            yield row.receipt_id
+    for row in _rows(conn, effects.c.effect_id, matches.effects):
+        is_held = row.reason == EffectReason.UNEXPECTED_STATUS
+        if row.state not in TERMINAL or row.is_contradicted or is_held:
+            yield row.effect_id
+    for row in _rows(conn, all_tasks.c.task_id, matches.messages):
+        if row.state not in ("done", "cancelled"):
+            yield row.task_id
+
+
+def _among(conn: Connection, id: ColumnElement[Any], ids: Collection[UUID]) -> set[UUID]:
+    return {getattr(row, id.name) for row in _rows(conn, id, ids)}
+
+
+def _rows(conn: Connection, column: ColumnElement[Any], values: Iterable[Any]) -> Iterator[Any]:
+    """Yield the rows of ``column``'s table where it has one of ``values``. Omit payload columns."""
+    shown = [one for one in column.table.c if not isinstance(one.type, Payload | PayloadText)]
+    for page in _pages(sorted(values)):
+        yield from conn.execute(select(*shown).where(column.in_(page)))
+
+
+def _pages(values: Sequence[Any]) -> Iterator[Sequence[Any]]:
+    for start in range(0, len(values), _PAGE):
+        yield values[start : start + _PAGE]
+
+
+# --- Erasing rows in place
+
+DIGEST_PREFIX: Final = "sha256:"
+_STANDING: Final = (
+    effects.c.state.in_([state.value for state in TERMINAL]),
+    effects.c.is_contradicted.is_(False),
+)
+"""The selection's conditions, repeated in the update so that it skips an effect that changed in
+between.
+"""
+
+
+def receipt_payloads(db: AppConnection, ids: Sequence[UUID]) -> None:
+    """Erase the bodies and headers of the stored events with these row ids.
+
+    Also erase the bodies of conflicting redeliveries, and of finished outbox messages that the
+    events caused.
+    """
+    if not ids:
+        return
+    db.conn.execute(
+        update(receipts)
+        .where(receipts.c.receipt_id.in_(ids), receipts.c.disposition != "quarantined")
+        .values(body=None, headers=None)
+    )
+    db.conn.execute(
+        update(receipt_conflicts).where(receipt_conflicts.c.receipt_id.in_(ids)).values(body=None)
+    )
+    db.conn.execute(
+        update(quarantine)
+        .where(quarantine.c.receipt_id.in_(ids), quarantine.c.decision != "open")
+        .values(detail="")
+    )
+    _passed_on(db.conn, ids)
+    db.conn.execute(
+        update(receipts)
+        .where(receipts.c.receipt_id.in_(ids), receipts.c.erased_level < 1)
+        .values(erased_level=1)
+    )
+
+
+def receipt_identities(conn: Connection, ids: Sequence[UUID]) -> None:
+    """Erase the sender's event id, the subject and other identifying fields of these stored events.
+
+    A hash of each id remains, so duplicates are still detected.
+    """
+    if not ids:
+        return
+    conn.execute(
+        update(receipts)
+        .where(receipts.c.receipt_id.in_(ids))
+        .values(erased_level=2, **ERASED_NAMES)
+    )
+    is_decided = quarantine.c.receipt_id.in_(ids), quarantine.c.decision != "open"
+    conn.execute(update(quarantine).where(*is_decided).values(order_key=None, decision_reason=""))
+    is_rejected = receipts.c.receipt_id.in_(ids), receipts.c.disposition == "rejected"
+    conn.execute(update(receipts).where(*is_rejected).values(disposition_reason=""))
+
+
+def effect_payloads(conn: Connection, ids: Sequence[UUID]) -> None:
+    """Erase the arguments, results and errors of these effects.
+
+    The hashes of their arguments remain.
+    """
+    if not ids:
+        return
+    conn.execute(
+        update(effects)
+        .where(effects.c.effect_id.in_(ids), effects.c.erased_level < 1, *_STANDING)
+        .values(payload=None, result=None, traceparent=None, erased_level=1)
+    )
+    _attempt_errors(conn, ids)
+    conn.execute(
+        update(reconciliations).where(reconciliations.c.effect_id.in_(ids)).values(evidence=None)
+    )
+    _passed_on(conn, ids)
+
+
+def effect_identities(db: AppConnection, ids: Sequence[UUID]) -> set[UUID]:
+    """Erase the keys of these finished effects, and return the ids of those whose order key is in use.
+
+    An id that the API returned, such as a refund id, is replaced with its hash.
+    """
+    conn = db.conn
+    query = select(*compacted.COLUMNS, effects.c.api_ref)
+    found: Sequence[Any] = conn.execute(query.where(effects.c.effect_id.in_(ids), *_STANDING)).all()
+    rows = compacted.release_order(db, found)
+    markers.write(db, [one for row in rows for one in compacted.version_markers_of(row)])
+    unordered = dict.fromkeys(("order_domain", "order_key", "version", "order_policy"))
+    for row in rows:
+        reference = row.api_ref and reference_digest(row.api_ref)
+        conn.execute(
+            update(effects)
+            .where(effects.c.effect_id == row.effect_id)
+            .values(effect_key=None, api_ref=reference, erased_level=2, **unordered)
+        )
+    # The id of a job, as a cause, contains its key.
+    is_by_job = effect_causes.c.effect_id.in_(ids), effect_causes.c.cause_kind == "job"
+    conn.execute(delete(effect_causes).where(*is_by_job))
+    return {row.effect_id for row in found} - {row.effect_id for row in rows}
+
+
+def task_identities(db: AppConnection, ids: Sequence[UUID]) -> None:
+    """Erase the keys of these tasks if they are finished. A job's key stays used, by a marker."""
+    is_chosen = finished_tasks.c.task_id.in_(ids)
+    db.conn.execute(update(finished_tasks).where(is_chosen).values(order_key=None, proof=None))
+    jobs = select(*MARKER_COLUMNS).where(is_chosen, finished_tasks.c.kind == "job")
+    for row in db.conn.execute(jobs).all():
+        if remaining := markers_of(db, row):
+            markers.write(db, remaining)
+            db.conn.execute(
+                update(finished_tasks)
+                .where(finished_tasks.c.task_id == row.task_id)
+                .values(key=f"erased-{row.task_id.hex}", arguments_digest=None, cause_digest=None)
+            )
+
+
+def message_bodies(conn: Connection, ids: Sequence[UUID]) -> None:
+    """Erase the bodies, errors and tracebacks of these finished jobs and outbox messages.
+
+    The digests of their arguments remain.
+    """
+    if ids:
+        conn.execute(
+            update(finished_tasks)
+            .where(finished_tasks.c.task_id.in_(ids))
+            .values(body=None, last_error=None)
+        )
+        _attempt_errors(conn, ids)
+
+
+def _attempt_errors(conn: Connection, ids: Sequence[UUID] | Select[Any]) -> None:
+    erased = update(attempts).values(request=None, error=None, traceback=None)
+    conn.execute(erased.where(attempts.c.task_id.in_(ids)))
+
+
+def reference_digest(reference: str) -> str:
+    """Return ``sha256:HEX`` for an id that a provider returned, such as a refund id.
+
+    The hash replaces an erased id, so that late responses can still be compared with it. A value
+    that is already a hash is returned unchanged.
+    """
+    if reference.startswith(DIGEST_PREFIX):
+        return reference
+    return DIGEST_PREFIX + hashlib.sha256(reference.encode()).hexdigest()
+
+
+def notes(conn: Connection, ids: Sequence[UUID]) -> None:
+    """Erase the free text of the closed incidents about these events, API calls or messages.
+
+    An incident is a problem reported to operators. Its description and resolution note are erased.
+    """
+    if not ids:
+        return
+    conn.execute(
+        update(incidents)
+        .where(incidents.c.subject_id.in_([str(id) for id in ids]), incidents.c.state == "closed")
+        .values(description="", resolution_note="")
+    )
+
+
+def _passed_on(conn: Connection, cause_ids: Sequence[UUID]) -> None:
+    """Erase the bodies of finished outbox messages caused by the given events or effects."""
+    conn.execute(
+        update(finished_tasks)
+        .where(finished_tasks.c.cause_id.in_(cause_ids))
+        .values(body=None, last_error=None)
+    )
+    _attempt_errors(
+        conn, select(finished_tasks.c.task_id).where(finished_tasks.c.cause_id.in_(cause_ids))
+    )

@@ -1,0 +1,413 @@
+"""Retention: the deletion of finished work, and the policy that bounds each table.
+
+A sweep visits the tables in the order of ``_STAGES``, one batch per transaction. Deleting an event,
+an effect or a job leaves a marker (``db/markers.py``), so its duplicates are detected permanently.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import (
+    Column,
+    ColumnElement,
+    Connection,
+    Row,
+    delete,
+    literal_column,
+    select,
+    text,
+    update,
+)
+
+from landed._internal.config import log_exception
+from landed._internal.durations import to_seconds
+from landed._internal.errors import ConfigurationError
+from landed.db import markers
+from landed.db.connection import AppConnection, is_among, is_postgres, uuid_text
+from landed.db.tables import (
+    FINISHED_STATES,
+    alerts,
+    attempts,
+    effect_causes,
+    effects,
+    finished_tasks,
+    incidents,
+    quarantine,
+    receipt_conflicts,
+    receipts,
+    reconciliations,
+)
+from landed.db.tables import tasks as task_rows
+from landed.effects.registry import effects_of
+from landed.effects.rules.states import TERMINAL, EffectReason
+from landed.effects.store import markers as compacted
+from landed.idempotency.key_store import KeyStore
+from landed.inbox import compacted as compacted_events
+from landed.inbox.registry import sources_of
+from landed.ops.data.erasure import effect_payloads
+from landed.worker.definitions.registry import Registry
+from landed.worker.store import tasks
+from landed.worker.store.incidents import IS_OPEN
+
+DAY_S: Final = 86_400
+DEFAULT_S: Final = 14 * DAY_S
+BATCH: Final = 500
+_HOUR_S: Final = 3_600.0
+_LOG: Final = logging.getLogger("landed")
+
+# --- Policies
+
+_FINISHED: Final = "deleted when the retention period has passed since its work finished"
+_WITH_EVENT: Final = "deleted with its event"
+_WITH_EFFECT: Final = "deleted with its effect"
+_CONFIGURATION: Final = "bounded by the application's configuration"
+_OPERATOR: Final = "permanent; grows only when an operator acts"
+_ORDERING: Final = "permanent; one row per ordering key"
+POLICIES: Final[Mapping[str, str]] = {
+    "receipts": f"{_FINISHED}; leaves a marker",
+    "receipt_conflicts": f"{_WITH_EVENT}; leaves a marker",
+    "quarantine": _WITH_EVENT,
+    "effects": f"{_FINISHED}; leaves a marker",
+    "effect_causes": _WITH_EFFECT,
+    "attempts": "deleted with their effect or task",
+    "reconciliations": _WITH_EFFECT,
+    "finished_tasks": f"{_FINISHED}; leaves a marker if it has a key or a handler enqueued it",
+    "tasks": "deleted when its work finishes",
+    "incidents": "deleted with its subject, once it has been closed for the retention period",
+    "alerts": "deleted when the retention period has passed since it last fired",
+    "markers": "permanent; one row per deleted event, effect or job",
+    "idempotency_keys": "reduced to a marker after response_ttl, unless unknown; one row per request",
+    "order_heads": _ORDERING,
+    "fences": _ORDERING,
+    "audit_log": _OPERATOR,
+    "replays": _OPERATOR,
+    "stats": "deleted after 2 days (minutes) or 35 days (hours)",
+    "workers": "deleted some time after the worker's last heartbeat",
+    "contracts": _CONFIGURATION,
+    "projection_cursors": _CONFIGURATION,
+    "projection_versions": "one row per aggregate and projection; deleted with the aggregate",
+    "meta": _CONFIGURATION,
+    "queues": _CONFIGURATION,
+    "functions": _CONFIGURATION,
+    "lineage": "one row",
+    "migrations": "one row per schema version",
+}
+"""What bounds each table, by its name without the prefix. A test requires an entry for every table."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RetentionPolicy:
+    """The rules by which a sweep selects rows."""
+
+    age_us: int
+    """How long finished work is retained, in microseconds."""
+
+
+def minimums_of(registry: Registry) -> Iterator[tuple[float, str]]:
+    """Yield each lower limit of the retention period in seconds, with its reason."""
+    for name, source in sorted(sources_of(registry).items()):
+        if source.retry_s is not None:
+            yield source.retry_s, f"{name} retries a delivery for {days(source.retry_s)}"
+    for name, contract in sorted(effects_of(registry).apis.items()):
+        if contract.key is not None and contract.key.retention is not None:
+            key_s = to_seconds(contract.key.retention)
+            yield key_s, f"{name} remembers an idempotency key for {days(key_s)}"
+
+
+def policy_of(registry: Registry) -> RetentionPolicy:
+    """Return the application's retention policy. The default period grows to cover every provider.
+
+    Raises:
+        ConfigurationError: The configured period is shorter than a provider needs.
+    """
+    needed_s, reason = max(minimums_of(registry), default=(0.0, ""))
+    age_s = max(DEFAULT_S, needed_s) if registry.retention_s is None else registry.retention_s
+    if age_s < needed_s:
+        raise ConfigurationError(
+            f"A retention of {days(age_s)} is too short, because {reason}. Write "
+            f"Landed(..., retention=timedelta(days={-(-needed_s // DAY_S):.0f})) or more."
+        )
+    return RetentionPolicy(age_us=int(age_s * 1_000_000))
+
+
+def days(seconds: float) -> str:
+    """Format a duration in days, such as ``1.5 days``."""
+    return "1 day" if seconds == DAY_S else f"{round(seconds / DAY_S, 2):g} days"
+
+
+# --- Sweeps
+
+
+class Position(NamedTuple):
+    """The progress of a sweep. ``Position()`` is its start."""
+
+    stage: int = 0
+    after: tuple[int, Any] | None = None
+    """The time and id of the last row that was examined, so that retained rows are read only once."""
+
+
+def sweep(
+    db: AppConnection, policy: RetentionPolicy, position: Position
+) -> tuple[int, Position | None]:
+    """Delete one batch of expired rows. Any number of workers may do this concurrently.
+
+    Returns:
+        The number of deleted or erased records, and the position for the next call, which is ``None``
+        at the end of the sweep.
+    """
+    before_us = max(0, db.now_us() - policy.age_us)
+    while position.stage < len(_STAGES):
+        batch = _Batch(db, before_us, position.after)
+        count = _STAGES[position.stage](batch)
+        if batch.is_full:
+            return count, Position(position.stage, batch.after)
+        position = Position(position.stage + 1)
+        if count:
+            return count, position
+    return 0, None
+
+
+@dataclass(slots=True)
+class _Batch:
+    """The selection of at most ``BATCH`` rows of one table."""
+
+    db: AppConnection
+    before_us: int
+    after: tuple[int, Any] | None
+    is_full: bool = False
+
+    def oldest(self, at: Column[Any], *conditions: Any) -> list[Any]:
+        """Return the next ids whose time ``at`` has expired. ``conditions`` select its partial index."""
+        (id,) = at.table.primary_key
+        is_old = at <= self.before_us
+        query = select(at, id).where(is_old, *conditions)
+        if self.after is not None:
+            query = query.where(at >= self.after[0], (at > self.after[0]) | (id > self.after[1]))
+        rows = self.db.conn.execute(query.order_by(at, id).limit(BATCH)).all()
+        if len(rows) == BATCH:
+            self.is_full, self.after = True, (rows[-1][0], rows[-1][1])
+        return [row[1] for row in rows]
+
+    def lock(
+        self, ids: Sequence[Any], columns: Sequence[Column[Any]], *conditions: ColumnElement[bool]
+    ) -> Sequence[Row[Any]]:
+        """Lock and return the rows with these ids that meet the conditions and are not in use."""
+        conn, (id,) = self.db.conn, columns[0].table.primary_key
+        if ids and is_postgres(conn.dialect):
+            # The conditions read other tables, so they are checked again once the locks are held.
+            free = select(id).where(id.in_(ids), *conditions).with_for_update(skip_locked=True)
+            ids = conn.scalars(free).all()
+        return conn.execute(select(*columns).where(id.in_(ids), *conditions)).all() if ids else []
+
+    def delete(self, ids: Sequence[Any], *columns: Column[Any]) -> None:
+        """Delete the rows that have one of the ids in one of the columns."""
+        for column in columns if ids else ():
+            self.db.conn.execute(delete(column.table).where(column.in_(ids)))
+
+    def has_recent_incident(self, id: Column[UUID]) -> ColumnElement[bool]:
+        """Return a condition: the row has an incident that is open or has not expired."""
+        is_recent = IS_OPEN | (incidents.c.closed_at > self.before_us)
+        return _any(incidents.c.subject_id == uuid_text(self.db.conn, id), is_recent)
+
+
+def _any(*conditions: ColumnElement[bool]) -> ColumnElement[bool]:
+    """Return ``EXISTS``, which OFFSET keeps PostgreSQL from turning into a join with a table scan."""
+    return select(1).where(*conditions).offset(literal_column("0")).exists()
+
+
+def _start_aging(batch: _Batch) -> int:
+    """Record the end of finished events, which starts their retention period."""
+    batch.is_full = finish_receipts(batch.db, limit=BATCH) == BATCH
+    return 0
+
+
+def _delete_tasks(batch: _Batch) -> int:
+    other = finished_tasks.alias("other")
+    is_discarded = other.c.kind == "handler", other.c.state == "cancelled"
+    rows = batch.lock(
+        batch.oldest(finished_tasks.c.finished_at, text(FINISHED_STATES)),
+        tasks.MARKER_COLUMNS,
+        # A duplicate that was enqueued while this task finished is stopped only by this row.
+        ~_any(tasks.has_key(task_rows, finished_tasks.c)),
+        ~batch.has_recent_incident(finished_tasks.c.task_id),
+        ~_any(receipts.c.receipt_id == finished_tasks.c.cause_id, receipts.c.finished_at.is_(None)),
+        # A rerun must know which handlers an operator has discarded, for as long as the event exists.
+        (finished_tasks.c.kind != "handler")
+        | ~_any(other.c.cause_id == finished_tasks.c.cause_id, *is_discarded),
+    )
+    markers.write(batch.db, [one for row in rows for one in tasks.markers_of(batch.db, row)])
+    ids = [row.task_id for row in rows]
+    batch.delete(ids, attempts.c.task_id, finished_tasks.c.task_id)
+    return len(ids)
+
+
+def _delete_effects(batch: _Batch) -> int:
+    db, id = batch.db, effects.c.effect_id
+    is_given_up = effects.c.reason.is_not_distinct_from(EffectReason.GIVEN_UP.value)
+    rows = batch.lock(
+        batch.oldest(effects.c.finished_at, effects.c.finished_at.is_not(None)),
+        compacted.COLUMNS,
+        effects.c.state.in_([state.value for state in TERMINAL]),
+        effects.c.is_contradicted.is_(False),
+        ~is_given_up | (effects.c.erased_level == 0),
+        ~batch.has_recent_incident(id),
+        ~_any(task_rows.c.cause_id == id),
+        ~_any(finished_tasks.c.cause_id == id),
+    )
+    # The outcome of an abandoned effect is still unknown, so its history is retained.
+    abandoned = [row.effect_id for row in rows if row.reason == EffectReason.GIVEN_UP.value]
+    effect_payloads(db.conn, abandoned)
+    rows = compacted.release_order(db, [row for row in rows if row.effect_id not in abandoned])
+    markers.write(db, [marker for row in rows for marker in compacted.markers_of(row)])
+    markers.write(db, compacted.call_markers_of(db, rows))
+    ids = [row.effect_id for row in rows]
+    batch.delete(
+        ids, attempts.c.task_id, reconciliations.c.effect_id, effect_causes.c.effect_id, id
+    )
+    return len(ids) + len(abandoned)
+
+
+def _delete_events(batch: _Batch) -> int:
+    db, id = batch.db, receipts.c.receipt_id
+    old = batch.oldest(receipts.c.finished_at, receipts.c.finished_at.is_not(None))
+    if not old:
+        return 0
+    rows = batch.lock(
+        old,
+        compacted_events.COLUMNS,
+        receipts.c.finished_at <= batch.before_us,
+        ~batch.has_recent_incident(id),
+        ~_any(task_rows.c.cause_id == id),
+        ~_any(
+            finished_tasks.c.cause_id == id,
+            (finished_tasks.c.kind != "handler")
+            | (finished_tasks.c.finished_at > batch.before_us)
+            | batch.has_recent_incident(finished_tasks.c.task_id),
+        ),
+        # An effect that still has its payload is unfinished, under review, or not old enough.
+        ~has_caused(db.conn, (effects.c.erased_level == 0) | effects.c.finished_at.is_(None)),
+        ~_any(quarantine.c.receipt_id == id, quarantine.c.decision == "open"),
+    )
+    compacted_events.write_markers(db, rows)
+    ids = [row.receipt_id for row in rows]
+    handled = select(finished_tasks.c.task_id).where(finished_tasks.c.cause_id.in_(ids))
+    batch.delete(db.conn.scalars(handled).all(), attempts.c.task_id, finished_tasks.c.task_id)
+    batch.delete(ids, *(t.c.receipt_id for t in (receipt_conflicts, quarantine)), id)
+    return len(ids)
+
+
+def _delete_incidents(batch: _Batch) -> int:
+    """Delete expired incidents, unless they belong to the timeline of a subject that still exists."""
+    id, is_closed = incidents.c.incident_id, text("state = 'closed'")
+    rows = batch.lock(batch.oldest(incidents.c.closed_at, is_closed), [id, incidents.c.subject_id])
+    subjects = []
+    for row in rows:
+        with suppress(ValueError):  # the subject is a queue or a provider
+            subjects.append(UUID(row.subject_id))
+    existing = {
+        str(subject)
+        for column in (receipts.c.receipt_id, effects.c.effect_id, tasks.all_tasks.c.task_id)
+        if subjects
+        for subject in batch.db.conn.scalars(select(column).where(column.in_(subjects)))
+    }
+    ids = [row.incident_id for row in rows if row.subject_id not in existing]
+    batch.delete(ids, id)
+    return len(ids)
+
+
+def _delete_alerts(batch: _Batch) -> int:
+    is_old = alerts.c.last_at <= batch.before_us
+    rows = batch.lock(batch.oldest(alerts.c.last_at), [alerts.c.dedupe_key], is_old)
+    batch.delete([row.dedupe_key for row in rows], alerts.c.dedupe_key)
+    return len(rows)
+
+
+# Tasks retain their event or effect, which in turn retains its incidents.
+_STAGES: Final[Sequence[Callable[[_Batch], int]]] = (
+    _start_aging,
+    _delete_tasks,
+    _delete_effects,
+    _delete_events,
+    _delete_incidents,
+    _delete_alerts,
+)
+
+
+# --- Finished events
+
+_TERMINAL = [state.value for state in TERMINAL]
+
+
+def finish_receipts(db: AppConnection, *, limit: int = 500) -> int:
+    """Record the completion time of events whose work has finished. Return their number.
+
+    This starts their retention period. An event's work has finished when its handler tasks are done
+    or cancelled, and the effects that they enqueued are in a final state.
+    """
+    due = (
+        select(receipts.c.receipt_id)
+        .where(
+            receipts.c.finished_at.is_(None),
+            receipts.c.disposition.in_(["accepted", "released"]),
+            ~_any(task_rows.c.cause_id == receipts.c.receipt_id),
+            ~has_caused(db.conn, effects.c.state.not_in(_TERMINAL)),
+        )
+        .order_by(receipts.c.received_at)
+        .limit(limit)
+        .with_for_update(key_share=True, skip_locked=True)
+    )
+    finished = db.conn.execute(
+        update(receipts)
+        .where(is_among(db.conn, receipts.c.receipt_id, due), receipts.c.finished_at.is_(None))
+        .values(finished_at=db.now)
+    )
+    return finished.rowcount
+
+
+def has_caused(conn: Connection, condition: ColumnElement[bool]) -> ColumnElement[bool]:
+    """Return an SQL condition on the receipts table: the event caused an effect that meets ``condition``."""
+    effect = select(condition).where(effects.c.effect_id == effect_causes.c.effect_id)
+    return (
+        select(1)
+        .where(
+            effect_causes.c.cause_kind == "receipt",
+            effect_causes.c.cause_id == uuid_text(conn, receipts.c.receipt_id),
+            effect.scalar_subquery(),
+        )
+        .offset(literal_column("0"))  # keeps PostgreSQL from scanning the causes for a join
+        .exists()
+    )
+
+
+# --- The stored responses of idempotency keys. They expire in every process, also without a worker
+
+
+@asynccontextmanager
+async def expiring_responses(store: KeyStore, *, is_due_now: bool) -> AsyncIterator[None]:
+    """Erase expired responses every hour while the block runs, and with ``is_due_now`` at its start."""
+
+    async def erase_every_hour() -> None:
+        if not is_due_now:
+            await asyncio.sleep(_HOUR_S)
+        while True:
+            try:
+                await store.purge_responses(store.response_ttl)
+            except Exception as e:  # noqa: BLE001
+                log_exception(
+                    _LOG, e, "Expired responses could not be erased. Retrying in an hour."
+                )
+            await asyncio.sleep(_HOUR_S)
+
+    erasing = asyncio.create_task(erase_every_hour())
+    try:
+        yield
+    finally:
+        erasing.cancel()
+        await asyncio.wait([erasing])

@@ -1,0 +1,1 @@
+"""Health probes, metrics, statistics and consistency checks."""

@@ -1,0 +1,1 @@
+"""Incidents: how they are listed and described, and the actions that resolve them."""

@@ -1,0 +1,931 @@
+"""The descriptions of incidents, shared by the dashboard and ``landed incidents``.
+
+Summaries and buttons are fixed text, because a name from the application does not fit into a sentence.
+A summary follows its subject, as in "order/77 was rejected", and a button may have the ``count``.
+Descriptions may use ``function``, ``api``, ``source`` and ``detail``.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from functools import cached_property
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+from sqlalchemy import Connection, Row, RowMapping, select
+
+from landed._internal.keys import if_readable
+from landed._internal.tenants import format_subject, unscoped
+from landed.db.lineage import Restore, read_restores
+from landed.db.tables import (
+    attempts,
+    quarantine,
+    receipts,
+)
+from landed.effects.rules.states import DEFERRED, TERMINAL, EffectReason, EffectState
+from landed.effects.store.next_step import UNRESOLVED, Step, actions_of, is_stopped, next_step
+from landed.effects.store.records import EFFECT, EffectView, views
+from landed.effects.store.restores import may_have_lost_retry
+from landed.inbox.classification import QuarantineReason
+from landed.inbox.quarantine import newest_conflict
+from landed.inbox.receipts import RECEIPT
+from landed.ops.triage import unknown_requests
+from landed.ops.triage.unknown_requests import REQUEST
+from landed.providers import get_display_name
+from landed.worker.store import pauses, subscriptions
+from landed.worker.store.incidents import NEVER_FINISHES, NO_KEY, OVERDUE, STILL_FAILING
+from landed.worker.store.tasks import TASK, all_tasks
+
+# --- Templates
+
+
+class ActionOption(NamedTuple):
+    """One way to resolve an incident: a dashboard button and a command-line resolution."""
+
+    action: str
+    label: str
+    many: str = ""
+    """The label for an incident with several subjects."""
+    prompt: str = ""
+    """The prompt for a required reason. Empty if the action needs none."""
+    is_main: bool = False
+    """Whether this is the primary button. It is set only for actions that are safe to repeat."""
+    is_quiet: bool = False
+    """Whether the action discards work. Such a button is placed away from the primary one."""
+    confirmation: str = ""
+    """The risk that the operator accepts. It is audited, and takes the place of a second approver."""
+
+
+class IncidentText(NamedTuple):
+    """The text templates and resolution options that are shown for one kind of incident."""
+
+    summary: str
+    description: str
+    actions: tuple[ActionOption, ...] = ()
+    summary_many: str = ""
+    """Needed only if ``summary`` changes by more than the words in ``_PLURALS``."""
+    description_many: str = ""
+
+
+_PLURALS: Final = {"has": "have", "is": "are", "was": "were", "it": "they", "its": "their"}
+
+PAST_TENSE: Final[Mapping[str, str]] = {
+    "retry": "retried it",
+    "accept": "accepted it as rejected",
+    "accept-both": "accepted both payloads",
+    "discard": "discarded it",
+    "mark-succeeded": "marked it as succeeded",
+    "keep-first": "kept the first payload",
+    "retry-first": "retried the oldest one",
+    "mark-failed": "marked it as failed and retried it",
+    "mark-failed-only": "marked it as failed",
+    "reject": "rejected it",
+    "release": "released it from quarantine",
+    "release-key": "released it",
+    "respond": "stored a response for it",
+    "resume": "resumed it",
+    "acknowledge": "acknowledged it",
+}
+"""The phrase that follows the operator's name, by action."""
+
+
+def past_tense(action: str, count: int) -> str:
+    """Return the phrase that follows the name of an operator who applied an action to ``count`` items."""
+    return PAST_TENSE[action].replace(" it", " them" if count > 1 else " it")
+
+
+RESOLUTIONS: Final[Mapping[str, str]] = {
+    "retry": "retry",
+    "accept": "accept",
+    "accept-both": "accept-both",
+    "discard": "discard",
+    "mark-succeeded": "mark-succeeded",
+    "keep-first": "keep-first",
+    "retry-first": "retry --first",
+    "mark-failed": "mark-failed --retry",
+    "mark-failed-only": "mark-failed",
+    "reject": "discard",
+    "release": "retry",
+    "release-key": "release",
+    "respond": "respond",
+    "resume": "resume",
+    "acknowledge": "acknowledge",
+}
+"""The arguments of ``landed incidents resolve``, by action."""
+
+_HOW: Final = "How did you verify this?"
+_WHY: Final = "Reason"
+_DISCARD: Final = ActionOption(
+    "discard", "Discard", "Discard all {count}", prompt=_WHY, is_quiet=True
+)
+_RETRY: Final = ActionOption("retry", "Retry", "Retry all {count}", is_main=True)
+_MARK_SUCCEEDED: Final = ActionOption(
+    "mark-succeeded", "Mark as succeeded", "Mark all {count} as succeeded", prompt=_HOW
+)
+_MARK_FAILED_ONLY: Final = ActionOption(
+    "mark-failed-only", "Mark as failed", "Mark all {count} as failed", prompt=_HOW
+)
+_MARK_FAILED: Final = ActionOption(
+    "mark-failed",
+    "Mark as failed and send again",
+    "Mark all {count} as failed and send again",
+    prompt=_HOW,
+)
+_RESOLVE: Final = (_MARK_SUCCEEDED, _MARK_FAILED, _MARK_FAILED_ONLY, _DISCARD)
+_ACCEPT: Final = ActionOption("accept", "Accept", "Accept all {count}", prompt=_WHY)
+_CONFIRMED_RETRY: Final = ActionOption(
+    "retry",
+    "Retry",
+    "Retry all {count}",
+    prompt=_WHY,
+    confirmation="A write through another client may have happened, and a retry would repeat it.",
+)
+_FUNCTION_ERROR: Final = (
+    "Nothing was sent through `api`, apart from any reads. Landed cannot see other clients, so if "
+    "the function writes through one, check at {api} first. Otherwise deploy a fix and retry."
+)
+_HELD: Final = (
+    " Your code does not expect status {status}, so this may be a bug, and `done` has not run. "
+    "Accept reports the failure to your application. If this refusal is routine, add "
+    "fail_on={status} to the effect."
+)
+_LOST_RETRY: Final = (
+    "The database was restored from a backup. No attempt in the backup succeeded, but a retry after "
+    "the backup may have. Check at {api} before you decide."
+)
+_STOPPED: Final = "Automatic retries have stopped, but nothing is lost. Fix the error, then retry."
+_CONTINUING: Final = (
+    "Landed keeps retrying for three days, and closes this incident when that succeeds."
+)
+_ALL_WAIT: Final = " None of them is sent again until you decide."
+_ALL_CONTINUE: Final = (
+    " Landed is still trying to find out, and may send them again where that is safe. Do not "
+    "repeat one by hand unless you discard it first."
+)
+_RETRY_OR_DISCARD: Final = (_RETRY, _DISCARD)
+_ACKNOWLEDGE: Final = ActionOption("acknowledge", "Acknowledge", is_main=True)
+
+RETRY_FIRST: Final = ActionOption("retry-first", "Retry one first", "Retry one first", is_main=True)
+"""The primary action of a group. It precedes the action that retries all subjects."""
+
+KINDS: Final[Mapping[str, IncidentText]] = {
+    # Effects
+    "unknown_outcome": IncidentText(
+        "has an unknown outcome",
+        "{api} may or may not have executed it. Check there.",
+        _RESOLVE,
+        description_many="{api} may have executed any of them. Check each one there, and resolve them "
+        "together or one by one.",
+    ),
+    "blocked_write": IncidentText(
+        "attempted a write that Landed blocked",
+        "The blocked request was not sent, but a write before it may have been executed. Check at "
+        "{api}, and change the function so that it makes one write.",
+        _RESOLVE,
+    ),
+    "endpoint_changed": IncidentText(
+        "changed its endpoint after a lost response",
+        "The retry had another method, host or path, so {api} might not have recognized its key. It "
+        "was not sent. Check there whether the earlier request was executed, and build the URL from "
+        "the effect's arguments only.",
+        _RESOLVE,
+    ),
+    "redirected": IncidentText(
+        "was redirected",
+        "{api} redirected the write, so it may or may not have been executed. Check there, "
+        "and use the final URL.",
+        _RESOLVE,
+    ),
+    "not_awaited": IncidentText(
+        "did not await a request",
+        "The function returned before its write had finished. Add the missing `await`, and check "
+        "at {api} whether the write arrived. If there was nothing to write, return Found().",
+        _RESOLVE,
+    ),
+    "error_after_write": IncidentText(
+        "raised after its write succeeded",
+        "{api} returned a 2xx, and then the function raised. Check whether that write was the "
+        "whole effect. If it was a token request, mark its path with Api(read_only=...).",
+        _RESOLVE,
+    ),
+    "function_error": IncidentText(
+        "raised an exception",
+        _FUNCTION_ERROR,
+        (
+            _CONFIRMED_RETRY,
+            _MARK_FAILED_ONLY,
+            _MARK_SUCCEEDED,
+            _MARK_FAILED._replace(is_quiet=True),
+            _DISCARD,
+        ),
+    ),
+    "unrecorded_error": IncidentText(
+        "has an unknown outcome",
+        "Landed did not observe the write, and it may have been executed. Check at {api}. "
+        "If this error proves that nothing was executed, add it to retry_on= or fail_on=.",
+        _RESOLVE,
+    ),
+    "rejected_repeat": IncidentText(
+        "was rejected after a lost response",
+        "{api} rejected the retry, possibly because the first request was executed. Check there.",
+        _RESOLVE,
+    ),
+    "unknown_after_retries": IncidentText(
+        "has an unknown outcome after its last retry",
+        "Any of the attempts may have been executed. Check at {api}.",
+        _RESOLVE,
+    ),
+    "enqueued_again": IncidentText(
+        "may repeat an effect that a restore lost",
+        "The work that enqueued it may also have run between the backup and the restore, possibly with "
+        "another id. This effect was not sent. Search {api} for the operation, not for the id.",
+        _RESOLVE,
+    ),
+    "absent": IncidentText(
+        "was not executed",
+        "{detail}. It is not retried automatically.",
+        (ActionOption("retry", "Send now", "Send all {count} now", prompt=_WHY), _DISCARD),
+    ),
+    "not_executed": IncidentText(
+        "was not executed",
+        "No attempt was executed.",
+        _RETRY_OR_DISCARD,
+    ),
+    "rejected": IncidentText(
+        "was rejected",
+        "{api} rejected the request, so nothing was executed.",
+        (_RETRY, _ACCEPT, _DISCARD),
+        description_many="{api} rejected the requests, so nothing was executed.",
+    ),
+    "lost_retry": IncidentText(
+        "may have been executed before a restore",
+        _LOST_RETRY,
+        (_RETRY, _ACCEPT._replace(prompt=_HOW), _DISCARD),
+    ),
+    "unknown_after_restore": IncidentText(
+        "may have been executed before a restore", _LOST_RETRY, _RESOLVE
+    ),
+    "arguments_mismatch": IncidentText(
+        "cannot be called by this release",
+        "{detail}. The effect stays pending, and runs when a release accepts its arguments.",
+        (_DISCARD,),
+        description_many="{detail}. The effects stay pending, and run when a release accepts their arguments.",
+    ),
+    "late_success": IncidentText(
+        "succeeded after it was marked as failed",
+        (
+            "An operator marked it as failed, but {api} reports that it was executed. It "
+            "is not sent again."
+        ),
+        (_MARK_SUCCEEDED,),
+    ),
+    "contradiction": IncidentText(
+        "was executed unexpectedly",
+        (
+            "It is recorded as {state}, but {api} reports that it was executed. Check "
+            "what your application did with the wrong outcome."
+        ),
+        (ActionOption("acknowledge", "Acknowledge", prompt="What did you do about it?"),),
+    ),
+    "duplicate": IncidentText(
+        "may have been executed twice",
+        (
+            "An attempt reported success late, and its retry succeeded too. {api} does not "
+            "deduplicate, so check there for a duplicate."
+        ),
+        (ActionOption("acknowledge", "Acknowledge", prompt="What did you do about it?"),),
+    ),
+    # Requests
+    unknown_requests.KIND: IncidentText(
+        "has an unknown outcome",
+        "The route started, and then failed or did not respond. No retry runs it until you decide. "
+        "First make sure that the request is no longer running. Then check whether it took effect, "
+        "in your database and in the systems that it calls. If it did, store the response that "
+        "retries receive. If it did nothing, release its key, so that a retry runs.",
+        (
+            ActionOption("respond", "Store a response", prompt=_HOW),
+            ActionOption("release-key", "Release the key", "Release all {count} keys", prompt=_HOW),
+        ),
+        description_many="The route started, and then failed or did not respond. No retry runs it until "
+        "you decide. First make sure that the requests are no longer running. Then check whether each "
+        "took effect, in your database and in the systems that it calls. Store a response for each one "
+        "that did. Release the keys of the others, so that a retry runs.",
+    ),
+    # Handlers, jobs, done functions and outbox messages
+    "failing": IncidentText(
+        "failed",
+        "{retries}",
+        _RETRY_OR_DISCARD,
+        description_many="All have the same type of error. {retries}",
+    ),
+    OVERDUE: IncidentText(
+        "is still running after its timeout",
+        "Python cannot stop a thread, so Landed waits for {function} and does not start it again. This "
+        "incident closes when the function ends. If it hangs, restart its worker, and it runs again "
+        "from its beginning. If it only needs more time, raise its timeout=.",
+        (_ACKNOWLEDGE,),
+    ),
+    NEVER_FINISHES: IncidentText(
+        "is cut off by every shutdown",
+        "Its worker stops before {function} can finish, so it starts again and again. Run a separate "
+        "`landed worker`, or pass a longer grace=. This incident closes when the function returns.",
+        (_ACKNOWLEDGE, _DISCARD),
+    ),
+    "unsettled": IncidentText(
+        "has finished, but its done function failed",
+        "The effect at {api} is complete, but your application has not recorded the outcome. "
+        "A retry runs only {function} and does not send the effect again. {retries}",
+        _RETRY_OR_DISCARD,
+        description_many="Your application has not recorded the outcomes. A retry runs only {function} and does "
+        "not send the effects again. {retries}",
+    ),
+    "unreadable": IncidentText(
+        "cannot be processed",
+        "The payload is stored unchanged, and {release} does not accept it. Deploy a release that does.",
+        _RETRY_OR_DISCARD,
+        description_many="The payloads are stored unchanged, and {release} does not accept them. Deploy a release "
+        "that does.",
+    ),
+    "no_key": IncidentText(
+        "cannot be decrypted",
+        "{detail}. Processing then resumes automatically.",
+        (_DISCARD,),
+    ),
+    "undelivered": IncidentText(
+        "could not be delivered",
+        (
+            "The message is stored. Later messages with the same order key are blocked until "
+            "you resolve this."
+        ),
+        _RETRY_OR_DISCARD,
+        description_many="The messages are stored. Later messages with the same order keys are blocked until you "
+        "resolve this.",
+    ),
+    "redelivering": IncidentText(
+        "is not being delivered",
+        "Landed keeps retrying, and closes this incident when that succeeds. Later messages with "
+        "the same order key wait.",
+        _RETRY_OR_DISCARD,
+    ),
+    "skipped": IncidentText(
+        "could not be delivered and was skipped",
+        (
+            "Later messages are delivered as usual, because this outbox is configured to skip "
+            "failures."
+        ),
+        (_ACKNOWLEDGE,),
+    ),
+    # Events
+    "quarantined": IncidentText(
+        "was quarantined",
+        "{detail}",
+        (
+            ActionOption("release", "Release to handlers", "Release all {count} to handlers"),
+            ActionOption("reject", "Reject", "Reject all {count}", prompt=_WHY, is_quiet=True),
+        ),
+    ),
+    "conflict": IncidentText(
+        "arrived twice with different payloads",
+        "{detail}. The first payload is used. The second one is stored and has not been handled.",
+        (
+            ActionOption(
+                "keep-first", "Keep the first", "Keep the first of all {count}", prompt=_WHY
+            ),
+            ActionOption(
+                "accept-both",
+                "Handle the second too",
+                "Handle all {count} a second time",
+                prompt=_WHY,
+            ),
+        ),
+    ),
+    "erased_conflict": IncidentText(
+        "arrived twice with different payloads",
+        "The event was erased, so neither payload is stored. The second one has not been handled. "
+        "If the change matters, look it up at the sender.",
+        (ActionOption("keep-first", "Acknowledge", "Acknowledge all {count}", prompt=_WHY),),
+    ),
+    # Queues, workers and devices
+    "stopped": IncidentText(
+        "is paused",
+        "{detail}. Its work stays queued until you resume it.",
+        (ActionOption("resume", "Resume", is_main=True),),
+    ),
+    "database_restored": IncidentText(
+        "appears to be restored from a backup, so effects are paused",
+        "{detail}. Run `landed restore`. If no committed transaction was lost, as after an upgrade or "
+        "a move, run `landed restore --nothing-lost`.",
+    ),
+    "lost_events": IncidentText(
+        "has lost its latest commits, which may include acknowledged events",
+        "{detail}. Move broker consumers back, run `landed catch-up` for Stripe, and have other "
+        "webhook providers resend that interval. "
+        "Duplicates are discarded. Until you acknowledge this, an event without a time may be one of "
+        "the lost events, so its effects are not sent unless that is safe.",
+        (ActionOption("acknowledge", "Acknowledge", prompt="How were the events recovered?"),),
+    ),
+    "catch_up_failed": IncidentText(
+        "cannot read its provider's event list",
+        "{detail}. Webhooks are still received. Landed keeps trying, and then continues where it stopped.",
+        (_ACKNOWLEDGE,),
+    ),
+    "broker_unavailable": IncidentText(
+        "cannot use its broker",
+        "{detail}. The messages wait, and Landed continues as soon as it can use the broker.",
+        (_ACKNOWLEDGE,),
+    ),
+    "projection_stopped": IncidentText(
+        "has stopped",
+        "{detail}. No event was skipped. The projection continues by itself once the cause is fixed.",
+    ),
+    "projection_stalled": IncidentText(
+        "is not being updated",
+        "No worker has advanced it for a minute. Start a worker that has it. If you removed it from "
+        "your code, run `landed projection remove {detail}`.",
+    ),
+    "no_worker": IncidentText(
+        "is waiting, but no worker is running",
+        "Start a worker: landed worker MODULE:APP",
+    ),
+    "device": IncidentText(
+        "cannot be sent",
+        "{detail}. The event stays on the device, and other aggregates continue to sync.",
+        (
+            ActionOption("resume", "Retry", is_main=True),
+            ActionOption("discard", "Skip", prompt=_WHY, is_quiet=True),
+        ),
+    ),
+}
+
+QUARANTINE_TEXT: Final[Mapping[str, str]] = {
+    "unparseable": "The body could not be parsed as an event. It is stored.",
+    "unsupported_type": "No handler is registered for this type. Add one, or list the type in ignore=.",
+    "unsupported_schema_version": "No handler accepts this schema version. Add it to versions=, then release the event.",
+    "ambiguous_json": "A JSON member occurs twice, so parsers may disagree on its value.",
+    "schema_invalid": "The payload does not fit the handler's model. Fix the model, then release the event.",
+    "policy_hold": (
+        "A rule, such as your order_by=, holds this event back. Review the event, then release it."
+    ),
+}
+"""The description of a quarantined event, by quarantine reason."""
+
+
+def moment(us: int | None) -> str | None:
+    """Format a Unix timestamp in microseconds as an ISO 8601 string in UTC. None stays None."""
+    return None if us is None else datetime.fromtimestamp(us / 1_000_000, UTC).isoformat()
+
+
+def format_texts(kind: str, count: int, words: Mapping[str, Any]) -> dict[str, Any]:
+    """Fill in the text templates for a kind of incident with the values in ``words``.
+
+    Returns a dict with ``kind``, ``summary``, ``description`` and ``actions``. The plural wording
+    is used if ``count``, the number of affected items, is more than one.
+    """
+    found = KINDS[kind]
+    is_many = count > 1
+    words = {"count": f"{count:,}", **words}
+    offered = words.get("actions")
+    actions = tuple(one for one in found.actions if offered is None or one.action in offered)
+    if is_many and actions and actions[0].action == "retry" and not actions[0].confirmation:
+        actions = (RETRY_FIRST, actions[0]._replace(is_main=False), *actions[1:])
+    if is_many:  # each request needs its own response
+        actions = tuple(one for one in actions if one.action != "respond")
+    # Every manual resolution of an unknown outcome is unverifiable, so it needs an approver.
+    approval = (
+        {"needs_approver": True}
+        if any(option.action.startswith(("mark-failed", "release-key")) for option in actions)
+        else {}
+    )
+    plural = " ".join(_PLURALS.get(word, word) for word in found.summary.split())
+    return {
+        "kind": kind,
+        "summary": (found.summary_many or plural) if is_many else found.summary,
+        "description": (
+            found.description_many if is_many and found.description_many else found.description
+        ).format(**words)
+        + words.get("next_many" if is_many and "next_many" in words else "next", ""),
+        "actions": [
+            _format_action(option, words, is_many=is_many)
+            | ({} if option.confirmation else approval)
+            for option in actions
+        ],
+    }
+
+
+def _format_action(
+    option: ActionOption, words: Mapping[str, Any], *, is_many: bool
+) -> dict[str, Any]:
+    label = option.many.format(count=words["count"]) if is_many and option.many else option.label
+    document: dict[str, Any] = {"action": option.action, "label": label}
+    if option.prompt:
+        document["prompt"] = option.prompt
+    if option.action == "mark-succeeded" and not is_many:
+        document["takes_result"] = True
+    if option.confirmation:
+        document["confirmation"] = option.confirmation
+    if option.is_main:
+        document["main"] = True
+    if option.is_quiet:
+        document["quiet"] = True
+    return document
+
+
+# --- Subjects of incidents
+
+_MONEY: Final = re.compile(r"-?\d+(\.\d+)?|[A-Za-z]{3}")
+"""A number or a currency code. No other payload values are shown without ``--reveal``."""
+_DIFFERENCES_MAX: Final = 3
+_WAITING_MAX: Final = 10_000
+
+KIND_OF: Final[Mapping[str, str]] = {
+    "unknown_outcome": "unknown_outcome",
+    EffectReason.KEY_EXPIRED.value: "unknown_outcome",
+    EffectReason.KEY_CONFLICT.value: "unknown_outcome",
+    EffectReason.RETRIES_EXHAUSTED.value: "not_executed",
+    EffectReason.MARKED_FAILED.value: "absent",
+    EffectReason.CONTRADICTION.value: "contradiction",
+    unknown_requests.KIND: unknown_requests.KIND,
+    "duplicate": "duplicate",
+    "rejected": "rejected",
+    QuarantineReason.HANDLER_POISON.value: "failing",
+    QuarantineReason.EFFECT_PAYLOAD_CONFLICT.value: "failing",
+    QuarantineReason.ORDER_CONFLICT.value: "failing",
+    STILL_FAILING: "failing",
+    OVERDUE: OVERDUE,
+    NEVER_FINISHES: NEVER_FINISHES,
+    "unreadable": "unreadable",
+    NO_KEY: "no_key",
+    "arguments_mismatch": "arguments_mismatch",
+    "publisher_failing": "redelivering",
+    "publisher_parked": "undelivered",
+    "publisher_skipped": "skipped",
+    "receipt_conflict": "conflict",
+    "destination_gone": "stopped",
+    "broker_unavailable": "broker_unavailable",
+    "catch_up_failed": "catch_up_failed",
+    "database_restored": "database_restored",
+    "lost_events": "lost_events",
+    "projection_stopped": "projection_stopped",
+    **dict.fromkeys(QUARANTINE_TEXT, "quarantined"),
+}
+"""The key in ``KINDS``, by the stored kind of an incident."""
+SELF_RETRYING: Final = (STILL_FAILING, "publisher_failing", "catch_up_failed")
+"""The stored kinds that may end without an operator. They are listed after the others."""
+
+
+IncidentRow = Mapping[str, Any] | RowMapping
+"""A row of the incidents table."""
+
+
+class SubjectInfo(NamedTuple):
+    """The display data for the event, effect or job that an incident is about.
+
+    The ``about`` attribute is the item's display name, such as ``order/77``. The ``words``
+    attribute holds the values to insert into the incident's message templates.
+    """
+
+    kind: str
+    about: str
+    words: Mapping[str, Any]
+    error: Mapping[str, str | None] | None = None
+    details: Sequence[tuple[str, str]] = ()
+    tenant: str | None = None
+
+    @property
+    def label(self) -> str:
+        """The item's entry in the list of its group. Unlike ``about``, it may hold personal data."""
+        return f"{self.about}{self.words.get('origin', '')}"
+
+
+class Subjects:
+    """A batch loader for the events, effects and jobs that a page of incidents is about.
+
+    Pass ``now_us``, the database time, for descriptions and actions, which depend on deadlines.
+    """
+
+    def __init__(self, conn: Connection, rows: Sequence[IncidentRow], now_us: int = 0) -> None:
+        self._conn = conn
+        self._now_us = now_us
+        ids: dict[str, list[UUID]] = {EFFECT: [], TASK: [], RECEIPT: []}
+        for row in rows:
+            if row["subject_kind"] in ids:
+                ids[row["subject_kind"]].append(UUID(row["subject_id"]))
+        self._tasks = {row.task_id: row for row in _task_rows(conn, ids[TASK])}
+        finished = [row.cause_id for row in self._tasks.values() if row.kind == "done"]
+        self._effects = {one.effect_id: one for one in views(conn, [*ids[EFFECT], *finished])}
+        self._receipts = {row.receipt_id: row for row in _receipt_rows(conn, ids[RECEIPT])}
+        tried = _attempts(conn, ids[EFFECT])
+        self._errors = {
+            row.task_id: failure for row in tried if (failure := _describe_failure(row))
+        }
+        self._attempts = {(row.task_id, row.attempt_no): row for row in tried}
+        requests = [row["subject_id"] for row in rows if row["subject_kind"] == REQUEST]
+        self._requests = unknown_requests.load(conn, requests)
+
+    @cached_property
+    def _abouts(self) -> Mapping[str, str]:
+        return subscriptions.abouts(self._conn)
+
+    @cached_property
+    def _restores(self) -> Sequence[Restore]:
+        return read_restores(self._conn)
+
+    def describe(self, incident: IncidentRow) -> SubjectInfo:
+        """Return the display data for the event, effect or job that an incident row is about."""
+        kind = KIND_OF.get(incident["kind"], "failing")
+        subject: Any
+        match incident["subject_kind"]:
+            case "effect":
+                subject = self._effects[UUID(incident["subject_id"])]
+                info = self._effect(kind, incident, subject)
+            case "task":
+                subject = self._tasks[UUID(incident["subject_id"])]
+                info = self._handling(kind, incident, subject)
+            case "receipt":
+                subject = self._receipts[UUID(incident["subject_id"])]
+                info = self._receipt(kind, incident, subject)
+            case "request":
+                return self._request(kind, incident)
+            case _:
+                return self._queue(kind, incident)
+        return info._replace(
+            about=format_subject(info.about, subject.tenant), tenant=subject.tenant
+        )
+
+    def about(self, effect: EffectView) -> str:
+        """Return the name shown to operators for an effect, such as ``order/77``."""
+        return subscriptions.format_key(self._abouts, effect.function, effect.effect_key)
+
+    def _effect(self, kind: str, incident: IncidentRow, effect: EffectView) -> SubjectInfo:
+        values = plain_values(if_readable(effect.payload), self._abouts.get(effect.function))
+        words: dict[str, Any] = {
+            "function": effect.function,
+            "many": "effects",
+            "api": get_display_name(effect.api),
+            "state": effect.state.value,
+            "detail": incident["description"],
+        }
+        kind = _effect_kind(kind, effect, is_retrying=incident.get("state") == "retrying")
+        if kind == "no_key":
+            words = dict(_for_key(incident))
+        if incident.get("state") == "open" or kind == "unknown_outcome":
+            words["actions"] = actions_of(effect, self._now_us)
+            words["next"] = _describe_next(effect, self._now_us)
+        if kind == "unknown_outcome":  # only awaits_operator is the same for all effects of a group
+            words["next_many"] = _ALL_WAIT if effect.awaits_operator else _ALL_CONTINUE
+        error = _error(self._errors.get(effect.effect_id))
+        is_sent = kind == "unknown_outcome" and effect.reason != EffectReason.ENQUEUED_AGAIN
+        sought = self._identify_request(effect) if is_sent else []
+        if kind == "unknown_outcome" and effect.history.is_halted:
+            kind = str(effect.reason)
+        if kind == "function_error" and may_have_lost_retry(effect, self._restores):
+            kind = "unknown_after_restore"
+        if kind == "function_error" and error is not None:
+            error = {**error, "traceback": self._read_traceback(effect)}
+        if kind in ("absent", "not_executed", "rejected") and may_have_lost_retry(
+            effect, self._restores
+        ):
+            kind = "lost_retry"
+            words["next"] = " Retry treats the outcome as unknown, and sends only if that is safe."
+        elif effect.is_held:
+            words["next"] = _HELD.format(status=effect.status_code) + words.get("next", "")
+        return SubjectInfo(kind, self.about(effect), words, error, [*values, *sought])
+
+    def _read_traceback(self, effect: EffectView) -> str:
+        query = select(attempts.c.traceback).where(
+            attempts.c.task_id == effect.effect_id, attempts.c.attempt_no == effect.attempt_no
+        )
+        return self._conn.scalar(query) or ""
+
+    def _identify_request(self, effect: EffectView) -> list[tuple[str, str]]:
+        """Return the display rows by which an operator finds an unknown write at the provider."""
+        rows = []
+        number = effect.first_unknown_attempt or effect.attempt_no
+        if attempt := self._attempts.get((effect.effect_id, number)):
+            at = datetime.fromtimestamp(attempt.started_at // 1_000_000, UTC)
+            rows += [("Request", attempt.request)] if attempt.request else []
+            rows.append(("Attempt began", f"{at:%Y-%m-%d %H:%M:%S} UTC"))
+        return [*rows, ("Idempotency key", str(effect.sent_key))]
+
+    def _handling(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
+        if kind == "no_key":
+            return SubjectInfo(kind, row.subject or unscoped(row.key), _for_key(incident))
+        error = _error(row.last_error, row.error_location)
+        if kind == OVERDUE:  # no attempt has failed
+            error = _error(incident["description"].partition(": ")[2])
+        function = subscriptions.display_name(row.function)
+        words = {
+            "function": function,
+            "retries": _CONTINUING if incident["kind"] == STILL_FAILING else _STOPPED,
+            "source": get_display_name(row.source or ""),
+            "release": incident["description"].partition(":")[0],
+        }
+        if row.kind == "done":
+            effect = self._effects[row.cause_id]
+            words |= {"api": get_display_name(effect.api), "many": "effects"}
+            kind = "unsettled" if kind == "failing" else kind
+            return SubjectInfo(kind, self.about(effect), words, error)
+        if row.kind == "job":
+            key = subscriptions.format_key(self._abouts, row.function, row.key)
+            values = plain_values(if_readable(row.body), self._abouts.get(row.function))
+            return SubjectInfo(
+                kind, key, words | {"function": row.function, "many": "jobs"}, error, values
+            )
+        about = row.subject or row.event_id
+        words |= {"is_unnamed": about is None}
+        return SubjectInfo(kind, about or row.key, words, error, _known_as(row))
+
+    def _receipt(self, kind: str, incident: IncidentRow, row: Row[Any]) -> SubjectInfo:
+        about = row.subject or row.event_id or str(row.receipt_id)
+        if kind == "conflict" and row.erased_level:
+            return SubjectInfo("erased_conflict", about, {}, None, _known_as(row))
+        if kind == "conflict":
+            details = [*self._differences(row.receipt_id), *_known_as(row)]
+            return SubjectInfo(kind, about, {"detail": incident["description"]}, None, details)
+        detail = row.detail if row.detail != row.type else ""
+        why = QUARANTINE_TEXT.get(incident["kind"], incident["description"])
+        details = [("Type", row.type), *_known_as(row)]
+        many = f"{row.type or 'deliveries'}{' events' if row.type else ''} from {get_display_name(row.source)}"
+        return SubjectInfo(
+            kind, about, {"detail": why, "many": many}, _error(detail or None), details
+        )
+
+    def _request(self, kind: str, incident: IncidentRow) -> SubjectInfo:
+        id = incident["subject_id"]
+        about = unknown_requests.name_of(id)
+        words = {"function": incident["description"], "many": "requests"}
+        if (row := self._requests.get(id)) is None:  # the next sweep closes its incident
+            return SubjectInfo(kind, about, words)
+        began = f"{datetime.fromtimestamp(row.recorded_at // 1_000_000, UTC):%Y-%m-%d %H:%M:%S} UTC"
+        details = {
+            "Caller": row.caller,
+            "Tenant": row.tenant,
+            "Path": row.path,
+            "Began": began,
+            "Responded with": row.status,
+        }
+        shown = [(name, str(value)) for name, value in details.items() if value is not None]
+        words["origin"] = f" ({row.caller} at {began})" if row.caller else f" ({began})"
+        response = "No response was recorded" if row.status is None else f"HTTP {row.status}"
+        error = _error(row.error_type or response, row.error_location)
+        return SubjectInfo(kind, about, words, error, shown, row.tenant)
+
+    def _queue(self, kind: str, incident: IncidentRow) -> SubjectInfo:
+        name = incident["subject_id"]
+        words = {"detail": incident["description"]}
+        if kind == "database_restored":
+            words["command"] = "landed restore --app MODULE:APP --reason TEXT"
+        details = describe_backlog(self._conn, name) if kind == "stopped" else ()
+        return SubjectInfo(kind, name, words, details=details)
+
+    def _differences(self, receipt_id: UUID) -> Sequence[tuple[str, str]]:
+        """Show how two payloads that arrived with the same event id differ.
+
+        Return one (label, text) row for each payload, listing only the differing numbers and
+        currency codes. Return an empty list if none differ.
+        """
+        query = select(receipts.c.body).where(receipts.c.receipt_id == receipt_id)
+        first = _leaves(if_readable(self._conn.execute(query).scalar()))
+        newest = newest_conflict(self._conn, receipt_id)
+        second = _leaves(None if newest is None else if_readable(newest.body))
+        names_ = [
+            name for name in first if name in second and str(first[name]) != str(second[name])
+        ]
+        shown = [
+            name
+            for name in names_
+            if all(_MONEY.fullmatch(str(one[name])) for one in (first, second))
+        ][:_DIFFERENCES_MAX]
+        return [
+            (title, ", ".join(f"{name} {found[name]}" for name in shown))
+            for title, found in (("First payload", first), ("Second payload", second))
+            if shown
+        ]
+
+
+def _effect_kind(stored: str, effect: EffectView, *, is_retrying: bool) -> str:
+    """Return the key in ``KINDS`` for an effect's current state, which its incident may predate."""
+    if effect.is_contradicted and stored != "duplicate":
+        return "contradiction" if effect.state in TERMINAL else "late_success"
+    if effect.state in UNRESOLVED or effect.first_unknown_attempt is not None:
+        return "unknown_outcome"
+    if stored == "unknown_outcome" and effect.state is not EffectState.SENDING and not is_retrying:
+        return "absent"
+    return stored
+
+
+def _describe_next(effect: EffectView, now_us: int) -> str:
+    """Return the sentence that ends an incident's description: what Landed does with the effect."""
+    step, may_send = next_step(effect, None, now_us=now_us), not is_stopped(effect, now_us)
+    if effect.is_contradicted or (step is Step.SEND and may_send):
+        return ""
+    if step is Step.AWAIT_ATTEMPT:
+        return " Landed is sending it now. Do not repeat it by hand."
+    if not may_send:
+        why = "It was cancelled" if effect.is_cancel_requested else "Its deadline has passed"
+        return f" {why}, so it is not sent again."
+    if step is Step.RESOLVE:
+        return (
+            " Landed is still trying to find out, and may send it again where that is safe. Do not "
+            "repeat it by hand unless you discard it first."
+        )
+    if effect.state in UNRESOLVED:
+        return " It is not sent again until you decide."
+    if "retry" not in actions_of(effect, now_us):
+        return " It cannot be retried here. To send it again, enqueue it under a new key."
+    is_rejected = effect.state is EffectState.REJECTED
+    return " A retry uses a new idempotency key." if is_rejected else " Fix the cause, then retry."
+
+
+def _for_key(incident: IncidentRow) -> Mapping[str, Any]:
+    why = incident["description"]
+    return {"detail": why[:1].upper() + why[1:], "command": "landed worker MODULE:APP"}
+
+
+def _known_as(row: Row[Any]) -> Sequence[tuple[str, str]]:
+    """Return the provider's event id as a display row, such as ``[("Event", "evt_1")]``.
+
+    Return an empty list if the event has no id, or if that id is already its display name.
+    """
+    return [("Event", row.event_id)] if row.subject and row.event_id else []
+
+
+def _error(text: str | None, where: str | None = None) -> Mapping[str, str | None] | None:
+    return {"text": text, "where": where} if text else None
+
+
+def plain_values(payload: bytes | None, key: str | None = None) -> Sequence[tuple[str, str]]:
+    """Return the (name, value) of each top-level number and currency code in a JSON payload.
+
+    These values are shown to operators without revealing the payload. The field named ``key`` is
+    left out.
+    """
+    try:
+        document = json.loads(payload or b"{}")
+    except ValueError:
+        return ()
+    if not isinstance(document, dict):
+        return ()
+    plain = {name: str(value) for name, value in document.items() if name != key}
+    return [(name, value) for name, value in sorted(plain.items()) if _MONEY.fullmatch(value)]
+
+
+def _leaves(body: bytes | None) -> dict[str, object]:
+    found: dict[str, object] = {}
+
+    def visit(value: object, name: str) -> None:
+        if isinstance(value, dict):
+            for member, inner in value.items():
+                visit(inner, member)
+        elif not isinstance(value, list):
+            found.setdefault(name, value)
+
+    try:
+        visit(json.loads(body or b"{}"), "")
+    except (ValueError, RecursionError):
+        return {}
+    return found
+
+
+def _attempts(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
+    """Return the attempts of these effects, oldest first."""
+    columns = attempts.c[
+        "task_id", "attempt_no", "started_at", "request", "error", "outcome", "response_code"
+    ]
+    query = select(*columns).where(attempts.c.task_id.in_(ids)).order_by(attempts.c.attempt_no)
+    return conn.execute(query).all() if ids else ()
+
+
+def _describe_failure(attempt: Row[Any]) -> str | None:
+    """Return why an attempt did not succeed, or ``None`` if its row does not show that."""
+    code = attempt.response_code
+    if attempt.error is not None:
+        return str(attempt.error)
+    if attempt.outcome == "abandoned":
+        return "the worker stopped or lost its database connection during the attempt"
+    if code in (None, DEFERRED) or attempt.outcome == "success":
+        return None
+    return f"the API responded with status {code}" if code.isdecimal() else f"refused: {code}"
+
+
+def describe_backlog(conn: Connection, scope: str) -> Sequence[tuple[str, str]]:
+    """Return the amount of work that waits for a pause to end, as a display row."""
+    count = pauses.count_waiting(conn, scope, limit=_WAITING_MAX)
+    return [("Waiting", f"{count:,}{'+' * (count == _WAITING_MAX)} task{'s' * (count != 1)}")]
+
+
+def _task_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
+    columns = (receipts.c.event_id, receipts.c.source, receipts.c.subject)
+    joined = all_tasks.outerjoin(receipts, receipts.c.receipt_id == all_tasks.c.cause_id)
+    query = select(all_tasks, *columns).select_from(joined).where(all_tasks.c.task_id.in_(ids))
+    return conn.execute(query).all() if ids else ()
+
+
+def _receipt_rows(conn: Connection, ids: Sequence[UUID]) -> Sequence[Row[Any]]:
+    joined = receipts.outerjoin(quarantine, quarantine.c.receipt_id == receipts.c.receipt_id)
+    columns = [one for one in receipts.c if one.name not in ("body", "headers")]
+    query = select(*[*columns, quarantine.c.detail]).select_from(joined)
+    return conn.execute(query.where(receipts.c.receipt_id.in_(ids))).all() if ids else ()

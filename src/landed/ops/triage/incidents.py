@@ -1,0 +1,773 @@
+"""Queries for the open incidents and for the tasks that are being retried.
+
+Rows of the incidents table that share a cause form one incident. Other incidents are derived from
+the state of queues and workers.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
+from importlib import import_module
+from pathlib import Path
+from typing import Any, Final, NamedTuple, Protocol
+from uuid import UUID
+
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Row,
+    RowMapping,
+    Select,
+    and_,
+    case,
+    exists,
+    func,
+    or_,
+    select,
+    text,
+)
+
+from landed.db import migrations
+from landed.db.connection import AppConnection, uuid_text
+from landed.db.tables import (
+    FAILING_TASKS,
+    audit_log,
+    contracts,
+    effects,
+    incidents,
+    receipts,
+    tasks,
+)
+from landed.effects.store.records import EFFECT, reconcile_queue
+from landed.inbox.receipts import RECEIPT
+from landed.ops.audit import details_of
+from landed.ops.timeline import TimelineEntry, load_timelines, subjects_named
+from landed.ops.triage import unknown_requests
+from landed.ops.triage.incident_text import (
+    KIND_OF,
+    PAST_TENSE,
+    RESOLUTIONS,
+    SELF_RETRYING,
+    SubjectInfo,
+    Subjects,
+    describe_backlog,
+    format_texts,
+    moment,
+    past_tense,
+)
+from landed.worker.store import projection_cursors
+from landed.worker.store.incidents import IS_OPEN, ITEM, belongs_to, cause_digest
+from landed.worker.store.pauses import parse_scope, read_pauses
+from landed.worker.store.tasks import TASK, all_tasks
+
+# --- Derived incidents, which have no row in the incidents table
+
+IDLE_US: Final = 60_000_000
+"""How long work may be overdue without a worker's heartbeat, in microseconds."""
+_DAY_US: Final = 86_400_000_000
+_COUNTED_MAX: Final = 10_000
+
+
+class DerivedIncident(NamedTuple):
+    """An incident that is computed from the current state instead of being stored."""
+
+    id: str
+    since: int
+    size: int
+    info: SubjectInfo
+
+
+class ExternalIncidents(Protocol):
+    """The interface to incidents that are stored elsewhere, such as in a device's offline queue."""
+
+    def entries(self) -> Sequence[DerivedIncident]:
+        """Return the unresolved incidents that are stored outside the application's database."""
+
+    def decide(self, id: str, action: str, reason: str) -> None:
+        """Resolve the incident ``id`` with the operator's chosen ``action``.
+
+        Raises:
+            ActionRejectedError: The incident is no longer open.
+        """
+
+
+def open_device_queues(paths: Sequence[str | Path]) -> ExternalIncidents:
+    """Return the blocked events of the offline queues in these files. This loads the event log."""
+    queues: ExternalIncidents = import_module("landed.aggregates.devices").DeviceQueues(paths)
+    return queues
+
+
+def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
+    """Return the incidents that are computed from the current state instead of being stored.
+
+    They report pauses and missing workers.
+    """
+    return [
+        *_queues(conn),
+        *_idle(conn, now_us),
+    ]
+
+
+def _queues(conn: Connection) -> Iterator[DerivedIncident]:
+    reported = select(incidents.c.subject_id).where(IS_OPEN, incidents.c.subject_kind == "queue")
+    if current := read_pauses(conn):
+        for scope in sorted(current.keys() - set(conn.scalars(reported))):
+            by, reason, at_us = current[scope]
+            words = {"detail": f"Paused by {by}: {reason.rstrip('.')}"}
+            info = SubjectInfo(
+                "stopped",
+                "/".join(parse_scope(scope)),
+                words,
+                details=describe_backlog(conn, scope),
+            )
+            yield DerivedIncident(scope, at_us, 1, info)
+
+
+def stalled_projections(db: AppConnection) -> Iterator[DerivedIncident]:
+    """Yield an incident for each projection that no worker advances or has reported."""
+    stalled = [one for one in projection_cursors.load_cursors(db) if one.is_stalled]
+    reported = projection_cursors.find_stopped(db) if stalled else set()
+    for one in stalled:
+        if one.subject not in reported:
+            info = SubjectInfo("projection_stalled", one.subject, {"detail": one.name})
+            id = f"projection.{cause_digest(one.name)}"
+            yield DerivedIncident(id, one.checked_at, 1, info)
+
+
+def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
+    """Yield an incident if work is overdue and no worker has sent a recent heartbeat."""
+    sign_us = int(migrations.read(conn, migrations.NEWEST) or 0)
+    if sign_us > now_us - IDLE_US:
+        return
+    due = select(tasks.c.ready_at).where(tasks.c.ready_at < now_us - IDLE_US)
+    waiting = due.limit(_COUNTED_MAX).subquery()
+    count, since = conn.execute(select(func.count(), func.min(waiting.c.ready_at))).one()
+    if count:
+        info = SubjectInfo("no_worker", "1 task", {"many": "tasks"})
+        yield DerivedIncident("no-worker", since, count, info)
+
+
+# --- Tasks that are being retried
+#
+# They are listed from their first failure, but do not count as incidents.
+
+SHOWN: Final = 50
+_FAILING: Final = text(FAILING_TASKS)
+_AGAIN: Final = text("state = 'retry'")
+"""Literal conditions, because SQLite uses a partial index only if they match its definition."""
+
+
+def retrying(conn: Connection) -> list[dict[str, Any]]:
+    """Return the oldest tasks and effects that are being retried automatically.
+
+    Each is a dict with its display name (``subject``), its ``function``, the latest ``error`` and the
+    time of its next attempt (``next_at``).
+    """
+    found = dict.fromkeys(_ids(conn, _failing(conn)), TASK)
+    found |= dict.fromkeys(_ids(conn, _retrying_effects(conn)), EFFECT)
+    ids = list(found)[:SHOWN]
+    if not ids:
+        return []
+    kinds = {TASK: "handler_poison", EFFECT: "unknown_outcome"}
+    rows = [
+        {
+            "subject_kind": found[id],
+            "subject_id": str(id),
+            "kind": kinds[found[id]],
+            "description": "",
+        }
+        for id in ids
+    ]
+    subjects = Subjects(conn, rows)
+    due = select(tasks.c.task_id, tasks.c.ready_at).where(tasks.c.task_id.in_(ids))
+    next_us = {row.task_id: row.ready_at for row in conn.execute(due)}
+    info = []
+    for id, row in zip(ids, rows, strict=True):
+        subject = subjects.describe(row)
+        error = None if subject.error is None else subject.error["text"]
+        info.append(
+            {
+                "subject": subject.about,
+                "function": subject.words.get("function"),
+                "error": error or "postponed",
+                "next_at": moment(next_us.get(id)),
+            }
+        )
+    return info
+
+
+def _ids(conn: Connection, queries: Iterator[Select[Any]]) -> list[UUID]:
+    return [id for query in queries for id in conn.execute(query.limit(SHOWN)).scalars()]
+
+
+def _failing(conn: Connection) -> Iterator[Select[Any]]:
+    no_incident = _has_no_incident(conn, tasks.c.task_id)
+    yield (select(tasks.c.task_id).where(_FAILING, no_incident).order_by(tasks.c.created_at))
+
+
+def _retrying_effects(conn: Connection) -> Iterator[Select[Any]]:
+    no_incident = _has_no_incident(conn, effects.c.effect_id)
+    yield select(effects.c.effect_id).where(_AGAIN, no_incident).order_by(effects.c.created_at)
+    for api in conn.execute(select(contracts.c.api).distinct()).scalars():
+        yield (
+            select(tasks.c.task_id)
+            .where(
+                tasks.c.queue == reconcile_queue(api),
+                tasks.c.ready_at.is_not(None),
+                _has_no_incident(conn, tasks.c.task_id),
+            )
+            .order_by(tasks.c.ready_at)
+        )
+
+
+def _has_no_incident(conn: Connection, id: ColumnElement[UUID]) -> ColumnElement[bool]:
+    return ~exists().where(IS_OPEN, incidents.c.subject_id == uuid_text(conn, id))
+
+
+# --- The incident list
+
+Json = dict[str, Any]
+_FAILED_AGAIN: Final = {"text": "It failed again.", "tone": "bad"}
+ITEMS_SHOWN: Final = 10
+_FIRST_SHOWN: Final = 3
+_SCAN_MAX: Final = 200
+_TIME_DIGITS_MAX: Final = 18
+_RETRIES_ITSELF: Final = incidents.c.kind.in_(SELF_RETRYING)
+_LAST_US: Final = 10**17
+"""Added to the time of an incident that Landed retries, so that it sorts after all others."""
+_AUDIT_SCAN_MAX: Final = 5_000
+VERB: Final = "incident."
+"""The prefix of an incident's actions and subjects in the audit log."""
+
+
+class Position(NamedTuple):
+    """A pagination cursor: the last incident of the previous page."""
+
+    since: int
+    id: str
+
+    @classmethod
+    def parse(cls, text: str) -> Position | None:
+        """Parse a pagination cursor of the incident list. Return ``None`` if it is invalid."""
+        since, _, id = text.partition("-")
+        is_time = since.isdecimal() and len(since) <= _TIME_DIGITS_MAX
+        return cls(int(since), id) if is_time and id else None
+
+
+class Decision(NamedTuple):
+    """An operator's resolution of an incident, from the audit log."""
+
+    at: int
+    by: str
+    action: str
+    reason: str
+    about: str
+    of: int
+    """The number of subjects that it applied to."""
+
+    @classmethod
+    def read(cls, row: RowMapping) -> Decision:
+        """Build an operator's decision on an incident from a row of the audit log."""
+        before = details_of(row["before"])
+        action = row["action"].removeprefix(VERB)
+        return cls(
+            row["at"],
+            row["actor"],
+            action,
+            row["reason"],
+            before.get("subject", "(erased)"),
+            before.get("of", 1),
+        )
+
+    def to_json(self) -> Json:
+        """Return an operator's decision on an incident as JSON: who chose what, when and why."""
+        document = {"at": moment(self.at), "by": self.by, "subject": self.about}
+        reason = (
+            "" if self.reason == PAST_TENSE[self.action] else self.reason
+        )  # no reason was required
+        return {**document, "resolution": past_tense(self.action, self.of), "reason": reason}
+
+
+def resolve_command(name: str, option: Json, program: str = "landed") -> str:
+    """Return the command line that applies one of an incident's resolutions."""
+    reason = ' --reason "…"' if option.get("prompt") else ""
+    approver = " --approver NAME" if option.get("needs_approver") else ""
+    response = " --status 200 --body JSON" if option["action"] == "respond" else ""
+    resolution = RESOLUTIONS[option["action"]] + response
+    return f"{program} incidents resolve {name} {resolution}{reason}{approver}"
+
+
+def format_incident(id: str, since: int, count: int, subject: SubjectInfo, *, now_us: int) -> Json:
+    """Return an incident as JSON, without its timeline."""
+    texts = format_texts(subject.kind, count, subject.words)
+    first = next(iter(texts["actions"]), None)
+    is_named = count == 1 and " " not in subject.about and not subject.words.get("is_unnamed")
+    name = shlex.quote(subject.about) if is_named else id
+    options = f" {subject.words['options']}" if "options" in subject.words else ""
+    command = resolve_command(name, first) if first else "landed worker MODULE:APP"
+    many = subject.words.get("many", "events")
+    return {
+        "id": id,
+        "name": name,
+        "version": now_us,
+        "subject": subject.about if count == 1 else f"{count:,} {many}",
+        "function": subject.words.get("function"),
+        "tenant": subject.tenant if count == 1 else None,
+        "since": moment(since),
+        "count": count,
+        "error": subject.error,
+        "details": [list(detail) for detail in subject.details if count == 1],
+        "command": subject.words.get("command", command) + options,
+        "timeline": None,
+        "note": None,
+        "retries_itself": False,
+        **texts,
+    }
+
+
+class IncidentList:
+    """A reader that lists and searches unresolved incidents within one database transaction.
+
+    It also lists the incidents from ``external``, a source outside the database.
+    """
+
+    def __init__(self, db: AppConnection, external: ExternalIncidents | None = None) -> None:
+        self.db = db
+        self._elsewhere = external
+        self.now_us = db.now_us()
+
+    @cached_property
+    def _others(self) -> Sequence[DerivedIncident]:
+        found = [*derived_incidents(self.db.conn, self.now_us), *stalled_projections(self.db)]
+        return found if self._elsewhere is None else [*found, *self._elsewhere.entries()]
+
+    def document(self, app_name: str, actor: str, after: str = "") -> Json:
+        """Return the JSON overview of incidents: one page of open ones, plus recent activity.
+
+        The dashboard and ``landed incidents list --json`` show it. ``after`` is a pagination
+        cursor.
+        """
+        entries, following = self.page(after)
+        return {
+            "app": app_name,
+            "actor": actor,
+            "total": self.total(),
+            "incidents": entries,
+            "next": following,
+            "retrying": retrying(self.db.conn),
+            "ended": self.ended(),
+            "quiet": self._quiet(),
+        }
+
+    def _quiet(self) -> Json:
+        """Return how many events arrived in the last 24 hours, and when the latest one arrived."""
+        # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
+        since = UUID(int=(self.now_us - _DAY_US) // 1000 << 80)
+        # With one bound and no statistics, PostgreSQL expects a third of the rows and scans the table.
+        is_recent = receipts.c.receipt_id.between(since, UUID(int=2**128 - 1))
+        today = select(receipts.c.receipt_id).where(is_recent)
+        counted = select(func.count()).select_from(today.limit(_COUNTED_MAX).subquery())
+        count = self.db.conn.execute(counted).scalar_one()
+        more = "more than " if count == _COUNTED_MAX else ""
+        newest = select(receipts.c.received_at).order_by(receipts.c.receipt_id.desc()).limit(1)
+        return {
+            "today": f"{more}{count:,} event{'' if count == 1 else 's'}",
+            "last_at": moment(self.db.conn.execute(newest).scalar()),
+        }
+
+    def total(self, *, limit: int | None = None) -> int:
+        """Return the number of open incidents. Counting the stored ones stops at ``limit``.
+
+        Each takes one index lookup, however many failed tasks it groups.
+        """
+        first = select(incidents.c.cause).where(IS_OPEN).order_by(incidents.c.cause).limit(1)
+        causes = select(first.scalar_subquery().label("cause")).cte("causes", recursive=True)
+        following = first.where(incidents.c.cause > causes.c.cause).scalar_subquery()
+        causes = causes.union_all(select(following).where(causes.c.cause.is_not(None)))
+        count = func.count(select(causes).limit(limit).subquery().c.cause)
+        return self.db.conn.execute(select(count)).scalar_one() + len(self._others)
+
+    def page(self, after: str = "", *, limit: int = SHOWN) -> tuple[list[Json], str | None]:
+        """Return a page of incidents, and the next page's cursor or ``None``.
+
+        Those that need an operator come first, and then those that Landed retries. Each part is oldest first.
+        """
+        position = Position.parse(after)
+        entries: list[tuple[int, str, Any]] = []
+        for shift_us, is_part in (0, ~_RETRIES_ITSELF), (_LAST_US, _RETRIES_ITSELF):
+            start = position and Position(position.since - shift_us, position.id)
+            groups = self._groups(start, limit + 1, is_part)
+            entries += [(row.since + shift_us, row.cause, row) for row in groups]
+        entries += [
+            (one.since, one.id, one)
+            for one in self._others
+            if position is None or (one.since, one.id) > position
+        ]
+        entries.sort(key=lambda entry: entry[:2])
+        shown = [entry[2] for entry in entries[:limit]]
+        formatted = self._format_groups(
+            [one for one in shown if not isinstance(one, DerivedIncident)]
+        )
+        found = [
+            self._other(one) if isinstance(one, DerivedIncident) else formatted[one.cause]
+            for one in shown
+            if isinstance(one, DerivedIncident) or one.cause in formatted
+        ]
+        is_more = len(entries) > limit
+        return found, f"{entries[limit - 1][0]}-{entries[limit - 1][1]}" if is_more else None
+
+    def one(self, id: str) -> Json | None:
+        """Return an open incident by its id, or ``None`` if there is none."""
+        if id.startswith(ITEM):
+            rows = self.db.conn.execute(_members(id)).mappings().all()
+            return next(iter(self._format_items(rows)), None)
+        for row in self._counted(None, 1, incidents.c.cause == id):
+            return self._format_groups([row]).get(id)
+        found = (one for one in self._others if one.id == id)
+        return next(map(self._other, found), None)
+
+    def named(self, text: str, *, is_narrow: bool = False) -> list[Json]:
+        """Return the open incidents that match ``text``, as JSON.
+
+        ``text`` is an incident id, or the name of an affected event, effect or job, such as
+        ``order/77``. With ``is_narrow``, an unknown outcome is returned without the rest of its group.
+        """
+        id = next((one.id for one in self._others if one.info.about == text), text)
+        entry = self.one(id)
+        if entry is not None:
+            return [self._detailed(entry)]
+        causes = self._causes(subjects_named(self.db.conn, text), is_narrow=is_narrow)
+        ids = [*causes.values(), *self._requests_named(text, is_narrow=is_narrow)]
+        found = (self.one(cause) for cause in dict.fromkeys(ids))
+        return [self._detailed(one) for one in found if one]
+
+    def _requests_named(self, text: str, *, is_narrow: bool) -> list[str]:
+        rows = unknown_requests.find_incidents(self.db.conn, text)
+        return [f"{ITEM}{row.incident_id}" if is_narrow else row.cause for row in rows]
+
+    def _causes(self, ids: Collection[UUID], *, is_narrow: bool) -> Mapping[UUID, str]:
+        """Map the ids of events, effects or jobs to the ids of their open incidents.
+
+        If an event's handler has an incident, it is returned under the event's id. The same applies
+        to handlers that effects and jobs triggered.
+        """
+        about = {id: id for id in ids}
+        handlings = select(*all_tasks.c["task_id", "cause_id"]).where(all_tasks.c.cause_id.in_(ids))
+        about |= {row.task_id: row.cause_id for row in self.db.conn.execute(handlings)}
+        query = select(*incidents.c["incident_id", "subject_id", "kind", "cause"]).where(
+            IS_OPEN, incidents.c.subject_id.in_([str(id) for id in about])
+        )
+        found = {}
+        for row in self.db.conn.execute(query).all():
+            others = _members(row.cause).where(incidents.c.incident_id != row.incident_id).limit(1)
+            is_item = is_narrow and _is_unknown(row.kind) and self.db.conn.execute(others).first()
+            found[about[UUID(row.subject_id)]] = (
+                f"{ITEM}{row.incident_id}" if is_item else row.cause
+            )
+        return found
+
+    def one_or_resolved(self, id: str, *, after_us: int = 0) -> Json | None:
+        """Return an incident as JSON, even if an operator has already resolved it.
+
+        A resolved incident has the key ``ended``. Returns ``None`` if the incident is not open and
+        no operator resolved it since ``after_us``. The same cause may have had earlier incidents.
+        """
+        found = self.one(id)
+        if found is None:
+            for row in self._newest([id]):
+                stored = details_of(row["after"]).get("entry")
+                if stored is None or row["at"] < after_us:
+                    break
+                ended = {"ended": Decision.read(row).to_json(), "progress": None}
+                # An open page ignores versions older than the response to its own request.
+                return {**stored, "version": self.now_us, **ended}
+        return found
+
+    def find(self, text: str) -> list[Json]:
+        """Search for events, effects and jobs by id or by a name such as ``order/77``.
+
+        Returns each match as JSON, with its history and its open incident, if any.
+        """
+        found = load_timelines(self.db, subjects_named(self.db.conn, text))
+        causes = self._causes(found, is_narrow=True)
+        others = [
+            self._other(one)
+            for one in self._others
+            if text in (one.info.about, *dict(one.info.details).values())
+        ]
+        others += filter(None, map(self.one, self._requests_named(text, is_narrow=True)))
+        return [
+            {"subject": one["subject"], "event": None, "timeline": None, "incident": one}
+            for one in others
+        ] + [
+            {
+                "subject": timeline.subject,
+                "event": str(id) if timeline.kind == RECEIPT else None,
+                "timeline": format_timeline(timeline.lines, self.now_us),
+                "incident": self.one(causes[id]) if id in causes else None,
+            }
+            for id, timeline in found.items()
+        ]
+
+    def items(self, id: str, after: str = "") -> Json:
+        """Return a page of the events, effects or jobs that an incident affects, as JSON.
+
+        If it affects only one, the result has that item's history under ``timeline`` instead. An
+        unknown outcome has its own ``incident``, through which it can be resolved alone.
+        """
+        position = Position.parse(after)
+        query = select(incidents).where(IS_OPEN, belongs_to(id))
+        if position is not None:
+            query = query.where(_later(incidents.c.opened_at, incidents.c.subject_id, position))
+        order = (incidents.c.opened_at, incidents.c.subject_id)
+        rows = self.db.conn.execute(query.order_by(*order).limit(ITEMS_SHOWN + 1)).mappings().all()
+        if position is None and len({row["subject_id"] for row in rows}) == 1:
+            only = [UUID(row["subject_id"]) for row in rows[:1] if _has_timeline(row)]
+            document = load_timelines(self.db, only)
+            formatted = [
+                line
+                for timeline in document.values()
+                for line in format_timeline(timeline.lines, self.now_us)
+            ]
+            return {"items": [], "next": None, "timeline": formatted}
+        subjects = Subjects(self.db.conn, rows)
+        unknown = [row for row in rows if _is_unknown(row["kind"])]
+        own = {one["id"]: one for one in self._format_items(unknown)}
+        last = rows[ITEMS_SHOWN - 1] if len(rows) > ITEMS_SHOWN else None
+        return {
+            "items": [
+                {
+                    "subject": (info := subjects.describe(row)).about,
+                    "tenant": info.tenant,
+                    "id": row["subject_id"],
+                    "at": moment(row["opened_at"]),
+                    "incident": own.get(f"{ITEM}{row['incident_id']}"),
+                }
+                for row in rows[:ITEMS_SHOWN]
+            ],
+            "next": None if last is None else f"{last['opened_at']}-{last['subject_id']}",
+            "timeline": None,
+        }
+
+    def ended(self, *, limit: int = 5) -> list[Json]:
+        """Return the most recent operator decisions on incidents as JSON, newest first."""
+        # Other audit records may far outnumber them, so only the newest records are searched.
+        recent = select(audit_log).order_by(audit_log.c.at.desc()).limit(_AUDIT_SCAN_MAX).subquery()
+        resolutions = select(recent).where(recent.c.action.startswith(VERB))
+        newest = self.db.conn.execute(
+            resolutions.order_by(recent.c.at.desc()).limit(limit)
+        ).mappings()
+        return [Decision.read(row).to_json() for row in newest]
+
+    # --- Loading and formatting
+
+    def _groups(
+        self, after: Position | None, limit: int, is_part: ColumnElement[bool]
+    ) -> Sequence[Row[Any]]:
+        """Return a page of open incidents, oldest first, with one row for each distinct cause."""
+        oldest = select(incidents.c.cause).where(IS_OPEN, is_part).order_by(incidents.c.opened_at)
+        if after is not None:
+            oldest = oldest.where(incidents.c.opened_at >= after.since)
+        scanned = self.db.conn.execute(oldest.limit(_SCAN_MAX)).scalars().all()
+        found = self._counted(after, limit, incidents.c.cause.in_(set(scanned)))
+        if len(found) < limit and len(scanned) == _SCAN_MAX:
+            return self._counted(after, limit, is_part)
+        return found
+
+    def _counted(
+        self, after: Position | None, limit: int, *conditions: ColumnElement[bool]
+    ) -> Sequence[Row[Any]]:
+        since = func.min(incidents.c.opened_at)
+        query = (
+            select(
+                incidents.c.cause,
+                since.label("since"),
+                func.count().label("size"),
+                func.sum(case((incidents.c.state == "retrying", 1), else_=0)).label("running"),
+                func.count(incidents.c.decision_id).label("decided"),
+            )
+            .where(IS_OPEN, *conditions)
+            .group_by(incidents.c.cause)
+            .order_by(since, incidents.c.cause)
+            .limit(limit)
+        )
+        if after is not None:
+            query = query.having(_later(since, incidents.c.cause, after))
+        return self.db.conn.execute(query).all()
+
+    def _format_groups(self, groups: Sequence[Row[Any]]) -> Mapping[str, Json]:
+        """Format a page of incidents as JSON, and return them by incident id.
+
+        The database has a row for each affected event, effect or job. Rows with the same cause form
+        one incident, and ``groups`` has one summary row per incident. One that has closed since is left out.
+        """
+        if not groups:
+            return {}
+        oldest = {(row.cause, row.since) for row in groups}
+        found = self.db.conn.execute(
+            select(incidents).where(
+                IS_OPEN,
+                incidents.c.cause.in_([row.cause for row in groups]),
+                incidents.c.opened_at.in_([row.since for row in groups]),
+            )
+        ).mappings()
+        samples = {row["cause"]: row for row in found if (row["cause"], row["opened_at"]) in oldest}
+        # An incident has no sample if its oldest row has just closed.
+        for cause in {row.cause for row in groups} - samples.keys():
+            if member := self.db.conn.execute(_members(cause).limit(1)).mappings().first():
+                samples[cause] = member
+        groups = [row for row in groups if row.cause in samples]
+        subjects = Subjects(self.db.conn, list(samples.values()), self.now_us)
+        decisions = self.decisions(list(samples))
+        sizes = {row.cause: _size(row, samples[row.cause]) for row in groups}
+        first = self._first_subjects([cause for cause, size in sizes.items() if size > 1])
+        entries = {}
+        for row in groups:
+            sample = samples[row.cause]
+            subject, size = subjects.describe(sample), sizes[row.cause]
+            if size > 1 and sample["subject_kind"] == EFFECT and not _may_be_sent(subject):
+                subject = self._representative(row.cause) or subject
+            formatted = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
+            formatted["retries_itself"] = sample["kind"] in SELF_RETRYING
+            if names := first.get(row.cause):
+                more = f" and {size - len(names):,} more" if size > len(names) else ""
+                formatted["details"] = [["Affected", ", ".join(names) + more]]
+            last = decisions.get(row.cause)
+            if (
+                last is not None and last.at < row.since
+            ):  # about an earlier incident with this cause
+                last = None
+            entries[row.cause] = formatted | _progress(
+                last, running=int(row.running), decided=int(row.decided), size=size
+            )
+        return entries
+
+    def _format_items(self, rows: Sequence[RowMapping]) -> list[Json]:
+        """Format each row of an incident as an incident of its own."""
+        subjects, found = Subjects(self.db.conn, rows, self.now_us), []
+        for row in rows:
+            id, subject = f"{ITEM}{row['incident_id']}", subjects.describe(row)
+            found.append(format_incident(id, row["opened_at"], 1, subject, now_us=self.now_us))
+        return found
+
+    def _representative(self, cause: str) -> SubjectInfo | None:
+        """Describe an effect that waits for a decision, if possible one that may still be sent.
+
+        A deadline or a retry of a group's oldest effect must not take the buttons from the others.
+        """
+        query = _members(cause).where(incidents.c.state == "open").limit(_SCAN_MAX)
+        rows = self.db.conn.execute(query).mappings().all()
+        found = list(map(Subjects(self.db.conn, rows, self.now_us).describe, rows))
+        return max(found, key=_may_be_sent, default=None)
+
+    def _first_subjects(self, causes: Sequence[str]) -> Mapping[str, list[str]]:
+        """Return the names of the oldest events, effects or jobs that each incident affects."""
+        rows = [
+            row
+            for cause in causes
+            for row in self.db.conn.execute(_members(cause).limit(_FIRST_SHOWN)).mappings()
+        ]
+        subjects = Subjects(self.db.conn, rows)
+        found: dict[str, list[str]] = {}
+        for row in rows:
+            found.setdefault(row["cause"], []).append(subjects.describe(row).label)
+        return found
+
+    def _all_subjects(self, cause: str) -> list[str]:
+        """Return the names of all events, effects or jobs that an incident affects, oldest first."""
+        names: list[str] = []
+        for rows in self.db.conn.execute(_members(cause)).mappings().partitions(_SCAN_MAX):
+            subjects = Subjects(self.db.conn, rows)
+            names += [subjects.describe(row).label for row in rows]
+        return names
+
+    def _detailed(self, entry: Json) -> Json:
+        """Return an incident's JSON with the names of all affected items added.
+
+        If it affects only one item, that item's history is added instead.
+        """
+        if entry["count"] > 1 and (names := self._all_subjects(entry["id"])):
+            return {**entry, "details": [["Affected", ", ".join(names)]]}
+        return {**entry, "timeline": self.items(entry["id"])["timeline"]}
+
+    def _other(self, one: DerivedIncident) -> Json:
+        formatted = format_incident(one.id, one.since, one.size, one.info, now_us=self.now_us)
+        # A resolution closes a device's incident, so an open one has failed again.
+        is_back = one.info.kind == "device" and self.decisions([one.id])
+        return {**formatted, "note": _FAILED_AGAIN} if is_back else formatted
+
+    def decisions(self, ids: Sequence[str]) -> Mapping[str, Decision]:
+        """Return the latest operator decision on each of these incidents, by incident id."""
+        return {
+            row["subject"].removeprefix(VERB): Decision.read(row)
+            for row in reversed(self._newest(ids))
+        }
+
+    def _newest(self, ids: Sequence[str]) -> Sequence[RowMapping]:
+        subjects = [f"{VERB}{id}" for id in ids]
+        query = select(audit_log).where(audit_log.c.subject.in_(subjects))
+        return self.db.conn.execute(query.order_by(audit_log.c.at.desc())).mappings().all()
+
+
+def _progress(last: Decision | None, *, running: int, decided: int, size: int) -> Json:
+    """Return, as JSON, the progress of the retries that an operator started for an incident.
+
+    The result is empty if there is nothing to report.
+    """
+    if last is None:
+        return {"progress": {"done": 0, "of": size, "failed": 0}} if running == size else {}
+    failed = decided - running
+    if last.action == "retry-first":
+        text = "Retrying the oldest one." if running else "The oldest one succeeded."
+        return {"note": _FAILED_AGAIN if failed else {"text": text, "tone": "good"}}
+    if running:
+        of = max(last.of, decided)
+        return {"progress": {"done": of - decided, "of": of, "failed": failed}}
+    return {"note": _FAILED_AGAIN} if failed else {}
+
+
+def _may_be_sent(subject: SubjectInfo) -> bool:
+    return not {"retry", "mark-failed"}.isdisjoint(subject.words.get("actions", ()))
+
+
+def _is_unknown(stored_kind: str) -> bool:
+    return KIND_OF.get(stored_kind) in ("unknown_outcome", unknown_requests.KIND)
+
+
+def _members(id: str) -> Select[Any]:
+    order = (incidents.c.opened_at, incidents.c.incident_id)
+    return select(incidents).where(IS_OPEN, belongs_to(id)).order_by(*order)
+
+
+def _later(
+    since: ColumnElement[int], id: ColumnElement[str], than: Position
+) -> ColumnElement[bool]:
+    return or_(since > than.since, and_(since == than.since, id > than.id))
+
+
+def _size(row: Row[Any], sample: RowMapping) -> int:
+    """Return the number of distinct events, effects or jobs that an incident affects."""
+    return 1 if sample["cause"] == sample["subject_id"] else int(row.size)
+
+
+def _has_timeline(incident: RowMapping) -> bool:
+    return incident["subject_kind"] in (EFFECT, TASK, RECEIPT)
+
+
+def format_timeline(lines: Iterable[TimelineEntry], now_us: int) -> list[Json]:
+    """Return timeline entries as JSON, oldest first.
+
+    Entries without a timestamp come last and are given the time ``now_us``.
+    """
+    return [
+        {
+            "at": moment(line.at_us or now_us),
+            "text": line.text,
+            "detail": line.detail,
+            "traceback": line.traceback,
+            "tone": line.tone,
+        }
+        for line in sorted(lines, key=lambda line: (line.at_us is None, line.at_us or 0))
+    ]

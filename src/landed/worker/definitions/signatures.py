@@ -1,0 +1,788 @@
+"""Inspects the signature of an application's function, and validates its arguments and limits.
+
+Arguments are stored as JSON until a worker calls the function, possibly in another release. They are then
+converted back to their annotated types.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import dis
+import inspect
+import json
+import random
+import traceback
+import types
+import typing
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, date, datetime, timedelta
+from decimal import Context, Decimal
+from enum import Enum
+from functools import cached_property
+from string import Formatter
+from typing import Any, Final, NamedTuple, TypedDict
+from uuid import UUID
+
+import msgspec
+from sqlalchemy.ext.asyncio import AsyncSession, async_scoped_session
+from sqlalchemy.orm import Session, scoped_session
+
+from landed._internal.annotations import (
+    annotations_of,
+    resolve_annotation,
+    signature_of,
+    undefined_type,
+)
+from landed._internal.durations import POSITIVE, parse_duration
+from landed._internal.errors import ConfigurationError
+from landed._internal.fingerprint import Json, canonical_json
+from landed._internal.json_values import accepts_field_names, is_model, to_plain
+from landed.worker.definitions.batches import Batch
+
+# --- Converting one argument to JSON and back
+
+
+class Encoded(NamedTuple):
+    """A job's or effect's argument, converted to JSON-compatible values for storage."""
+
+    value: Json
+    unset: Json = None
+    """For each Pydantic model in the value, the fields that were not set. ``None`` if all were."""
+
+
+class Codec:
+    """A converter between one parameter's Python values and their stored JSON form.
+
+    It uses Pydantic if the parameter's annotation involves Pydantic types, and otherwise msgspec.
+    Dicts and sets are sorted, so that equal values have equal digests, unless ``keeps_order`` is set.
+    """
+
+    def __init__(self, annotation: Any, *, keeps_order: bool = False) -> None:
+        self._annotation = annotation
+        self._order: Any = None if keeps_order else "deterministic"
+
+    def encode(self, value: Any) -> Encoded:
+        """Return the JSON form of ``value``, after verifying that ``decode`` restores the value.
+
+        Raises:
+            TypeError: The value cannot be stored, or would be changed. The message does not quote it.
+        """
+        problem = ""
+        # Defaults are stored if possible, because a default factory returns another value next time.
+        # A default need not pass its own field's validation, though; then it is left out.
+        for omit_defaults in (False, True):
+            try:
+                encoded = self.dump(value, omit_defaults=omit_defaults)
+                restored = self.decode(
+                    Encoded(json.loads(canonical_json(encoded.value)), encoded.unset)
+                )
+            except NameError as e:
+                raise TypeError(
+                    f"The types of the fields in this {type(value).__name__} are needed to store it, but "
+                    f"{e}. Import it in the module of the field's class, outside `if TYPE_CHECKING:`."
+                ) from None
+            except (TypeError, ValueError, ConfigurationError) as e:
+                problem = problem or f"cannot be stored as JSON ({describe(e)})"
+                continue
+            lost_enum = self._annotation is Any and isinstance(value, Enum)
+            if is_same(value, restored) and not lost_enum:
+                return encoded
+            problem = problem or f"would not arrive unchanged. {self._advice(value, restored)}"
+        raise TypeError(f"This {type(value).__name__} {problem}")
+
+    def decode(self, encoded: Encoded) -> Any:
+        """Return the stored argument as the annotated type.
+
+        Raises:
+            TypeError: The annotation is not supported.
+            ValueError: The stored value does not match the annotation.
+        """
+        if self._adapter is None:
+            return msgspec.convert(encoded.value, type=self._annotation, str_keys=True)
+        options = {"by_name": True, "by_alias": False} if accepts_field_names() else {}
+        value = self._adapter.validate_json(json.dumps(encoded.value), **options)
+        unset: Any = encoded.unset or ()
+        for model, names in zip(_models(value), unset, strict=False):
+            model.model_fields_set.difference_update(names)
+        return value
+
+    def dump(self, value: Any, *, omit_defaults: bool = False) -> Encoded:
+        """Convert an argument to its JSON form, without checking that it can be converted back."""
+        if self._adapter is None:
+            builtins = msgspec.to_builtins(
+                value, str_keys=True, order=self._order, enc_hook=to_plain
+            )
+            return Encoded(builtins)
+        unset = [
+            {n: f for n, f in type(model).model_fields.items() if n not in model.model_fields_set}
+            for model in _models(value)
+        ]
+        constant = (None, list, dict, set)
+        if omit_defaults and any(
+            f.default_factory not in constant for u in unset for f in u.values()
+        ):
+            raise ValueError("A field that has a default factory cannot be omitted from storage.")
+        dumped = self._adapter.dump_python(
+            value,
+            mode="json",
+            by_alias=not accepts_field_names(),
+            exclude_unset=omit_defaults,
+            round_trip=True,
+            warnings=False,
+        )
+        return Encoded(dumped, [sorted(names) for names in unset] if any(unset) else None)
+
+    def example(self) -> str:
+        """Return an empty string that has the annotated type's fields, with which to check a template."""
+        bases = getattr(self._annotation, "__mro__", ())
+        fields = {name: "" for base in bases for name in annotations_of(base)}
+        example: str = type("Example", (str,), {n: "" for n in fields if n[0] != "_"})()
+        return example
+
+    def _advice(self, value: Any, restored: Any) -> str:
+        if type(restored) is not type(value):
+            return (
+                f"It would arrive as {type(restored).__name__}. Annotate the parameter with the type that "
+                "you pass, or convert the value first"
+            )
+        if self._adapter is None:
+            return "Annotate the parameter with the types of the values inside it"
+        return (
+            "Secrets, excluded fields and private attributes are not stored, and validators run again. "
+            "Pass plain values or an id instead"
+        )
+
+    @cached_property
+    def _adapter(self) -> Any:
+        if not _mentions_pydantic(self._annotation, set()):
+            return None
+        from pydantic import TypeAdapter  # noqa: PLC0415  # optional dependency
+
+        return TypeAdapter(self._annotation)
+
+
+def describe(error: Exception) -> str:
+    """Format an error from converting an argument to or from JSON, omitting the argument's value."""
+    errors = getattr(error, "errors", None)
+    if not callable(errors):
+        return str(error)
+    return "; ".join(f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in errors()[:3])
+
+
+def is_same(passed: Any, restored: Any) -> bool:
+    """Return whether an argument still has the same value after a round trip through JSON.
+
+    Models and dataclasses are compared field by field. A plain tuple may come back as a list.
+    """
+    fields = _fields(passed)
+    if fields is not None:
+        return type(restored) is type(passed) and is_same(fields, _fields(restored))
+    if isinstance(passed, Mapping):
+        return (
+            isinstance(restored, Mapping)
+            and passed.keys() == restored.keys()
+            and all(is_same(item, restored[name]) for name, item in passed.items())
+        )
+    if isinstance(passed, list | tuple):
+        return (
+            isinstance(restored, list | tuple)
+            and len(passed) == len(restored)
+            and all(map(is_same, passed, restored))
+        )
+    if isinstance(passed, datetime) and isinstance(restored, datetime):
+        # In the hour that daylight saving time repeats, == is always False across time zones.
+        return passed.isoformat() == restored.isoformat()
+    return bool(passed == restored)
+
+
+def _fields(value: Any) -> Mapping[str, Any] | None:
+    """Return the state of a model, dataclass, struct or named tuple; ``None`` for other values."""
+    if is_model(value):
+        return {
+            **{name: getattr(value, name, None) for name in type(value).model_fields},
+            "$extra": value.model_extra,
+            "$private": value.__pydantic_private__,
+            "$set": value.model_fields_set,
+        }
+    if dataclasses.is_dataclass(value):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, msgspec.Struct):
+        return msgspec.structs.asdict(value)
+    return value._asdict() if isinstance(value, tuple) and hasattr(value, "_asdict") else None
+
+
+def _models(value: Any) -> Iterator[Any]:
+    """Yield the Pydantic models nested in a value, in the same order before and after storage."""
+    return filter(is_model, nested_values(value))
+
+
+def nested_values(value: Any) -> Iterator[Any]:
+    """Yield a value and those in its fields, mappings and sequences, in a stable order."""
+    yield value
+    inner = _fields(value) or value
+    if isinstance(inner, Mapping):
+        inner = [inner[name] for name in sorted(inner, key=str)]
+    if isinstance(inner, list | tuple):
+        for item in inner:
+            yield from nested_values(item)
+
+
+def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
+    if id(annotation) in seen:
+        return False
+    seen.add(id(annotation))
+    if hasattr(annotation, "__get_pydantic_core_schema__") or hasattr(
+        annotation, "__pydantic_fields__"
+    ):
+        return True
+    inner = typing.get_args(annotation)
+    if dataclasses.is_dataclass(annotation) or typing.is_typeddict(annotation):
+        inner = tuple(typing.get_type_hints(annotation).values())
+    return any(_mentions_pydantic(one, seen) for one in inner)
+
+
+# --- Limits
+
+TIMEOUT_S: Final = 30.0
+"""The default timeout of a function that runs in Landed's transaction."""
+NON_ATOMIC_TIMEOUT_S: Final = 3600.0
+"""The default timeout with ``atomic=False``. Such a function holds no transaction, so it may be long."""
+BACKOFF_MAX_S: Final = 600.0
+_JITTER: Final = 0.25
+_BATCH_MAX: Final = 1000
+# PostgreSQL stores its timeouts as 32-bit milliseconds, which is just under 25 days.
+_DURATION_MAX: Final = timedelta(days=24)
+
+
+class LimitOptions(TypedDict, total=False):
+    """The keywords accepted as ``**limits``. Omit one, or pass ``None``, for its default.
+
+    Attributes:
+        retries: Retries after the first failed attempt, 0 or more. When they are exhausted, Landed opens
+            an incident and stops. Without this option, a job, handler or ``done`` function gets an
+            incident after 9 retries, and is then retried every 5 to 10 minutes for three days.
+        backoff: Delay before the first retry, as a ``timedelta`` or seconds, 0 or more. The delay doubles
+            with each retry, up to 10 minutes (or ``backoff``, if longer), plus up to 25% of jitter.
+        timeout: Time limit of one attempt, as a ``timedelta`` or seconds, more than 0.
+            A ``def`` with ``atomic=False`` cannot be stopped, so it opens an incident and continues.
+        concurrency: Attempts of this function that may run at once across all workers, 1 or more.
+    """
+
+    retries: int | None
+    backoff: timedelta | float | None
+    timeout: timedelta | float | None
+    concurrency: int | None
+
+
+class TaskOptions(LimitOptions, total=False):
+    """The keywords of a job, an event handler or a ``done`` function: the limits, ``atomic`` and ``batch``.
+
+    Attributes:
+        atomic: Required if the function takes no session. With ``False``, it runs at least once, outside
+            any transaction, and its own commits are real. With ``True``, it runs in Landed's transaction
+            through Django's ORM or Flask-SQLAlchemy's ``db.session``, and must not commit.
+        batch: The most tasks that share one call and one transaction, 1 to 1,000. The function then takes
+            a ``Batch``, and the limits apply to each call. A batch has only tasks that are already
+            waiting and have not failed. If it fails, nothing is committed, no attempt is counted, and the
+            function is called again with each task alone. On SQLite, every batch has one task.
+    """
+
+    atomic: bool
+    batch: int | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Limits:
+    """The validated retry, backoff, timeout and concurrency settings of one function.
+
+    ``None`` means that the worker's default applies.
+    """
+
+    retries: int | None = None
+    backoff_s: float | None = None
+    timeout_s: float | None = None
+    concurrency: int | None = None
+    batch: int | None = None
+    """``None`` means that the function takes a single item."""
+
+    @classmethod
+    def parse(cls, owner: str, options: Mapping[str, object]) -> Limits:
+        """Validate the ``**limits`` of a decorator. ``owner`` names the function in error messages.
+
+        Raises:
+            ConfigurationError: A keyword is unknown, or a value has the wrong type or is out of range.
+        """
+        if "batch" in options:
+            raise ConfigurationError(
+                f"{owner}: batch= applies only to jobs, handlers and done functions, whose work can share "
+                "a transaction. Remove it."
+            )
+        for keyword in options:
+            if keyword not in LimitOptions.__optional_keys__:
+                raise ConfigurationError(
+                    f"{owner}: unknown option {keyword}=. The limits are retries, backoff, timeout "
+                    "and concurrency."
+                )
+        return cls(
+            retries=_parse_count(owner, "retries", options.get("retries"), minimum=0),
+            backoff_s=parse_seconds(owner, "backoff", options.get("backoff"), allow_zero=True),
+            timeout_s=parse_seconds(owner, "timeout", options.get("timeout"), allow_zero=False),
+            concurrency=_parse_count(owner, "concurrency", options.get("concurrency"), minimum=1),
+        )
+
+    def retry_delay_us(self, previous_retries: int, rng: random.Random) -> int | None:
+        """Return the delay before the next retry in microseconds, or ``None`` if ``backoff`` is not set."""
+        if self.backoff_s is None:
+            return None
+        step_s = min(
+            self.backoff_s * (1 << min(previous_retries, 32)), max(self.backoff_s, BACKOFF_MAX_S)
+        )
+        return int(step_s * (1 + _JITTER * rng.random()) * 1_000_000)
+
+
+def _parse_count(owner: str, keyword: str, value: object, *, minimum: int) -> int | None:
+    if value is None:
+        return None
+    if isinstance(value, bool) or not isinstance(value, int) or value < minimum:
+        raise ConfigurationError(
+            f"{owner}: {keyword}={value!r} is invalid. Pass an integer of {minimum} or more."
+        )
+    return value
+
+
+def parse_seconds(owner: str, keyword: str, value: object, *, allow_zero: bool) -> float | None:
+    """Return a worker's time limit or delay in seconds, or raise ``ConfigurationError`` if it is invalid."""
+    if value is None:
+        return None
+    minimum = timedelta(0) if allow_zero else POSITIVE
+    duration = parse_duration(owner, keyword, value, minimum=minimum, maximum=_DURATION_MAX)
+    return duration.total_seconds()
+
+
+# --- Signatures. They are checked at registration, so that a mistake fails at startup
+
+_SESSIONS = (Session, AsyncSession, scoped_session, async_scoped_session)
+_UNSET = "$unset"
+"""The member of a stored document that lists the unset fields of its Pydantic models."""
+
+
+@dataclass(frozen=True)
+class FunctionSpec:
+    """A registered handler, job or effect function, with its parameters and retry settings."""
+
+    function: Callable[..., Any]
+    name: str
+    is_async: bool
+    session: str | None
+    parameters: tuple[inspect.Parameter, ...]
+    """All parameters except the session, with resolved annotations."""
+    limits: Limits
+    session_class: type | None = None
+    """The class that the session parameter is annotated with."""
+    is_atomic: bool = True
+    """``False`` for a job, handler or ``done`` function that runs outside Landed's transaction."""
+
+    @property
+    def module(self) -> str:
+        """The name of the module that defines the function."""
+        return getattr(self.function, "__module__", None) or ""
+
+    def format_signature(self, *parameters: str) -> str:
+        """Return a signature for an error message, with a session if the function takes one."""
+        session = f"{self.session}: {'AsyncSession' if self.is_async else 'Session'}"
+        return f"{self.name}({', '.join([*parameters, session] if self.session else parameters)})"
+
+    def call(self, session: object, /, *first: Any, **given: Any) -> Any:
+        """Call the application's function and return its result.
+
+        ``session`` is the database session, which is passed only if the function takes one.
+        ``first`` and ``given`` are the other positional and keyword arguments.
+        """
+        names = (parameter.name for parameter in self.parameters)
+        arguments = {**dict(zip(names, first, strict=False)), **given}
+        if self.session is not None:
+            arguments[self.session] = session
+        return self.function(**arguments)
+
+
+def inspect_function(
+    function: Callable[..., Any],
+    *,
+    name: str | None = None,
+    limits: Mapping[str, object] | None = None,
+    receives: Iterable[type] = (),
+    takes_client: bool = False,
+) -> FunctionSpec:
+    """Return a ``FunctionSpec`` with a function's parameters and validated ``limits``.
+
+    Args:
+        function: The application's function.
+        name: Its registered name, if that is not its own.
+        limits: The ``**limits`` of its decorator.
+        receives: The classes that Landed passes to it. Like a session or a batch, they are recognized
+            by name if its module imports them only for a type checker.
+        takes_client: Whether its first parameter is an HTTP client, whose annotation is not needed.
+
+    Raises:
+        ConfigurationError: The function is a generator, it is async and its session is not (or the
+            reverse), the type of a parameter is undefined, or a limit is invalid.
+    """
+    parameters = _resolve_parameters(function, receives, takes_client=takes_client)
+    sessions = [p for p in parameters if session_class(p.annotation)]
+    inner = inspect.unwrap(function)
+    if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
+        raise ConfigurationError(
+            f"{function.__name__} is a generator, so its body would never run. Remove `yield`."
+        )
+    # A decorator's synchronous wrapper may return the coroutine of an `async def`.
+    is_async = inspect.iscoroutinefunction(function) or (
+        inspect.iscoroutinefunction(inner)
+        and any(issubclass(session_class(p.annotation) or Session, AsyncSession) for p in sessions)
+    )
+    for session in sessions:
+        if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
+            raise ConfigurationError(
+                f"{function.__name__} is {'async' if is_async else 'synchronous'}, so its session must be too. "
+                f"Write `{session.name}: {'AsyncSession' if is_async else 'Session'}`."
+            )
+    return FunctionSpec(
+        function=function,
+        name=name or function.__name__,
+        is_async=is_async,
+        session=sessions[0].name if sessions else None,
+        session_class=session_class(sessions[0].annotation) if sessions else None,
+        parameters=tuple(p for p in parameters if p not in sessions),
+        limits=Limits.parse(name or function.__name__, limits or {}),
+    )
+
+
+def _resolve_parameters(
+    function: Callable[..., Any], receives: Iterable[type], *, takes_client: bool
+) -> list[inspect.Parameter]:
+    known = {kind.__name__: kind for kind in (Session, AsyncSession, Batch, *receives)}
+    parameters: list[inspect.Parameter] = []
+    for parameter in signature_of(function).parameters.values():
+        try:
+            annotation = resolve_annotation(function, parameter.annotation, known=known)
+        except NameError as e:
+            is_client = takes_client and not parameters
+            if not is_client:
+                need = f"The type of `{parameter.name}` in {function.__name__} is needed to pass its argument"
+                raise undefined_type(need, e) from None
+            annotation = Any
+        parameters.append(parameter.replace(annotation=annotation))
+    return parameters
+
+
+def check_atomic(spec: FunctionSpec, atomic: object, *, has_implicit_session: bool) -> FunctionSpec:
+    """Return the spec of a job, handler or ``done`` function with its ``atomic=`` option applied.
+
+    Raises:
+        ConfigurationError: The option is missing, or does not fit the function.
+    """
+    if not isinstance(atomic, bool | None):
+        raise ConfigurationError(f"{spec.name}: atomic={atomic!r} is invalid. Pass True or False.")
+    if spec.session is not None:
+        if atomic is False:
+            raise ConfigurationError(
+                f"{spec.name} has atomic=False, so Landed gives it no session. Remove the parameter "
+                f"`{spec.session}` and open your own session, or remove atomic=False."
+            )
+    elif atomic is None and has_implicit_session:
+        raise ConfigurationError(
+            f"{spec.name} must state atomic= in its decorator. With atomic=True, it runs in one transaction, "
+            "which Landed commits once after it returns. With atomic=False, its own commits are real, and "
+            "it runs at least once, like a Celery task."
+        )
+    elif atomic is not False and not has_implicit_session:
+        raise ConfigurationError(
+            f"{spec.name} takes no session. To run it in one transaction, which Landed commits once, add the "
+            f"parameter `db: {'AsyncSession' if spec.is_async else 'Session'}`. To run it at least once, "
+            "with sessions and commits of its own, pass atomic=False to its decorator."
+        )
+    if atomic is not False:
+        return spec
+    timeout_s = spec.limits.timeout_s or NON_ATOMIC_TIMEOUT_S
+    limits = dataclasses.replace(spec.limits, timeout_s=timeout_s)
+    return dataclasses.replace(spec, is_atomic=False, limits=limits)
+
+
+def check_batch(spec: FunctionSpec, batch: object) -> FunctionSpec:
+    """Return a function's spec with its ``batch=`` option applied. Its parameter gets the type of one item.
+
+    Raises:
+        ConfigurationError: The option is invalid, or does not match the function's signature.
+    """
+    size = _parse_count(spec.name, "batch", batch, minimum=1)
+    kinds = [typing.get_origin(one.annotation) or one.annotation for one in spec.parameters]
+    if size is None:
+        if Batch in kinds:
+            raise ConfigurationError(f"{spec.name} takes a Batch. Pass batch=50 to its decorator.")
+        return spec
+    if size > _BATCH_MAX:
+        raise ConfigurationError(f"{spec.name}: batch={size} is too large. Use 1 to {_BATCH_MAX}.")
+    if kinds != [Batch]:
+        raise ConfigurationError(
+            f"{spec.name} has batch={size}, so it receives several items at once. Write "
+            f"`{spec.format_signature('items: Batch[...]')}` with the type of one item, and loop over them."
+        )
+    if not spec.is_atomic:
+        raise ConfigurationError(
+            f"{spec.name} has atomic=False, so a failure could not roll back its batch. Remove batch=."
+        )
+    (parameter,) = spec.parameters
+    (item,) = typing.get_args(parameter.annotation) or (Any,)
+    return dataclasses.replace(
+        spec,
+        parameters=(parameter.replace(annotation=item, default=parameter.empty),),
+        limits=dataclasses.replace(spec.limits, batch=size),
+    )
+
+
+def calling_module() -> str:
+    """Return the name of the application's module that has called into Landed."""
+    frames = traceback.walk_stack(inspect.currentframe())
+    names = (frame.f_globals.get("__name__", "") for frame, _ in frames)
+    return next((name for name in names if not name.startswith("landed.")), "")
+
+
+def check_strings(owner: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
+    """Return the strings given for a configuration option, without duplicates.
+
+    Raises ``ConfigurationError`` if a value is empty or not a string.
+    """
+    values: tuple[object, ...] = (given,) if isinstance(given, str) else tuple(given)
+    if not all(isinstance(value, str) and value for value in values):
+        raise ConfigurationError(f"{owner}: {option} must be non-empty strings, not {given!r}.")
+    return tuple(dict.fromkeys(map(str, values)))
+
+
+def list_names(
+    function: Callable[..., Any], name: str | None, aliases: Iterable[str]
+) -> tuple[str, ...]:
+    """Return all names of a job or an effect, oldest first.
+
+    Its work is stored under the first, so that releases from before and after a rename share their keys.
+    """
+    current = name or function.__name__
+    return (*check_strings(current, "aliases", aliases), current)
+
+
+def uses_parameter(function: Callable[..., Any], name: str) -> bool:
+    """Return whether a function's body reads a parameter, or ``True`` if its code is unavailable."""
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    if code is None or name in code.co_cellvars:
+        return True
+    loads = [one.argval for one in dis.get_instructions(code) if "LOAD_FAST" in one.opname]
+    return any(name in (names if isinstance(names, tuple) else (names,)) for names in loads)
+
+
+class Arguments:
+    """A serializer for a job's or effect's arguments, which also builds its deduplication key.
+
+    Args:
+        name: The function's name, for error messages.
+        parameters: Its parameters, without the session.
+        key: A template such as ``{order}/{part}``. With ``None``, the key of every call is empty.
+
+    Raises:
+        ConfigurationError: The parameters cannot be stored, or the template is invalid.
+    """
+
+    def __init__(self, name: str, parameters: Sequence[inspect.Parameter], key: str | None) -> None:
+        self._name = name
+        self._types = {parameter.name: Codec(parameter.annotation) for parameter in parameters}
+        variable = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
+        if any(p.kind in variable for p in parameters):
+            raise ConfigurationError(f"{name} has *args or **kwargs. Name each parameter.")
+        if key is not None and not parameters:
+            raise ConfigurationError(
+                f"{name} needs a parameter for its key, as in `{name}(…, order: int)`."
+            )
+        self._always_stored = [] if key is None else self.parse_template("key", key)
+        self.about = next(iter(self._always_stored), name)
+        """The subject of the key, as shown to operators: ``order`` in ``order/77``."""
+        self.key = key or ""
+        """The key's template, or an empty string if calls have no key."""
+        self.order = ""
+        """An effect's ``order_by`` template, including its name."""
+        self._signature = inspect.Signature(parameters)
+
+    def describe(self) -> dict[str, str]:
+        """Return each parameter's type name, followed by ``=`` if it has a default."""
+        return {
+            name: getattr(one.annotation, "__name__", "") + "=" * (one.default is not one.empty)
+            for name, one in self._signature.parameters.items()
+        }
+
+    def parse_template(self, option: str, template: object) -> list[str]:
+        """Return the parameter names in a template such as ``"{order}/{part}"``.
+
+        Raises:
+            ConfigurationError: The template is malformed, or names a parameter that the job or
+                effect does not have.
+        """
+        names = ", ".join(self._types)
+        if not isinstance(template, str) or not template or template in self._types:
+            is_name = isinstance(template, str) and template
+            example = template if is_name else next(iter(self._types), "parameter")
+            raise ConfigurationError(
+                f'{self._name}: {option}={template!r} is not a template. Write {option}="{{{example}}}"'
+            )
+        try:
+            template.format(**{name: one.example() for name, one in self._types.items()})
+        except (KeyError, IndexError, AttributeError, ValueError):
+            raise ConfigurationError(
+                f'{self._name}: {option}="{template}" names an unknown parameter. The parameters are: {names}.'
+            ) from None
+        return [name.partition(".")[0] for _, name, _, _ in Formatter().parse(template) if name]
+
+    def template(self, option: str, template: str) -> Callable[[Mapping[str, Json]], str]:
+        """Return a function that fills a template such as ``"{order}"`` with stored arguments.
+
+        ``option`` is the decorator option that the template came from, for error messages.
+        """
+        names = self.parse_template(option, template)
+        self._always_stored += names
+
+        def fill(document: Mapping[str, Json]) -> str:
+            values = self.decode({name: document[name] for name in names})
+            return template.format(**{name: _in_key(value) for name, value in values.items()})
+
+        return fill
+
+    def encode(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
+        """Return a call's deduplication key, such as ``"77"``, and its arguments as JSON.
+
+        Raises:
+            TypeError: The function does not accept the arguments, or storing one would change it.
+        """
+        try:
+            bound = self._signature.bind(*args, **given).arguments
+        except TypeError as e:
+            signature = f"{self._name}({', '.join(self._types)})"
+            raise TypeError(
+                f"{signature}: {e}. Pass the session first, then these arguments. Pass an option "
+                f"as in {self._name}.options(after=…).later(…)."
+            ) from None
+        for name in self._always_stored:  # another release may change its default
+            bound.setdefault(name, self._signature.parameters[name].default)
+        document: dict[str, Json] = {}
+        unset: dict[str, Json] = {}
+        for name, value in bound.items():
+            try:
+                document[name], unset[name] = self._types[name].encode(value)
+            except TypeError as e:
+                raise TypeError(f"{self._name}({name}=…): {e}") from None
+        if any(unset.values()):
+            document[_UNSET] = {name: fields for name, fields in unset.items() if fields}
+        named = {name: _in_key(value) for name, value in bound.items()}
+        return self.key.format(**named), document
+
+    def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
+        """Return the stored arguments as their annotated types.
+
+        Raises:
+            TypeError: An argument does not match its annotation, which another release may have changed.
+        """
+        found = {}
+        unset: Any = document.get(_UNSET, {})
+        for name, value in document.items():
+            if name == _UNSET:
+                continue
+            try:
+                codec = self._types.get(name) or Codec(Any)
+                found[name] = codec.decode(Encoded(value, unset.get(name)))
+            except Exception as e:  # noqa: BLE001  # the application's validators may raise anything
+                raise TypeError(f"{self._name}({name}=…): {describe(e)}") from None
+        return found
+
+    def mismatch(self, stored: bytes) -> str | None:
+        """Return why the stored arguments do not fit the function's current signature, or ``None`` if they fit."""
+        try:
+            self._signature.bind(**self.decode(json.loads(stored)))
+        except TypeError as e:
+            return (
+                f"The stored arguments do not match {self._name}({', '.join(self._types)}): {e}. Give a new "
+                "parameter a default value, and keep an old one until the waiting work is done"
+            )
+        return None
+
+
+def comparable(stored: bytes) -> bytes:
+    """Return stored arguments in the form in which a repeated call is compared with the first one.
+
+    An absent field equals ``None``, so a release that adds an optional one still recognizes a used key.
+    """
+    if b":null" not in stored and _UNSET.encode() not in stored:
+        return stored
+    document = json.loads(
+        stored, object_hook=lambda fields: {n: v for n, v in fields.items() if v is not None}
+    )
+    document.pop(_UNSET, None)
+    return canonical_json(document)
+
+
+def changed_arguments(stored: bytes | None, given: bytes | None) -> list[str]:
+    """Return the names of the arguments that differ. There are none if the stored ones have been erased."""
+    if not stored or not given:
+        return []
+    first = json.loads(comparable(stored))
+    second = json.loads(comparable(given))
+    names = sorted(first.keys() | second.keys())
+    return [name for name in names if json.dumps(first.get(name)) != json.dumps(second.get(name))]
+
+
+class _NoKey:
+    """A placeholder that raises ``TypeError`` when it is formatted into a deduplication key.
+
+    It replaces an argument whose type has no stable string form. A key may contain one of its fields.
+    """
+
+    def __init__(self, value: object) -> None:
+        self._value = value
+
+    def __getattr__(self, field: str) -> object:
+        return _in_key(getattr(self._value, field))
+
+    def __format__(self, _: str) -> str:
+        raise TypeError(
+            "A key can contain only strings, integers, decimals, UUIDs, enums and dates. "
+            "Use key= to name a parameter of one of these types."
+        )
+
+
+def normalize_key(value: object) -> object:
+    """Return a value in the form that it has in a key, where equal values must have the same text."""
+    if isinstance(value, Enum):
+        return value.value
+    if isinstance(value, datetime) and value.utcoffset() is not None:
+        return value.astimezone(UTC)
+    if isinstance(value, Decimal) and value.is_finite():
+        # The thread's context would round a long number.
+        value = value.normalize(Context(prec=len(value.as_tuple().digits))) or Decimal(0)
+        return f"{value:f}" if abs(value.adjusted()) < 100 else value  # 10, and not 1E+1
+    return value
+
+
+def _in_key(value: object) -> object:
+    is_stable = isinstance(value, Enum | str | int | UUID | date | Decimal)
+    return normalize_key(value) if is_stable else _NoKey(value)
+
+
+def session_class(annotation: Any) -> type | None:
+    """Return the SQLAlchemy session class in a type annotation, or ``None`` if there is none.
+
+    ``Annotated``, ``NewType``, ``Optional`` and type aliases are unwrapped.
+    """
+    if isinstance(annotation, type) and issubclass(annotation, _SESSIONS):
+        return annotation
+    origin = typing.get_origin(annotation)
+    if origin in (typing.Union, types.UnionType):
+        members = [member for member in typing.get_args(annotation) if member is not type(None)]
+        return session_class(members[0]) if len(members) == 1 else None
+    for inner in ("__supertype__", "__origin__", "__value__"):
+        if hasattr(annotation, inner):
+            return session_class(getattr(annotation, inner))
+    return None

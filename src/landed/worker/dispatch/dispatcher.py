@@ -1,0 +1,646 @@
+"""The dispatcher, which claims tasks for all queues of a process and passes them to their runners.
+
+Each queue has a ``QueueRunner`` that states its free capacity. One statement claims for all of them. Each
+runner then loads and runs its tasks on its own, so a slow or failing queue does not delay the others.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from abc import ABC, abstractmethod
+from collections import Counter, defaultdict
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from itertools import takewhile
+from typing import Any, Final, Generic, TypeVar
+
+from msgspec.structs import replace
+from sqlalchemy import ColumnElement, select
+
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback
+from landed.db.connection import is_outage
+from landed.db.database import Database
+from landed.db.statements import Prepared, StatementParts
+from landed.worker.dispatch.loops import (
+    Grace,
+    Loop,
+    Notify,
+    Signal,
+    Trigger,
+    WorkerRun,
+    report_failure,
+    run_loop,
+    silent,
+)
+from landed.worker.dispatch.shared_limits import ConcurrencyLimit, ConcurrencyLimits
+from landed.worker.dispatch.tenant_turns import Turns
+from landed.worker.store import claims as queue
+from landed.worker.store.claims import Claim, Claimed, ClaimRequest
+
+T = TypeVar("T")
+
+_LOG: Final = logging.getLogger("landed")
+LEASE_S: Final = 10.0
+"""The length of a lease, and so the time until another worker takes over the tasks of a killed one."""
+_RENEWALS: Final = 3
+"""Renewals per lease, so that one or two may fail."""
+_POLLS_PER_CHECK: Final = 2
+"""The conditions of all ``ConditionalLoop`` objects are checked at every second poll."""
+_RECORD_CUT_OFF_S: Final = 2.0
+"""How long a shutdown waits to record what it has cut off. Otherwise that is recovered as after a crash."""
+_SLOW_CLAIM_S: Final = 0.1
+"""An empty claim that takes longer has scanned many tasks that wait for their order key."""
+
+
+class ConditionalLoop(ABC):
+    """A background loop that stays idle until an SQL condition says that it has work.
+
+    The worker checks the conditions of all such loops in one query.
+    """
+
+    name: str
+    ignores_wakeups = True
+    interval_s = 3600.0
+    """The loop runs at least this often, even if its condition is false."""
+
+    @abstractmethod
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return a cheap SQL condition that is true whenever this background loop may have work."""
+
+    @abstractmethod
+    async def run_once(self) -> int:
+        """Run one iteration of the background loop, and return the number of items processed."""
+
+
+class QueueRunner(ABC, Generic[T]):
+    """The base class for the part of a worker that loads and runs the tasks of one queue.
+
+    Args:
+        name: The queue's name.
+        database: The worker's database.
+        owner: The worker's name, stored with each task that it claims.
+        lease_s: The seconds for which a claimed task is reserved for this worker. The
+            reservation is renewed while the task runs.
+        on_event: The callback to which failures are reported.
+        scopes: The scopes that the tasks of each name belong to, apart from this queue.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        database: Database,
+        *,
+        owner: str,
+        lease_s: float = LEASE_S,
+        on_event: EventCallback,
+        scopes: Mapping[str, Sequence[str]] | None = None,
+    ) -> None:
+        self.name = name
+        self.database = database
+        self.owner = owner
+        self.on_capacity: Notify = silent
+        """Call this when capacity has become free although no task has finished."""
+        self.takeover_wait_s = 0.0
+        """How long a running worker leaves a task whose lease has expired to its previous worker."""
+        self._taking_over: set[str] = set()
+        """The functions with ``batch=`` whose lost tasks no longer wait, since the first of them has."""
+        self.held: Counter[str] = Counter()
+        """The tasks that are loaded and not finished, by ``function``."""
+        self._scopes = scopes or {}
+        self._paused: frozenset[str] = frozenset()
+        """The paused scopes, as of the last claim."""
+        self._turns = Turns(name)
+        self._lease_s = lease_s
+        self._on_event = on_event
+        self._leases: set[Claim] = set()
+        self._running: dict[asyncio.Task[None], T] = {}
+        self.limits = self.create_limits({})
+        """Each claimed task takes a slot of these before it is loaded."""
+        self._abandoned: list[Claim] = []
+        self._is_claiming = False
+        self._is_loading = False
+        self._has_missed_claim = False
+        """Whether the dispatcher was woken, perhaps for a new task, while this runner was loading."""
+        self._is_isolated = False
+        self._backlog: set[str] | None = set()
+        """The functions that may have more due tasks than the last claim took. ``None`` means any."""
+
+    def create_limits(self, slots: Mapping[str, int | None]) -> ConcurrencyLimits:
+        """Return limits that all workers share, from the slots of each scope. ``None`` is no limit."""
+        by_scope = {
+            scope: ConcurrencyLimit(self.database, scope, count, self.is_working_on)
+            for scope, count in slots.items()
+            if count is not None
+        }
+        return ConcurrencyLimits(by_scope, self._scopes_of)
+
+    def is_working_on(self, claim: Claim) -> bool:
+        """Return whether a claimed task still counts against its concurrency limits."""
+        return claim in self._leases
+
+    # --- What a queue implements ------------------------------------------------------------------
+
+    @abstractmethod
+    def capacity(self) -> ClaimRequest | None:
+        """Return the limits on how many tasks to take from the queue now, or ``None`` to take none."""
+
+    @abstractmethod
+    async def load(self, claims: Sequence[Claim]) -> Sequence[T]:
+        """Read the data of the tasks that this worker has claimed, and return items for ``work``.
+
+        An implementation must finish, requeue or release each task for which it returns no item.
+        """
+
+    @abstractmethod
+    async def work(self, item: T) -> None:
+        """Execute a task, or a batch of tasks, that ``load`` returned.
+
+        If this method raises, the tasks are retried later.
+        """
+
+    @abstractmethod
+    def claims_of(self, item: T) -> Sequence[Claim]:
+        """Return the leases that reserve the tasks in ``item`` for this worker."""
+
+    def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Select which of the claimed tasks to run now. The others go back to the queue.
+
+        By default, a task that an earlier worker claimed and never finished runs alone, because it
+        may have crashed that worker.
+        """
+        kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
+        self._is_isolated = bool(claims) and not kept and not self.held
+        return claims[:1] if self._is_isolated else kept
+
+    def is_paused(self, function: str) -> bool:
+        """Return whether an operator has paused the tasks with this name.
+
+        A runner whose claimed tasks wait for a slot must check this before it starts one.
+        """
+        return bool(self._paused) and not self._paused.isdisjoint(self._scopes_of(function))
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Tell the queue's runner whether the worker is shutting down.
+
+        During shutdown, the runner may put tasks that have not started back in the queue.
+        """
+        del is_stopping
+
+    def grace_for(self, item: T, grace: Grace) -> float:
+        """Return the seconds that a shutdown waits for a running item."""
+        del item
+        return grace.short_s
+
+    def longest_grace(self, grace: Grace) -> float:
+        """Return the most that ``grace_for`` can return."""
+        return grace.short_s
+
+    def describe(self, item: T) -> str:
+        """Return the name of a running item in log messages."""
+        claim = self.claims_of(item)[0]
+        return f"{claim.row.kind} {claim.function} {claim.row.key or claim.task_id}"
+
+    def explain_cut_off(self, item: T, grace: Grace) -> str:
+        """Return the sentence of the log message that says what follows when an item is cut off."""
+        del item, grace
+        return "Another worker takes it over."
+
+    async def record_cut_off(self, item: T) -> None:
+        """Store that a shutdown has cancelled an item. By default, its lease only expires."""
+        excuse = partial(queue.excuse_expiry, claims=self.claims_of(item))
+        await self.database.transact(excuse, is_atomic=False)
+
+    def paused_for_s(self) -> float | None:
+        """Return the seconds until this queue may run tasks again after a pause or a rate limit.
+
+        Return ``None`` if the queue is not waiting for either.
+        """
+        return None
+
+    # --- Running without a dispatcher, for ``--once`` and for tests -------------------------------
+
+    async def take(self, limit: int | None = None) -> Sequence[T]:
+        """Claim due tasks from the queue, and return them loaded and ready for ``work``.
+
+        No more are claimed than the free capacity and ``limit`` allow.
+        """
+        request = self._request()
+        if request is None:
+            return ()
+        if limit is not None:
+            request = replace(request, limit=min(limit, request.limit))
+        request = await self._turns.plan(self.database, request)
+        claimed = await _claim(self.database, {self.name: request}, self.owner)
+        if self._set_paused(claimed.paused) and not claimed.claims:
+            return await self.take(limit)
+        return await self._load(await self._isolate(self._turns.record(request, claimed.claims)))
+
+    async def run_once(self) -> int:
+        """Take one batch of due tasks from the queue, run them, and return how many there were."""
+        async with self._renewing():
+            items = await self.take()
+            await self._run_all(items, silent)
+        if self._abandoned:
+            with suppress(StorageError):  # the next call tries again
+                await self._release_abandoned()
+        return sum(len(self.claims_of(item)) for item in items)
+
+    async def release(self, claims: Sequence[Claim]) -> None:
+        """Put claimed tasks that have not started back in the queue."""
+        await self.database.transact(lambda db: queue.release(db.conn, claims), is_atomic=False)
+
+    def abandon(self, claims: Iterable[Claim], error: BaseException) -> None:
+        """Give up tasks whose results could not be written to the database.
+
+        After an outage they are released as soon as possible, and lose no attempt. After any other
+        error their leases expire, which counts as a crash, so that a repeated error opens an incident.
+        """
+        if is_outage(error) or not getattr(error, "is_outcome_known", True):
+            self._abandoned += claims
+
+    async def renew(self) -> None:
+        """Extend the leases of the tasks that this worker holds, in one statement."""
+        if self._leases:
+            lease_us = int(self._lease_s * 1_000_000)
+            renew = partial(queue.renew, claims=list(self._leases), lease_us=lease_us)
+            await self.database.transact(renew, is_atomic=False)
+
+    # --- Internals, shared with the dispatcher ----------------------------------------------------
+
+    def _request(self) -> ClaimRequest | None:
+        if self._is_loading or (self._is_isolated and self.held):
+            return None
+        request = self.capacity()
+        if request is not None and self.limits.by_scope:
+            request = self.limits.restrict(request, self.name, self._scopes)
+        if request is None or request.limit <= 0:
+            return None
+        if self.name in self._paused:
+            request = ClaimRequest(limit=request.limit)
+        elif self._paused:
+            paused = dict.fromkeys(filter(self.is_paused, self._scopes), 0)
+            request = replace(request, limits={**request.limits, **paused})
+        return replace(
+            request,
+            held=dict(self.held + Counter(request.held)),
+            lease_us=int(self._lease_s * 1_000_000),
+        )
+
+    def _scopes_of(self, function: str) -> Sequence[str]:
+        return self.name, *self._scopes.get(function, ())
+
+    def _wait_s(self) -> float | None:
+        """Return the seconds until more tasks may run although none has finished, or ``None``."""
+        return min(filter(None, (self.paused_for_s(), self.limits.wait_s())), default=None)
+
+    def _set_paused(self, paused: frozenset[str]) -> bool:
+        """Store the paused scopes, and return whether one was resumed."""
+        before, self._paused = self._paused, paused
+        return bool(before - paused)
+
+    def _remember_backlog(self, request: ClaimRequest | None, claims: Sequence[Claim]) -> None:
+        if request is None or len(claims) >= request.limit:
+            self._backlog = None
+            return
+        counts = Counter(claim.function for claim in claims)
+        self._backlog = {name for name, limit in request.limits.items() if counts[name] >= limit}
+
+    def _can_refill(self) -> bool:
+        """Return whether tasks may still be waiting and this worker has room to take more."""
+        if self._is_claiming or self._backlog == set() or (request := self._request()) is None:
+            return False
+        return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
+
+    async def _isolate(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Return the claimed tasks to run now, and put the others back in the queue."""
+        kept = self.choose([claim for claim in claims if not self.is_paused(claim.function)])
+        self._leases.update(kept)  # a slot is taken only while its task counts as running
+        try:
+            kept = await self.limits.admit(kept)
+            if len(kept) < len(claims):
+                await self.release(list({*claims} - {*kept}))
+        finally:
+            self._leases.difference_update(claims)
+        return kept
+
+    async def _load(self, claims: Sequence[Claim]) -> Sequence[T]:
+        if not claims:
+            return ()
+        self._leases.update(claims)
+        try:
+            items = await self.load(claims)
+        finally:
+            self._leases.difference_update(claims)
+        for item in items:
+            self._leases.update(self.claims_of(item))
+            self.held.update(claim.function for claim in self.claims_of(item))
+        return items
+
+    async def _run_all(self, items: Sequence[T], on_finished: Notify, wait_s: float = 0) -> None:
+        tasks = [asyncio.create_task(self._run(item, on_finished, wait_s)) for item in items]
+        for task, item in zip(tasks, items, strict=True):
+            self._track(task, item)
+        try:
+            await asyncio.gather(*tasks)
+        except asyncio.CancelledError:
+            await asyncio.wait(tasks)  # an effect still stores a response that it has received
+            raise
+
+    def _track(self, task: asyncio.Task[None], item: T) -> None:
+        """Make a shutdown wait for the task that runs an item, and then cancel it."""
+        self._running[task] = item
+        task.add_done_callback(self._running.pop)
+
+    async def _wind_down(
+        self, task: asyncio.Task[None], item: T, grace: Grace, stopped_s: float
+    ) -> None:
+        """Wait for an item until its grace period ends, and then cut it off."""
+        remaining_s = stopped_s + self.grace_for(item, grace) - asyncio.get_running_loop().time()
+        if remaining_s > grace.short_s:
+            # Said now, because a supervisor may kill the process before the wait ends.
+            message = "The shutdown waits up to %.0f s for %s. If it is cut off: %s"
+            consequence = self.explain_cut_off(item, grace)
+            with suppress(Exception):  # a log filter's error must not cut off the work
+                _LOG.info(message, remaining_s, self.describe(item), consequence)
+        await asyncio.wait([task], timeout=max(0, remaining_s))
+        if task.done():
+            return
+        self._cancel(task, item, grace)
+        await asyncio.wait([task])
+        with suppress(StorageError, TimeoutError):
+            await asyncio.wait_for(self.record_cut_off(item), _RECORD_CUT_OFF_S)
+
+    def _cancel(self, task: asyncio.Task[None], item: T, grace: Grace) -> None:
+        _LOG.warning(
+            "The shutdown cut off %s. %s", self.describe(item), self.explain_cut_off(item, grace)
+        )
+        self._on_event("worker.cut_off", {"queue": self.name, "count": len(self.claims_of(item))})
+        task.cancel()
+
+    async def _run(self, item: T, on_finished: Notify, wait_s: float) -> None:
+        claims = self.claims_of(item)
+        try:
+            if wait_s and claims[0].expired_leases and claims[0].function not in self._taking_over:
+                await asyncio.sleep(wait_s)
+            await self.work(item)
+        except Exception as e:  # noqa: BLE001  # one task's failure must not stop the others
+            report_failure(self._on_event, self.name, e)
+            self.abandon(claims, e)
+        finally:
+            self._leases.difference_update(claims)
+            self.held -= Counter(claim.function for claim in claims)
+            on_finished()
+
+    @asynccontextmanager
+    async def _renewing(self) -> AsyncIterator[None]:
+        renewing = asyncio.create_task(self._renew_leases(), name="landed leases")
+        try:
+            yield
+        finally:
+            renewing.cancel()
+            await asyncio.gather(renewing, return_exceptions=True)
+
+    async def _renew_leases(self) -> None:
+        while True:
+            await asyncio.sleep(self._lease_s / _RENEWALS)
+            with suppress(StorageError):  # the next renewal follows, or another worker takes over
+                await self.renew()
+
+    async def _release_abandoned(self) -> None:
+        claims = list(self._abandoned)
+        release = partial(queue.release_abandoned, claims=claims)
+        self._abandoned[: len(claims)] = await self.database.transact(release, is_atomic=False)
+
+
+async def _claim(database: Database, requests: queue.ClaimRequests, owner: str) -> Claimed:
+    claim = partial(queue.claim_all, requests=requests, owner=owner)
+    if database.is_postgres:
+        claimed = await database.transact(claim, is_atomic=False)
+        if not database.is_recovering:
+            return claimed
+        # No worker could renew its leases during the outage, so an expired one is no sign of a crash.
+        claims = [replace(one, expired_leases=0) for one in claimed.claims]
+        return claimed._replace(claims=claims)
+    # An idle worker must not take SQLite's write lock.
+    idle = await database.read(partial(queue.peek, requests=requests))
+    if idle is not None:
+        return idle
+    return await database.transact(claim)
+
+
+class Dispatcher:
+    """A worker's main loop, which claims due tasks and hands them to each queue's runner.
+
+    It also runs the worker's background loops, until the worker stops.
+
+    Args:
+        loops: The queue runners and background loops. The runners must share one database.
+        database: The database to query for whether a background loop has work.
+        worker_run: The worker's wake-up signals and stop flag.
+        on_event: The callback to which failures are reported.
+        notify_remote: Wakes workers in other processes, in case a task enqueued new work.
+    """
+
+    def __init__(
+        self,
+        loops: Sequence[Loop],
+        database: Database,
+        worker_run: WorkerRun,
+        *,
+        on_event: EventCallback,
+        notify_remote: Notify = silent,
+    ) -> None:
+        self._runners: list[QueueRunner[Any]] = [x for x in loops if isinstance(x, QueueRunner)]
+        self._loops = [loop for loop in loops if not isinstance(loop, QueueRunner)]
+        self._database = database
+        self._run = worker_run
+        self._on_event = on_event
+        self._notify_remote = notify_remote
+        self._batches: set[asyncio.Task[None]] = set()
+        self._loaded = Signal()
+        self._release_from_s = 0.0
+        self._claimed_at_s = 0.0
+
+    async def run(self) -> None:
+        """Work until the worker stops, then wait for running tasks until the grace period ends."""
+        triggers = {
+            loop: Trigger(self._run.create_signal(), interval_s=loop.interval_s)
+            for loop in self._loops
+            if isinstance(loop, ConditionalLoop)
+        }
+        async with asyncio.TaskGroup() as group:
+            for loop in self._loops:
+                running = run_loop(
+                    loop,
+                    self._run,
+                    on_event=self._on_event,
+                    on_work=self._on_loop_work,
+                    trigger=triggers[loop] if isinstance(loop, ConditionalLoop) else None,
+                )
+                group.create_task(running, name=f"landed {loop.name}")
+            if triggers:
+                group.create_task(self._check_conditions(triggers), name="landed conditions")
+            if self._runners:
+                group.create_task(self._serve_queues(), name="landed dispatcher")
+
+    def _on_loop_work(self) -> None:
+        self._run.dispatcher.wake_debounced()
+        self._notify_remote()
+
+    async def _check_conditions(self, triggers: dict[ConditionalLoop, Trigger]) -> None:
+        statement = Prepared(lambda parts: select(*(loop.condition(parts) for loop in triggers)))
+        while True:
+            await self._run.sleep(self._run.poll_s * _POLLS_PER_CHECK)
+            if self._run.is_stopping:
+                return
+            try:
+                with self._run.round("conditions"):
+                    values = await self._database.read(lambda db: statement.execute(db).one())
+            except Exception as e:  # noqa: BLE001  # the next check follows
+                report_failure(self._on_event, "dispatcher", e)
+                continue
+            for trigger, value in zip(triggers.values(), values, strict=True):
+                trigger.update(is_set=bool(value))
+
+    async def _serve_queues(self) -> None:
+        async with AsyncExitStack() as stack:
+            for runner in self._runners:
+                runner.on_capacity = partial(self._refill, runner)
+                await stack.enter_async_context(runner._renewing())
+            stack.push_async_callback(self._cancel_batches)
+            while not self._run.is_stopping:
+                woken = self._run.dispatcher.next
+                with self._run.round("dispatcher"):
+                    await self._run.sleep(await self._dispatch(), until=woken)
+            for runner in self._runners:
+                runner.set_stopping(is_stopping=True)
+                stack.callback(runner.set_stopping, is_stopping=False)
+            await self._wind_down()
+
+    async def _wind_down(self) -> None:
+        """Wait for each running item for as long as its grace period, and cut off the rest."""
+        stopped_s = asyncio.get_running_loop().time()
+        grace = self._run.grace
+        # An effect's attempt begins while it is being loaded.
+        with suppress(TimeoutError):
+            async with asyncio.timeout(grace.short_s):
+                while any(runner._is_loading for runner in self._runners):
+                    await self._loaded.next.wait()
+        while any(runner._running for runner in self._runners):
+            async with asyncio.TaskGroup() as group:
+                for runner in self._runners:
+                    for task, item in runner._running.items():
+                        group.create_task(runner._wind_down(task, item, grace, stopped_s))
+
+    async def _cancel_batches(self) -> None:
+        """Cancel all that remains. Work is still running only if the worker itself was cancelled."""
+        remaining = set(self._batches)
+        for runner in self._runners:
+            for task, item in runner._running.items():
+                runner._cancel(task, item, self._run.grace)
+                remaining.add(task)
+        for batch in self._batches:
+            batch.cancel()
+        await asyncio.gather(*remaining, return_exceptions=True)
+
+    async def _dispatch(self) -> float:
+        """Claim tasks from all queues and start them. Return the seconds until the next poll."""
+        clock: Callable[[], float] = asyncio.get_running_loop().time
+        started_s = clock()
+        requests: dict[str, ClaimRequest] = {}
+        for runner in self._runners:
+            runner._has_missed_claim = runner._is_loading
+            if (request := runner._request()) is not None:
+                requests[runner.name] = request
+                # Capacity that becomes free during the claim is checked after it. A wake-up for it
+                # would cause a second claim at once, which this runner could not use.
+                runner._is_claiming = True
+            else:
+                runner._remember_backlog(None, ())
+        claims: Sequence[Claim] = ()
+        waits: list[float | None] = [self._run.poll_s]
+        try:
+            if started_s >= self._release_from_s:
+                await self._release_abandoned(started_s)
+            # A worker without capacity still has to learn of a pause.
+            if requests or started_s - self._claimed_at_s > self._run.poll_s / 2:
+                await self._plan_turns(requests)
+                self._claimed_at_s, owner = started_s, self._runners[0].owner
+                claims, next_due_s, paused = await _claim(self._database, requests, owner)
+                resumed = [runner for runner in self._runners if runner._set_paused(paused)]
+                waits.append(0 if resumed else next_due_s)
+        except Exception as e:  # noqa: BLE001  # the next poll follows
+            report_failure(self._on_event, "dispatcher", e)
+        finally:
+            for runner in self._runners:
+                runner._is_claiming = False
+        by_queue: dict[str, list[Claim]] = defaultdict(list)
+        for claim in claims:
+            by_queue[claim.queue].append(claim)
+        for runner in self._runners:
+            own: Sequence[Claim] = by_queue.get(runner.name, ())
+            if runner.name in requests:
+                runner._remember_backlog(requests[runner.name], own)
+                own = runner._turns.record(requests[runner.name], own)
+            if own:
+                runner._is_loading = True
+                batch = asyncio.create_task(self._run_batch(runner, own))
+                self._batches.add(batch)
+                batch.add_done_callback(self._batches.discard)
+            elif runner._backlog != set():
+                waits.append(runner._wait_s())
+                self._refill(runner)  # tasks may have finished during the claim
+        if by_queue:
+            await asyncio.sleep(0)  # a runner that loads without a query can join the next claim
+        elif clock() - started_s > _SLOW_CLAIM_S and not any(
+            runner._can_refill() for runner in self._runners
+        ):
+            await self._run.sleep(min(clock() - started_s, self._run.poll_s) / 2)
+        return min(wait_s for wait_s in waits if wait_s is not None)
+
+    async def _plan_turns(self, requests: dict[str, ClaimRequest]) -> None:
+        for runner in self._runners:
+            if runner.name in requests:
+                requests[runner.name] = await runner._turns.plan(
+                    self._database, requests[runner.name]
+                )
+
+    async def _release_abandoned(self, now_s: float) -> None:
+        for runner in self._runners:
+            if runner._abandoned:
+                await runner._release_abandoned()
+                self._release_from_s = now_s + self._run.poll_s  # a task may fail again at once
+
+    async def _run_batch(self, runner: QueueRunner[T], claims: Sequence[Claim]) -> None:
+        try:
+            claims = await runner._isolate(claims)
+            items = await runner._load(claims)
+        except Exception as e:  # noqa: BLE001  # one queue's failure must not stop the others
+            report_failure(self._on_event, runner.name, e)
+            runner.abandon(claims, e)
+            return
+        finally:
+            runner._is_loading = False
+            self._loaded.wake()
+        # Loading may have finished the head of an order key, or used up a rate limit.
+        if (claims and not items) or not runner.held or runner._wait_s() is not None:
+            self._run.dispatcher.wake_later()
+        if claims or runner._has_missed_claim:
+            self._refill(runner)
+        await runner._run_all(items, partial(self._on_finished, runner), runner.takeover_wait_s)
+
+    def _refill(self, runner: QueueRunner[Any]) -> None:
+        if runner._can_refill():
+            self._run.dispatcher.wake()
+
+    def _on_finished(self, runner: QueueRunner[Any]) -> None:
+        # The task may have enqueued others. While more of its queue are running, one claim serves several.
+        if not runner.held or runner._can_refill():
+            self._run.dispatcher.wake()
+        else:
+            self._run.dispatcher.wake_later()
+        self._run.loops.wake_debounced()
+        self._notify_remote()

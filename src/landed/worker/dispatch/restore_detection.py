@@ -1,0 +1,344 @@
+"""Detection of a restored database, and the recording of a restore.
+
+A detected restore pauses effects until an operator confirms it. A failover is recorded without a
+pause. ``landed.effects.store.restores`` decides which effects a recorded restore concerns.
+"""
+
+from __future__ import annotations
+
+import logging
+import secrets
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+import msgspec
+from sqlalchemy import ColumnElement, Connection, Row, bindparam, exists, or_, select, update
+
+from landed._internal.config import environment_flag
+from landed.db import lineage
+from landed.db.connection import AppConnection, insert_into
+from landed.db.database import Database
+from landed.db.lineage import Identity, Restore, Sighting
+from landed.db.migrations import installation
+from landed.db.statements import StatementParts
+from landed.db.tables import effects, finished_tasks, functions, markers, receipts, tasks
+from landed.db.tables import incidents as incident_rows
+from landed.db.tables import lineage as lineage_row
+from landed.worker.dispatch.dispatcher import ConditionalLoop
+from landed.worker.store import incidents
+
+DATABASE_RESTORED: Final = "database_restored"
+"""The kind of the incident that is open while effects are paused."""
+LOST_EVENTS: Final = "lost_events"
+"""The kind of the incident that is open until an operator has recovered the lost events."""
+SUBJECT: Final = "database"
+MARK_EVERY_S: Final = 15.0
+COPIED_US: Final = 60_000_000
+"""A backup may hold rows that are this much newer than its last mark. Workers mark more often."""
+FAILOVER_US: Final = 600_000_000
+"""A promoted standby whose last commit is older than this is treated as a restored backup."""
+_POSITIONS_READ: Final = 1000
+_FIX: Final = (
+    "No effects are sent until you run `landed restore`. If no committed transaction was lost, as "
+    "after an upgrade or a move, run `landed restore --nothing-lost`."
+)
+_LOG: Final = logging.getLogger("landed")
+
+
+class Checked(NamedTuple):
+    """The result of ``check``."""
+
+    sighting: Sighting
+    """Pass it to ``lineage.remember`` once the transaction has committed."""
+    is_new_restore: bool
+
+
+class _Loss(NamedTuple):
+    evidence: str
+    streamed_us: int | None = None
+    """For a failover, the time of the last commit that reached the new primary."""
+
+
+def lock_row(db: AppConnection) -> Row[Any]:
+    """Lock and return the lineage row. It is created if it is missing."""
+    locked = select(lineage_row).with_for_update()
+    if (row := db.conn.execute(locked).first()) is not None:
+        return row
+    values = {"id": 1, "is_paused": False, "marked_at": db.now}
+    db.conn.execute(insert_into(db.conn, lineage_row).values(values).on_conflict_do_nothing())
+    return db.conn.execute(locked).one()
+
+
+def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = False) -> Checked:
+    """Compare the database with its last known state, and record a restore if it went back.
+
+    Args:
+        db: The connection, in a transaction.
+        is_detecting: Whether to look for a restore. Otherwise the database is accepted as it is.
+        is_marking: Whether to advance the counter, which shows that effects may follow.
+    """
+    in_memory = lineage.last_sighting(db.context)
+    row, now_us = lock_row(db), db.now_us()
+    stored = msgspec.json.decode(row.identity, type=Identity)
+    identity = lineage.read_identity(db.conn, stored)
+    sidecar = lineage.sidecar_of(db.conn)
+    in_file = None if sidecar is None else lineage.read_sidecar(sidecar)
+    witnesses = [
+        seen
+        for seen in (in_memory, in_file)
+        # A restore that was recorded after a sighting already accounts for it.
+        if seen and seen.installation == installation(db) and seen.at >= row.restored_at
+    ]
+    ahead_us = [seen.at for seen in witnesses if seen.marks > row.marks]
+    loss = None
+    if is_detecting:
+        loss = _find_loss(db.conn, stored, identity, now_us, is_behind=bool(ahead_us))
+        if loss is None and sidecar and in_file is None and row.marks and not row.is_paused:
+            loss = _find_copy(db.conn, sidecar)
+    if loss is not None and _has_work(db.conn, until_us=max(ahead_us, default=None)):
+        seen_us = [s.at for s in witnesses if s is in_memory or s.marks > row.marks]
+        _record(db, row, loss, now_us, max(seen_us, default=None))
+    else:
+        loss = None
+    values: dict[str, object] = {}
+    if identity != stored:
+        values["identity"] = msgspec.json.encode(identity).decode()
+    # The counter never goes back, so that a later backup of the lost history is behind it too.
+    marks = max([row.marks, *(seen.marks for seen in witnesses)])
+    if is_marking:
+        values |= {"marks": marks + 1, "marked_at": now_us}
+    elif marks != row.marks:
+        values["marks"] = marks
+    if values:
+        db.conn.execute(update(lineage_row).values(values))
+    latest = row if loss is None else lock_row(db)
+    sighting = Sighting(
+        installation=installation(db),
+        at=now_us,
+        marks=marks + is_marking,
+        server=identity.server,
+        restores=latest.restores,
+        is_paused=latest.is_paused,
+        sidecar=sidecar,
+    )
+    if loss is None and sidecar and in_file is None:
+        # Otherwise a crash right after the commit would look like a copied file.
+        lineage.remember(db.context, msgspec.structs.replace(sighting, marks=row.marks))
+    return Checked(sighting, is_new_restore=loss is not None)
+
+
+def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
+    """Look for a restore before this process enqueues anything."""
+    environment_flag("LANDED_LOSSLESS_FAILOVER")  # an invalid value must fail now
+    checked = check(db, is_detecting=is_detecting)
+    if checked.is_new_restore:
+        return
+    lineage.remember(db.context, msgspec.structs.replace(checked.sighting, sidecar=None))
+    if checked.sighting.is_paused:
+        _LOG.error("The database was restored from a backup. %s", _FIX)
+
+
+def _find_loss(
+    conn: Connection, stored: Identity, found: Identity, now_us: int, *, is_behind: bool
+) -> _Loss | None:
+    def differs(name: str) -> bool:
+        values = getattr(stored, name), getattr(found, name)
+        return None not in values and values[0] != values[1]
+
+    if differs("cluster"):
+        return _Loss("The database is in another PostgreSQL cluster")
+    if differs("objects"):
+        return _Loss("The tables were recreated, as by pg_restore")
+    if differs("timeline") or (differs("server") and None in (stored.timeline, found.timeline)):
+        streamed_us = lineage.read_last_streamed_us(conn)
+        if streamed_us is not None and now_us - streamed_us <= FAILOVER_US:
+            if environment_flag("LANDED_LOSSLESS_FAILOVER") and not is_behind:
+                return None
+            return _Loss("A standby was promoted", streamed_us)
+        if streamed_us is not None or differs("timeline"):
+            return _Loss("PostgreSQL is on a new timeline, as after a point-in-time recovery")
+    return _Loss("The database is older than it was at an earlier check") if is_behind else None
+
+
+def _find_copy(conn: Connection, sidecar: str) -> _Loss | None:
+    evidence = f"The database file was copied or moved, because {sidecar} is missing"
+    if conn.scalar(select(exists().select_from(tasks))):
+        return _Loss(evidence)
+    _LOG.warning("%s. If it is a restored backup, run `landed restore`.", evidence)
+    return None
+
+
+def _has_work(conn: Connection, *, until_us: int | None) -> bool:
+    """Return whether the database had held an event, job or effect by ``until_us``, or by now.
+
+    Rows that are newer than the last sighting of the old database are not from a backup. A test
+    enqueues such rows after it has emptied the database.
+    """
+    times = (
+        *(table.c.created_at for table in (effects, tasks, finished_tasks)),
+        receipts.c.received_at,
+    )
+    rows = [exists().where(at.is_not(None) if until_us is None else at <= until_us) for at in times]
+    return bool(conn.scalar(select(or_(exists().select_from(markers), *rows))))
+
+
+def _record(
+    db: AppConnection, row: Row[Any], loss: _Loss, now_us: int, seen_us: int | None
+) -> None:
+    """Add a detected restore to the history. ``seen_us`` is when the old database was last seen."""
+    is_failover = loss.streamed_us is not None
+    # A process that kept running may have enqueued effects in the restored database already.
+    copied_until = row.marked_at + COPIED_US if seen_us is None else max(seen_us, row.marked_at)
+    restore = new_restore(
+        lost_from=loss.streamed_us or row.marked_at,
+        copied_until=loss.streamed_us or copied_until,
+        now_us=now_us,
+    )
+    restore = msgspec.structs.replace(restore, is_pending=not is_failover, is_failover=is_failover)
+    store_restores(db, [*lineage.decode_restores(row.restores), restore])
+    if is_failover:
+        _LOG.warning(
+            "%s, so the latest commits may be lost. Effects that may have run are treated as "
+            "unknown. If replication is synchronous, set LANDED_LOSSLESS_FAILOVER=1.",
+            loss.evidence,
+        )
+        report_lost_events(db, restore)
+        return
+    _LOG.error("%s. %s", loss.evidence, _FIX)
+    incident = incidents.NewIncident(
+        kind=DATABASE_RESTORED,
+        subject_kind=SUBJECT,
+        subject_id=SUBJECT,
+        severity="critical",
+        description=loss.evidence,
+        cause=incidents.cause_digest(DATABASE_RESTORED),
+    )
+    incidents.open_incident(db, incident)
+
+
+def report_lost_events(db: AppConnection, restore: Restore) -> None:
+    """Open an incident with the lost interval, if the application receives events from others.
+
+    Their senders have been acknowledged, so only an operator can have them sent again.
+    """
+    topic = functions.c.topic
+    # The position in the event log is stored in this database, so its handlers catch up.
+    is_external = topic.startswith("event/"), ~topic.startswith("event/aggregates/")
+    if not db.conn.scalar(select(exists().where(*is_external))):
+        return
+    since, until = (
+        datetime.fromtimestamp(second, UTC).isoformat()
+        for second in (restore.lost_from // 1_000_000, restore.at // 1_000_000 + 1)
+    )
+    text = f"Events that arrived between {since} and {until} may be lost"
+    if positions := _last_positions(db.conn, restore):
+        text += f". The last stored positions are {', '.join(positions)}"
+    subject = _subject_of(restore)
+    incident = incidents.NewIncident(
+        kind=LOST_EVENTS,
+        subject_kind=SUBJECT,
+        subject_id=subject,
+        severity="warning",
+        description=text,
+        cause=incidents.cause_digest(LOST_EVENTS, subject),
+    )
+    if not incidents.open_incident(db, incident):  # an operator has corrected the interval
+        is_it = incidents.IS_OPEN, incident_rows.c.subject_id == subject
+        db.conn.execute(update(incident_rows).where(*is_it).values(description=text))
+
+
+def _subject_of(restore: Restore) -> str:
+    return f"{SUBJECT}/{restore.epoch[:8]}"
+
+
+def _last_positions(conn: Connection, restore: Restore) -> list[str]:
+    """Return the newest broker position before the loss, for each recently active partition."""
+    # A UUIDv7 starts with its time in milliseconds.
+    is_older = receipts.c.receipt_id < UUID(int=(restore.lost_from // 1000 + 1) << 80)
+    query = select(*receipts.c["source", "transport_ref"]).where(is_older)
+    found: dict[tuple[str, str], str] = {}
+    for source, position in conn.execute(
+        query.order_by(receipts.c.receipt_id.desc()).limit(_POSITIONS_READ)
+    ):
+        if position and "@" in position:
+            found.setdefault((source, position.rpartition("@")[0]), f"{source}: {position}")
+    return sorted(found.values())
+
+
+class Recovery(NamedTuple):
+    """The period after a restore in which its lost events may be delivered again."""
+
+    lost_from: int
+    ended_at: int | None
+    """When an operator acknowledged the incident about them, or ``None`` until then."""
+
+
+def read_recoveries(conn: Connection) -> list[Recovery]:
+    """Return the recovery of each restore, unless retention has deleted its incident."""
+    found = []
+    for restore in lineage.read_restores(conn):
+        is_its = incident_rows.c.subject_id == _subject_of(restore)
+        ends = conn.scalars(select(incident_rows.c.closed_at).where(is_its)).all()
+        found += [Recovery(restore.lost_from, end) for end in (*ends, *[None] * restore.is_pending)]
+    return found
+
+
+def new_restore(*, lost_from: int, copied_until: int, now_us: int) -> Restore:
+    """Return a restore that happened before ``now_us``, with a new random epoch."""
+    return Restore(
+        epoch=secrets.token_hex(16),
+        lost_from=min(lost_from, now_us),
+        copied_until=min(copied_until, now_us - 1),
+        at=now_us,
+    )
+
+
+def store_restores(db: AppConnection, restores: Sequence[Restore]) -> None:
+    """Replace the history of restores. Effects are paused while one of them is pending."""
+    db.conn.execute(
+        update(lineage_row).values(
+            restores=msgspec.json.encode(restores).decode(),
+            is_paused=any(restore.is_pending for restore in restores),
+            restored_at=db.now,
+            # The time in milliseconds exceeds every version that the lost transactions assigned.
+            version_floor=restores[-1].at // 1000 if restores else 0,
+        )
+    )
+
+
+class RestoreWatcher(ConditionalLoop):
+    """The worker loop that notices a restore or a failover, and advances the database's counter.
+
+    The statement that starts an attempt fails its condition until this loop has seen the change.
+    """
+
+    name = "restores"
+    interval_s = MARK_EVERY_S
+
+    def __init__(self, database: Database, *, is_detecting: bool) -> None:
+        self._database = database
+        self._is_detecting = is_detecting
+
+    def condition(self, parts: StatementParts) -> ColumnElement[bool]:
+        """Return an SQL condition that the database has changed since the last check."""
+
+        def parameter(name: str) -> Any:
+            def value() -> Any:
+                return lineage.seen_values(lineage.last_sighting(self._database.context))[name]
+
+            return bindparam(name, callable_=value, type_=lineage.SEEN_TYPES[name])
+
+        seen = {name: parameter(name) for name in lineage.SEEN_TYPES}
+        return lineage.has_changed(seen, on_postgres=parts.is_postgres, or_paused=False)
+
+    async def run_once(self) -> int:
+        """Check the database. Return 1 if its history of restores has changed, and otherwise 0."""
+        context = self._database.context
+        before = lineage.last_sighting(context)
+        checked = await self._database.transact(
+            lambda db: check(db, is_detecting=self._is_detecting, is_marking=True)
+        )
+        lineage.remember(context, checked.sighting)
+        return int(checked.sighting.restores != before.restores)

@@ -1,0 +1,443 @@
+"""Concurrency and rate limits that hold across all workers.
+
+A limit's usage is one JSON value in its scope's row of ``queues``. A worker replaces that value by
+compare-and-swap, so it holds no lock that could outlast it. Nothing is written when work ends: a slot is
+taken for as long as its task's lease lasts, and a call counts until a stored time. A killed worker's share
+therefore ends by itself. Work without a limit never reaches this module.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import zlib
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, Generic, TypeVar
+from uuid import UUID
+
+import msgspec
+from msgspec.structs import replace
+from sqlalchemy import Column, literal_column, select
+
+from landed._internal.errors import StorageError
+from landed.db.connection import AppConnection
+from landed.db.database import Database
+from landed.db.statements import TEXT, Prepared, StatementParts
+from landed.db.tables import queues
+from landed.worker.store.claims import Claim, ClaimRequest, find_leases
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+_US: Final = 1_000_000
+
+
+class _Usage(Generic[T]):
+    """A list of ``kind`` that is stored in one column of ``queues``.
+
+    ``kind`` is a struct, because a named tuple would reject a field that a later release has added.
+    """
+
+    def __init__(self, column: Column[str], kind: type[T]) -> None:
+        self._decoder = msgspec.json.Decoder(list[kind])  # type: ignore[valid-type]
+        self._read = Prepared(
+            lambda parts: select(
+                parts.at, select(column).where(queues.c.queue == parts["queue"]).scalar_subquery()
+            ),
+            queue=TEXT,
+        )
+        self._swap = Prepared(
+            lambda parts: _build_swap(parts, column), queue=TEXT, old=TEXT, new=TEXT
+        )
+
+    async def change(
+        self,
+        database: Database,
+        scope: str,
+        decide: Callable[[AppConnection, int, list[T]], tuple[list[T], R]],
+    ) -> R:
+        """Store the list that ``decide(db, now_us, stored)`` returns, and return its other result."""
+
+        def work(db: AppConnection) -> R:
+            while True:  # repeated only if another worker has made progress
+                row: Any = self._read.execute(db, queue=scope).one()
+                now_us, old = row
+                items, result = decide(db, now_us, self._decoder.decode(old or "[]"))
+                new = msgspec.json.encode(items).decode()
+                if new == old or self._swap.execute(db, queue=scope, old=old, new=new).first():
+                    return result
+
+        return await database.transact(work, is_atomic=False)
+
+
+def _build_swap(parts: StatementParts, column: Column[str]) -> Any:
+    # As with a lease, the commit need not wait for the disk.
+    skip_flush = "pg_catalog.set_config('synchronous_commit', 'off', true)"
+    return (
+        parts.insert(queues, **{column.name: parts["new"]})
+        .on_conflict_do_update(
+            index_elements=["queue"],
+            set_={column.name: parts["new"]},
+            where=column.is_not_distinct_from(parts["old"]),
+        )
+        .returning(literal_column(skip_flush) if parts.is_postgres else queues.c.queue)
+    )
+
+
+# --- Concurrency
+
+_RECHECK_MS: Final = 1000
+"""A worker that was denied a slot refills only its own slots for this long."""
+_POLL_S: Final = 0.1
+
+
+class _Holder(msgspec.Struct, frozen=True, array_like=True):
+    """A task that occupies a slot, or waits for one, while this lease lasts."""
+
+    id: UUID
+    token: UUID
+    host: int = 0
+    """A checksum of the host that it calls. Each host has its own slots."""
+    batch: UUID | None = None
+    """The tasks of a batch share a slot, until the last of their leases ends."""
+
+    @property
+    def lease(self) -> tuple[UUID, UUID]:
+        return self.id, self.token
+
+    @property
+    def slot(self) -> tuple[UUID, UUID]:
+        return self.batch or self.id, self.token
+
+
+_HOLDERS: Final = _Usage(queues.c.holders, _Holder)
+
+
+class ConcurrencyLimit:
+    """One queue runner's access to the slots of a function, an API or an outbox.
+
+    Args:
+        database: The worker's database.
+        scope: The name under which all workers share the slots.
+        slots: Their number, 1 or more.
+        is_running: Returns whether the runner still works on a claimed task.
+    """
+
+    def __init__(
+        self, database: Database, scope: str, slots: int, is_running: Callable[[Claim], bool]
+    ) -> None:
+        self._database = database
+        self._scope = scope
+        self._slots = slots
+        self._is_running = is_running
+        self._own: dict[Claim, _Holder] = {}
+        self._share = slots
+        self._share_until_ms = 0.0
+
+    def room(self) -> int:
+        """Return how many more slots are worth claiming tasks for now."""
+        most = self._slots if self.wait_s() is None else self._share
+        return max(0, most - self._count_running())
+
+    def wait_s(self) -> float | None:
+        """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
+        wait_ms = self._share_until_ms - self._database.monotonic_ms()
+        return wait_ms / 1000 if wait_ms > 0 else None
+
+    async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Take a slot for as many of the claimed tasks as possible, and return those tasks."""
+        admitted = await self._enter(claims)
+        if len(admitted) < len(claims) and (running := self._count_running()) < self._slots:
+            self._share = running
+            self._share_until_ms = self._database.monotonic_ms() + _RECHECK_MS
+        return admitted
+
+    async def wait_for_slot(self, claim: Claim, *, wait_max_s: float) -> bool:
+        """Take the next slot that becomes free, ahead of ``admit``. Return whether one did in time.
+
+        After ``False``, end the task's lease, which gives up its place.
+        """
+        for _ in range(int(wait_max_s / _POLL_S)):
+            if await self._enter([claim], is_queuing=True):
+                return True
+            await asyncio.sleep(_POLL_S)
+        return False
+
+    async def move(self, task_id: UUID, host: str) -> bool:
+        """Exchange a running task's slot for one of ``host``. Return ``False`` if it has none free."""
+        running = (claim for claim in self._own if self._is_running(claim))
+        claims = [claim for claim in running if claim.task_id == task_id]
+        try:
+            return bool(await self._enter(claims, host=zlib.crc32(host.encode()) + 1))
+        except StorageError:
+            return False
+
+    def _count_running(self) -> int:
+        own = self._own.items()
+        return len({one.slot for claim, one in own if not one.host and self._is_running(claim)})
+
+    async def _enter(
+        self, claims: Sequence[Claim], *, host: int = 0, is_queuing: bool = False
+    ) -> Sequence[Claim]:
+        """Return the claims that are among the first holders of ``host``, after adding them."""
+        wanted = {claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims}
+        # The runner knows about its own tasks, so only those of other workers need a query.
+        own = {holder.lease: self._is_running(claim) for claim, holder in self._own.items()}
+
+        def decide(db: AppConnection, _: int, stored: list[_Holder]) -> tuple[list[_Holder], Any]:
+            holders = [one for one in stored if own.get(one.lease, True)]
+            known = set(holders)
+            added = [one for one in wanted.values() if one not in known]
+            if len({one.slot for one in (*holders, *added)}) > self._slots:
+                leases = find_leases(db, [one.id for one in holders if one.lease not in own])
+                holders = [one for one in holders if one.lease in own or one.lease in leases]
+            waiting = [one for one in (*holders, *added) if one.host == host]
+            slots = set(list(dict.fromkeys(one.slot for one in waiting))[: self._slots])
+            first = {one for one in waiting if one.slot in slots}
+            added = [one for one in added if is_queuing or one in first]
+            moved = {one.id for one in added}
+            return [*(one for one in holders if one.id not in moved), *added], first
+
+        first = await _HOLDERS.change(self._database, self._scope, decide)
+        admitted = {claim: holder for claim, holder in wanted.items() if holder in first}
+        kept = {claim: holder for claim, holder in self._own.items() if own.get(holder.lease, True)}
+        self._own = kept | admitted
+        return list(admitted)
+
+
+class ConcurrencyLimits:
+    """The concurrency limits that apply to the tasks of one queue runner.
+
+    Args:
+        by_scope: The limits, in the order in which a task takes its slots.
+        scopes_of: Returns the scopes that the tasks with a name belong to.
+    """
+
+    def __init__(
+        self, by_scope: Mapping[str, ConcurrencyLimit], scopes_of: Callable[[str], Sequence[str]]
+    ) -> None:
+        self.by_scope = by_scope
+        self._scopes_of = scopes_of
+
+    def apply_to(self, claim: Claim) -> bool:
+        """Return whether a task needs a slot."""
+        return any(scope in self.by_scope for scope in self._scopes_of(claim.function))
+
+    def restrict(self, request: ClaimRequest, queue: str, names: Iterable[str]) -> ClaimRequest:
+        """Return a request for no more tasks than there are free slots. ``names`` are the task names."""
+        rooms = {scope: limit.room() for scope, limit in self.by_scope.items()}
+        limits = dict(request.limits)
+        for name in names:
+            if found := [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]:
+                limits[name] = min(
+                    request.limit_of(name), min(found) * request.batches.get(name, 1)
+                )
+        return replace(
+            request, limit=min(request.limit, rooms.get(queue, request.limit)), limits=limits
+        )
+
+    def wait_s(self) -> float | None:
+        """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
+        return min(filter(None, (one.wait_s() for one in self.by_scope.values())), default=None)
+
+    async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Return the claimed tasks that have no limit, or have taken a slot of each of their limits."""
+        for scope, limit in self.by_scope.items():
+            if limited := [one for one in claims if scope in self._scopes_of(one.function)]:
+                denied = {*limited} - {*await limit.admit(limited)}
+                claims = [one for one in claims if one not in denied]
+        return claims
+
+    async def wait_for_slots(self, claim: Claim, *, wait_max_s: float) -> bool:
+        """Call ``wait_for_slot`` for each limit of a task, and return whether all succeeded."""
+        scopes = self._scopes_of(claim.function)
+        for scope, limit in self.by_scope.items():
+            if scope in scopes and not await limit.wait_for_slot(claim, wait_max_s=wait_max_s):
+                return False
+        return True
+
+
+# --- Rate
+
+MARGIN_US: Final = 120_000
+"""A call counts for this much longer than a second, because it reaches the API after it was permitted."""
+_WAIT_MAX_S: Final = 30.0
+_FRESH_MS: Final = 40
+"""A call that is later than this counts from its own time. The rest of the margin is for the network."""
+
+
+class _Grant(msgspec.Struct, frozen=True, array_like=True):
+    """Calls that count against the limit until a time. They may be made once the earlier grants leave room."""
+
+    id: UUID
+    calls: int
+    until_us: int
+
+
+_GRANTS: Final = _Usage(queues.c.grants, _Grant)
+
+
+@dataclass(slots=True)
+class Permit:
+    """The right to make some calls at once."""
+
+    id: UUID
+    calls: int
+    at_ms: float
+    """The monotonic time at which it was granted or renewed."""
+    wait_s: float = 0.0
+    """If positive, it is only a place in the line, and must be requested again after this time."""
+
+
+class NoPermitError(Exception):
+    """A call has left the line for a permit. It should ask again after ``retry_s`` seconds."""
+
+    def __init__(self, retry_s: float) -> None:
+        self.retry_s = retry_s
+
+
+class RateLimit:
+    """A sliding window of the calls that all workers make to one API.
+
+    Args:
+        database: The worker's database.
+        scope: The name under which all workers share the window.
+        per_s: The calls per second, more than 0. Above 1, it is rounded down.
+    """
+
+    def __init__(self, database: Database, scope: str, per_s: float) -> None:
+        self._database = database
+        self._scope = scope
+        self._calls = max(1, int(per_s))
+        self._window_us = int(max(1, 1 / per_s) * _US) + MARGIN_US
+        self._seen: list[tuple[float, int]] = []
+        """The monotonic end and the calls of each grant, as of the last request."""
+        self._late: list[tuple[UUID, float]] = []
+        """The grant and the monotonic time of each late call that still counts from its permit."""
+        self._extending = asyncio.Lock()
+        self.is_stopping = False
+
+    def room(self) -> int:
+        """Return how many calls could be permitted now, unless another worker was faster."""
+        now_ms = self._database.monotonic_ms()
+        return max(0, self._calls - sum(calls for ms, calls in self._seen if ms > now_ms))
+
+    def wait_s(self) -> float | None:
+        """Return the seconds until ``room`` is positive, or ``None`` if it is now."""
+        wait_ms = _free_at(self._seen, self._calls - 1) - self._database.monotonic_ms()
+        return wait_ms / 1000 if wait_ms > 0 else None
+
+    async def take(self, wanted: int) -> Permit:
+        """Return a permit for up to ``wanted`` calls, possibly none. Call ``confirm`` before making them."""
+        return await self._request(self._database.context.new_id(), wanted, is_queuing=False)
+
+    async def wait_for_call(self, *, patience: int = 1) -> Permit:
+        """Return a permit for one call as soon as the limit allows it, ahead of ``take``.
+
+        The deadline is ``patience`` times 30 seconds or two windows, whichever is longer. The first call
+        in the line needs one window, so a low limit does not make every call give up.
+
+        Raises:
+            NoPermitError: The permit would come after the deadline, or ``is_stopping`` was set.
+        """
+        id, now_ms = self._database.context.new_id(), self._database.monotonic_ms
+        until_ms = now_ms() + patience * max(_WAIT_MAX_S, 2 * self._window_us / _US) * 1000
+        while (permit := await self._request(id, 1, is_queuing=True)).wait_s:
+            due_ms = now_ms() + permit.wait_s * 1000
+            for waited_s in range(math.ceil(permit.wait_s)):
+                if self.is_stopping or due_ms > until_ms:
+                    await self._request(id, 0, is_queuing=False)
+                    raise NoPermitError(
+                        0 if self.is_stopping else max(1, (due_ms - until_ms) / 1000)
+                    )
+                await asyncio.sleep(min(1, permit.wait_s - waited_s))
+        return permit
+
+    async def confirm(self, permit: Permit, calls: int) -> int:
+        """Return how many of ``calls`` may be made now, and give the rest of the permit back."""
+        is_fresh = self._database.monotonic_ms() - permit.at_ms <= _FRESH_MS
+        if calls == permit.calls and (is_fresh or not calls):
+            return calls
+        try:
+            renewed = await self._request(permit.id, calls, is_queuing=False)
+        except StorageError:
+            return 0
+        permit.at_ms = renewed.at_ms
+        return renewed.calls
+
+    @asynccontextmanager
+    async def watching(self, permit: Permit) -> AsyncIterator[Callable[[], None]]:
+        """Yield a function that any thread calls when it writes a permitted call's request.
+
+        Connecting, or a busy process, can delay one call more than the next. It then counts for longer.
+        """
+        loop, written = asyncio.get_running_loop(), asyncio.Event()
+
+        def on_write() -> None:
+            with suppress(RuntimeError):  # an abandoned thread has outlived the loop
+                loop.call_soon_threadsafe(written.set)
+
+        extending = asyncio.create_task(self._extend_if_late(permit, written))
+        try:
+            yield on_write
+            if written.is_set():
+                await extending
+        finally:
+            extending.cancel()
+
+    async def _extend_if_late(self, permit: Permit, written: asyncio.Event) -> None:
+        await written.wait()
+        if (written_ms := self._database.monotonic_ms()) - permit.at_ms <= _FRESH_MS:
+            return
+        self._late.append((permit.id, written_ms))
+        async with self._extending:  # calls that are written meanwhile share the next statement
+            late, self._late = self._late, []
+            if late:
+                with suppress(StorageError):  # no worker gets a permit during an outage
+                    await _GRANTS.change(self._database, self._scope, partial(self._extend, late))
+
+    def _extend(
+        self, late: list[tuple[UUID, float]], _: AppConnection, now_us: int, stored: list[_Grant]
+    ) -> tuple[list[_Grant], None]:
+        """Move late calls from their grants to new ones that end later."""
+        now_ms, grants = self._database.monotonic_ms(), []
+        for one in stored:
+            times = [ms for id, ms in late if id == one.id][: one.calls]
+            grants.append(msgspec.structs.replace(one, calls=one.calls - len(times)))
+            if times:
+                until_us = now_us + self._window_us - int((now_ms - times[-1] + _FRESH_MS) * 1000)
+                grants.append(_Grant(UUID(int=0), len(times), max(one.until_us, until_us)))
+        return [one for one in grants if one.calls], None
+
+    async def _request(self, id: UUID, wanted: int, *, is_queuing: bool) -> Permit:
+        """Add a grant, or renew it in its place."""
+
+        def decide(_: AppConnection, now_us: int, stored: list[_Grant]) -> tuple[list[_Grant], Any]:
+            at_ms = self._database.monotonic_ms()
+            grants = [one for one in stored if one.until_us > now_us]
+            place = next((n for n, one in enumerate(grants) if one.id == id), len(grants))
+            ahead = [(one.until_us, one.calls) for one in grants[:place]]
+            calls = max(0, min(wanted, self._calls - sum(calls for _, calls in ahead)))
+            wait_us = 0
+            if is_queuing and not calls:
+                calls, wait_us = wanted, int(_free_at(ahead, self._calls - wanted)) - now_us
+            grant = _Grant(id, calls, now_us + wait_us + self._window_us)
+            grants[place : place + 1] = [grant] if calls else []
+            seen = [(at_ms + (one.until_us - now_us) / 1000, one.calls) for one in grants]
+            return grants, (Permit(id, calls, at_ms, wait_us / _US), seen)
+
+        permit: Permit
+        permit, self._seen = await _GRANTS.change(self._database, self._scope, decide)
+        return permit
+
+
+def _free_at(grants: Sequence[tuple[float, int]], allowed: int) -> float:
+    """Return the time from which at most ``allowed`` calls count, given each grant's end and calls."""
+    for until, calls in sorted(grants, reverse=True):
+        allowed -= calls
+        if allowed < 0:
+            return until
+    return 0

@@ -1,0 +1,133 @@
+"""Turns for tenants, so that one tenant's backlog does not delay the same function's other tenants.
+
+A claim takes a function's oldest tasks. If it leaves some behind, the next claim divides its share among the
+tenants that have due tasks. They take turns in the order of their names, so a claim's cost is bounded
+however many there are. Tasks from before the application had tenants have no turn. While one of them is the
+oldest, every second claim takes the oldest tasks.
+
+An application without tenants, or without a backlog, runs no query here.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from functools import partial
+from itertools import accumulate
+from typing import Any, Final
+
+from msgspec.structs import replace
+from sqlalchemy import Select, func, literal_column, select
+
+from landed.db.connection import AppConnection
+from landed.db.database import Database
+from landed.db.statements import NUMBER, TEXT, Prepared, StatementParts
+from landed.db.tables import tasks
+from landed.worker.store.claims import Claim, ClaimRequest, is_due, select_due
+
+_PROBES: Final = 64
+"""The most tenants that are checked for one function before a claim."""
+
+
+class Turns:
+    """Which tenants of each function one queue runner serves next."""
+
+    def __init__(self, queue: str) -> None:
+        self._queue = queue
+        self._last: dict[str, str] = {}
+        """For each function with a backlog, the tenant whose turn was last. It is empty before the first."""
+        self._oldest_first: set[str] = set()
+        """The functions whose last claim was for tasks without a tenant."""
+
+    async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
+        """Return the request with the tenants whose turn it is."""
+        tenants = {}
+        for function, last in self._last.items():
+            if limit := request.limit_of(function):
+                size = request.batches.get(function, 1)  # a turn is one task, or up to one batch
+                probed = await database.read(partial(self._probe, function, last, size))
+                if probed and probed[0].is_oldest_unowned and function not in self._oldest_first:
+                    self._oldest_first.add(function)
+                    continue
+                self._oldest_first.discard(function)
+                due = {tenant: count for tenant, count, _ in probed if count}
+                fitting = max(1, sum(total <= limit for total in accumulate(due.values())))
+                tenants[function] = list(due)[:fitting]
+                self._last[function] = probed[-1][0] if len(probed) == _PROBES else ""
+                if len(due) > fitting:
+                    self._last[function] = tenants[function][-1]
+        return replace(request, tenants=tenants) if tenants else request
+
+    def record(self, request: ClaimRequest, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Note which functions have a backlog, and return the claims with their tenants in alternation."""
+        if not self._last and all(claim.row.tenant is None for claim in claims):
+            return claims
+        counts = Counter(claim.function for claim in claims if claim.row.tenant is not None)
+        is_full = len(claims) >= request.limit
+        for function in counts.keys() | request.tenants.keys():
+            if not is_full and counts[function] < request.limit_of(function):
+                self._last.pop(function, None)
+                continue
+            self._last.setdefault(function, "")
+            # Other functions may have taken the places of the last tenants, who are then next.
+            planned = request.tenants.get(function, ())
+            served = {claim.row.tenant for claim in claims if claim.function == function}
+            if (
+                planned
+                and planned[-1] not in served
+                and (had := [t for t in planned if t in served])
+            ):
+                self._last[function] = had[-1]
+        places: Counter[tuple[str, str | None]] = Counter()
+
+        def next_place(claim: Claim) -> int:
+            places[claim.function, claim.row.tenant] += 1
+            return places[claim.function, claim.row.tenant]
+
+        return sorted(claims, key=next_place)
+
+    def _probe(self, function: str, last: str, size: int, db: AppConnection) -> Sequence[Any]:
+        return _TENANTS.execute(
+            db, queue=self._queue, function=function, last=last, size=size
+        ).all()
+
+
+def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
+    """Select the tenants after ``last`` that have tasks, and how many are due, up to ``size``.
+
+    Each takes two index probes. Each row also says whether the oldest due task has no tenant.
+    """
+    one, row = literal_column("1", NUMBER), tasks.alias("next")
+
+    def after(tenant: Any) -> Any:
+        is_next = (
+            row.c.queue == parts["queue"],
+            row.c.function == parts["function"],
+            row.c.tenant > tenant,
+        )
+        return (
+            select(row.c.tenant).where(*is_next).order_by(row.c.tenant).limit(one).scalar_subquery()
+        )
+
+    found = select(after(parts["last"]).label("tenant"), one.label("place")).cte(
+        "found", recursive=True
+    )
+    found = found.union_all(
+        select(after(found.c.tenant), found.c.place + one).where(
+            found.c.tenant.is_not(None), found.c.place < literal_column(str(_PROBES))
+        )
+    )
+    due = select_due(parts, found.c.tenant).with_only_columns(tasks.c.task_id)
+    due = due.limit(parts["size"]).correlate(found)
+    count = select(func.count()).select_from(due.subquery()).scalar_subquery()
+    oldest = select(tasks.c.tenant.is_(None)).where(
+        tasks.c.queue == parts["queue"],
+        tasks.c.function == parts["function"],
+        is_due(select(parts.at).scalar_subquery()),
+    )
+    is_unowned = oldest.order_by(tasks.c.ready_at).limit(one).scalar_subquery()
+    tenants = select(found.c.tenant, count, is_unowned.label("is_oldest_unowned"))
+    return tenants.where(found.c.tenant.is_not(None)).order_by(found.c.place)
+
+
+_TENANTS: Final = Prepared(_build_tenants, queue=TEXT, function=TEXT, last=TEXT, size=NUMBER)

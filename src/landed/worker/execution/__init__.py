@@ -1,0 +1,1 @@
+"""Runs the jobs, handlers and ``done`` functions that the dispatcher has claimed."""

@@ -1,0 +1,474 @@
+"""A loaded handler task, and the retry or incident that follows its failure."""
+
+from __future__ import annotations
+
+import linecache
+import logging
+import random
+import re
+import sysconfig
+import traceback
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from types import FrameType
+from typing import Any, Final, NamedTuple, cast
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from landed._internal.config import log_exception, prepare_error
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback, SpanUpdater, continue_trace, link_traces
+from landed._internal.task_errors import (
+    KeyEndedError,
+    MisuseError,
+    OrderConflictError,
+    PayloadMismatchError,
+    RetryTransactionError,
+    ScheduleMismatchError,
+)
+from landed.db.connection import AppConnection, is_lock_timeout, jittered_us
+from landed.db.database import Database
+from landed.worker.definitions.attempt_scope import Attempt, AttemptKind, AttemptScope
+from landed.worker.definitions.batches import create_batch
+from landed.worker.definitions.registry import Handler, ReceivedEvent
+from landed.worker.definitions.signatures import TIMEOUT_S
+from landed.worker.dispatch.dispatcher import LEASE_S
+from landed.worker.store import claims, failed_attempts, incidents, tasks
+from landed.worker.store.incidents import STILL_FAILING
+from landed.worker.transaction.non_atomic import NonAtomicHandler
+from landed.worker.transaction.sessions import BATCH, Cause, running_item
+
+TRIES_MAX: Final = 10
+"""The failed attempts after which an incident is opened."""
+DEFER_US: Final = 60_000_000
+"""The delay of a task that cannot run until an operator or a deployment changes something."""
+_CRASHES_MIN: Final = 3
+"""After two crashes in a row, a worker runs only one such task at a time, so the third is its own."""
+_OUTAGE_DELAY_MAX_US: Final = 10_000_000
+_TRACEBACK_CHARS: Final = 8_000
+_PART_CHARS: Final = 2_000
+"""The limit for one frame or message of a traceback."""
+_SOURCE: Final = re.compile(r'^([ |]*)(File ".*\n)(?:\1  .*\n)+', re.MULTILINE)
+"""A frame, and the source lines below it."""
+_POISON: Final = "handler_poison"
+_WARNINGS: Final = (_POISON, STILL_FAILING, incidents.OVERDUE, incidents.NEVER_FINISHES)
+_LIBRARY_FOLDERS: Final = tuple(
+    {f"{Path(__file__).parents[2]}/", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib"))}
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HandlingSettings:
+    """The default concurrency, retry and timeout settings for handlers and jobs."""
+
+    concurrency: int = 8
+    """Shared by all functions without ``concurrency=``. SQLite has one writer and runs one at a time."""
+    tries_max: int = TRIES_MAX
+    limit_s: float = TIMEOUT_S
+    """The timeout of an attempt. On PostgreSQL it also limits each statement, and each pause between two."""
+    takeover_s: float = LEASE_S
+    """The length of a lease."""
+    backoff_us: int = 1_000_000
+    backoff_max_us: int = 600_000_000
+    patience_us: int = 3 * 86_400_000_000
+    """How long a task without ``retries=`` is still retried after its incident has opened."""
+
+
+class Call(Struct, frozen=True, kw_only=True):
+    """The argument and the tracing context for one call of a handler."""
+
+    argument: Any
+    cause: Cause
+    subject: str
+    """Names the event, effect or job in log messages."""
+    span: Mapping[str, Any]
+    """The attributes of its tracing span."""
+    key: str | None = None
+    """See ``Attempt.key``."""
+    event: ReceivedEvent[Any] | None = None
+    owner: str = "installation"
+    """The owner of an incident about it."""
+
+
+def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | None]) -> Call:
+    """Return the one call of a function with ``batch=`` that replaces calls of the same tenant.
+
+    ``traces`` has the ``traceparent`` of each call.
+    """
+    # Jobs with equal arguments cannot be told apart, so each counts from the earliest of them.
+    since_us: dict[object, int | None] = {}
+    for call in sorted(calls, key=lambda one: one.cause.since_us or 0):
+        if call.cause.kind == "job":
+            since_us.setdefault(call.argument, call.cause.since_us)
+
+    @contextmanager
+    def enter_cause(call: Call, trace: str | None) -> Iterator[None]:
+        cause = replace(call.cause, since_us=since_us[call.argument]) if since_us else call.cause
+        with running_item(cause, call.event), _trace_call(handler, call, trace):
+            yield
+
+    pairs = zip(calls, traces, strict=True)
+    times = [one.cause.since_us for one in calls if one.cause.since_us is not None]
+    tenant, earliest_us = calls[0].cause.tenant, min(times, default=None)
+    return Call(
+        argument=create_batch([(one.argument, partial(enter_cause, one, at)) for one, at in pairs]),
+        cause=Cause(kind=BATCH, id=handler.name, tenant=tenant, since_us=earliest_us),
+        subject=handler.name,
+        span={},
+    )
+
+
+def _trace_call(
+    handler: Handler, call: Call, trace: str | None
+) -> AbstractContextManager[SpanUpdater]:
+    return continue_trace(trace, "landed.handle", handler=handler.name, **call.span)
+
+
+class LoadedTask(Struct, frozen=True):
+    """A task that this worker has claimed, with its handler and argument."""
+
+    claim: claims.Claim
+    handler: Handler
+    call: Call
+    claimed_ms: float
+    """On the monotonic clock."""
+    build_call: Callable[[], Call]
+    """Decodes the argument again."""
+    locked_until_ms: float = 0.0
+    """Until this monotonic time, a statement of its disconnected attempt may keep it locked."""
+    scope: AttemptScope | None = None
+    """The scope of its attempt, once that has begun."""
+
+    @property
+    def row(self) -> tasks.TaskRow:
+        """The task as it was claimed."""
+        return self.claim.row
+
+    @property
+    def is_atomic(self) -> bool:
+        """Whether its function runs in Landed's transaction."""
+        return not isinstance(self.handler.function, NonAtomicHandler)
+
+    def describe_attempt(self, *, is_batch: bool = False) -> Attempt:
+        """Return the names of its attempt, or of the batch that it is in."""
+        return Attempt(
+            kind=cast("AttemptKind", self.row.kind),
+            function=self.handler.name,
+            key=None if is_batch else self.call.key,
+            number=self.row.attempts + 1,
+            tenant=self.call.cause.tenant,
+        )
+
+    def traced(self, batch: Sequence[LoadedTask]) -> AbstractContextManager[SpanUpdater]:
+        """Return a context manager that records the handler's call for ``batch`` as a tracing span."""
+        if self.handler.limits.batch is None:
+            return _trace_call(self.handler, self.call, self.row.traceparent)
+        traces = (one.row.traceparent for one in batch)
+        return link_traces(traces, "landed.batch", handler=self.handler.name, size=len(batch))
+
+
+class Failure(NamedTuple):
+    """A handler's failure, as it is shown to operators."""
+
+    error: str
+    """The exception's type and message."""
+    where: str | None
+    """The last line of the application's own code, such as ``paid, in shop.py line 31``."""
+    cause: str
+    """Groups failures by function, exception type and line. The message is left out, since it often has an id."""
+    attempt: failed_attempts.FailedAttempt | None = None
+
+
+@dataclass(frozen=True, repr=False)
+class FailureLogEntry:
+    """A failure for the application's log. Its ``repr`` omits the message, which may contain a payload."""
+
+    about: str
+    error: str
+    cause: BaseException | None
+
+    def __repr__(self) -> str:
+        return self.error if self.cause is None else type(self.cause).__name__
+
+    def log(self, logger: logging.Logger, handler: object) -> None:
+        """Log a handler's failure at error level, with the exception's traceback."""
+        log_exception(logger, self.cause, "%s failed for %s: %s", handler, self.about, self.error)
+
+
+def describe_failure(error: BaseException, function: str) -> Failure:
+    """Return the message, code location and incident grouping key of a handler's exception."""
+    kind = type(error).__name__
+    text = prepare_error(error)
+    frames = [one for one in traceback.walk_tb(error.__traceback__) if is_application(one[0])]
+    if not frames:
+        return Failure(text, None, incidents.cause_digest(function, kind))
+    frame, number = frames[-1]
+    code = frame.f_code
+    # The text of the line, because another release changes its number.
+    line = linecache.getline(code.co_filename, number).strip() or str(number)
+    where = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
+    return Failure(text, where, incidents.cause_digest(function, kind, code.co_name, line))
+
+
+def format_traceback(error: BaseException) -> str:
+    """Return an exception's traceback from the application's first frame.
+
+    It has no local variables, source lines or URL paths, which may hold secrets. A long one loses its
+    beginning.
+    """
+    first = error.__traceback__
+    while first is not None and not is_application(first.tb_frame):
+        first = first.tb_next
+    parts = traceback.format_exception(type(error), error, first or error.__traceback__)
+    parts = [prepare_error(_SOURCE.sub(r"\1\2", one)) for one in parts]
+    text = "".join(one if len(one) <= _PART_CHARS else f"{one[:_PART_CHARS]}…\n" for one in parts)
+    return text if len(text) <= _TRACEBACK_CHARS else f"…{text[-_TRACEBACK_CHARS:]}"
+
+
+def is_application(frame: FrameType) -> bool:
+    """Return whether a frame is outside Landed, the standard library and the installed packages."""
+    return not frame.f_code.co_filename.startswith((*_LIBRARY_FOLDERS, "<frozen"))
+
+
+def _incident(task: LoadedTask, kind: str, failure: Failure) -> incidents.NewIncident:
+    return incidents.NewIncident(
+        kind=kind,
+        subject_kind=tasks.TASK,
+        subject_id=str(task.row.task_id),
+        severity="warning" if kind in _WARNINGS else "critical",
+        owner=task.call.owner,
+        description=f"handler {task.handler.name}: {failure.error}",
+        cause=failure.cause,
+    )
+
+
+class FailureRecorder:
+    """A recorder that stores a task's failure, then schedules a retry or opens an incident.
+
+    Most methods return a label for metrics, such as ``"failed"`` or ``"deferred"``.
+    """
+
+    def __init__(
+        self,
+        database: Database,
+        *,
+        owner: str,
+        settings: HandlingSettings,
+        rng: random.Random,
+        on_event: EventCallback,
+        abandon: Callable[[list[claims.Claim], BaseException], None],
+    ) -> None:
+        self._database = database
+        self._owner = owner
+        self._settings = settings
+        self._rng = rng
+        self._on_event = on_event
+        self._abandon = abandon
+
+    def keeps_crashing(self, task: LoadedTask) -> bool:
+        """Return whether a task should no longer be retried because it seems to crash its workers.
+
+        That is the case if no attempts are left, and a worker has died while the task was the sole
+        suspect. Fewer crashes prove nothing, because workers also die for other reasons.
+        """
+        is_at_fault = task.claim.expired_leases >= _CRASHES_MIN
+        return is_at_fault and task.row.attempts >= self._attempts_max(task)
+
+    async def record_crashes(self, task: LoadedTask) -> str:
+        """Stop retrying a task that repeatedly crashes its worker, so that it waits for an operator."""
+        return await self._park(task, _POISON, self._report_message(task, claims.WORKER_DIED))
+
+    async def record_timeout(self, task: LoadedTask, timeout_s: float, started_ms: float) -> str:
+        """Record that a handler exceeded its timeout. ``started_ms`` is on the monotonic clock."""
+        failure = self._report_message(
+            task, f"The handler exceeded its timeout of {timeout_s:g} s."
+        )
+        await self._retry(task, self._with_attempt(failure, started_ms))
+        return "overdue"
+
+    async def record_overdue(self, task: LoadedTask, timeout_s: float) -> None:
+        """Open an incident about a ``def`` that keeps running after its timeout.
+
+        Raises:
+            StorageError: The database failed.
+        """
+        error = f"It has exceeded its timeout of {timeout_s:g} s in the worker {self._owner}."
+        cause = incidents.cause_digest(incidents.OVERDUE, task.handler.function_name)
+
+        def write(db: AppConnection) -> None:
+            if claims.lock_if_held(db.conn, task.claim):
+                tasks.step_aside(db.conn, task.row.task_id)
+                incident = _incident(task, incidents.OVERDUE, Failure(error, None, cause))
+                incidents.open_incident(db, incident)
+
+        await self._database.transact(write)
+        self._report(task, error)
+
+    def record_cut_off(self, db: AppConnection, task: LoadedTask) -> None:
+        """Open an incident if shutdowns keep cutting a task off. Its retries would never run out."""
+        if task.claim.claims - task.row.attempts < TRIES_MAX:
+            return
+        if claims.lock_held(db.conn, [task.claim]):
+            error = "A shutdown of its worker has cut it off again."
+            cause = incidents.cause_digest(incidents.NEVER_FINISHES, task.handler.function_name)
+            tasks.record_failure(db.conn, task.row.task_id, error, attempts=0)
+            incident = _incident(task, incidents.NEVER_FINISHES, Failure(error, None, cause))
+            incidents.open_incident(db, incident)
+
+    async def record_error(self, task: LoadedTask, error: BaseException, started_ms: float) -> str:
+        """Record a handler's exception.
+
+        If a retry would fail in the same way, stop retrying the task.
+        """
+        failure = describe_failure(error, task.handler.function_name)
+        failure = self._with_attempt(failure, started_ms, format_traceback(error))
+        self._report(task, failure.error, error)
+        match error:
+            case ScheduleMismatchError() | KeyEndedError() | MisuseError():
+                return await self._park(task, _POISON, failure)
+            case PayloadMismatchError():
+                return await self._park(task, "effect_payload_conflict", failure)
+            case OrderConflictError():
+                return await self._park(task, "order_conflict", failure)
+            case _:
+                return await self._retry(task, failure)
+
+    def report_batch(self, batch: Sequence[LoadedTask], error: BaseException) -> None:
+        """Log the failure of a batch. Nothing is stored, because it is not known which task caused it."""
+        text = (
+            "The handler exceeded its timeout."
+            if type(error) is TimeoutError
+            else prepare_error(error)
+        )
+        if isinstance(error, RetryTransactionError):
+            text += " If this is frequent, sort the items by the rows that they lock."
+        entry = FailureLogEntry(f"a batch of {len(batch)}, whose tasks now run alone", text, error)
+        self._on_event("handling.failed", {"handler": batch[0].handler.name, "error": entry})
+
+    def report_outage(self, task: LoadedTask, error: BaseException) -> None:
+        """Log that the database was unavailable for a task, which is no failure of its function."""
+        first_line = prepare_error(str(error)).partition("\n")[0]
+        detail = f"{task.handler.name} is retried later: {first_line}"[:500]
+        self._on_event("worker.storage_failed", {"queue": task.claim.queue, "detail": detail})
+
+    async def defer(self, task: LoadedTask, error: str) -> str:
+        """Retry a task without counting an attempt, because the handler did not cause the failure."""
+
+        def write(db: AppConnection) -> None:
+            tasks.record_failure(db.conn, task.row.task_id, error, attempts=0, keeps_place=True)
+            claims.requeue(db, task.claim, delay_us=self._backoff_us(0), ends_any_lease=True)
+
+        await self._store(task, write)
+        return "deferred"
+
+    async def record_outage(self, task: LoadedTask, error: BaseException) -> str:
+        """Retry a task soon, without counting an attempt, because the database was unavailable.
+
+        Only the lease is written, since other changes would wait for a transaction that was cut off.
+        """
+        self.report_outage(task, error)
+        tries = task.claim.claims - task.row.attempts
+        delay_us = min(self._backoff_us(tries - 1), _OUTAGE_DELAY_MAX_US)
+        await self._store(task, lambda db: claims.requeue(db, task.claim, delay_us=delay_us))
+        return "deferred"
+
+    async def requeue(self, task: LoadedTask) -> None:
+        """Put a task back in the queue without running it."""
+        await self._store(task, lambda db: claims.requeue(db, task.claim, delay_us=0))
+
+    def _with_attempt(
+        self, failure: Failure, started_ms: float, trace: str | None = None
+    ) -> Failure:
+        ended_ms = self._database.monotonic_ms()
+        attempt = failed_attempts.FailedAttempt(
+            failure.error, started_ms, ended_ms, self._owner, trace
+        )
+        return failure._replace(attempt=attempt)
+
+    def _attempts_max(self, task: LoadedTask) -> int:
+        retries = task.handler.limits.retries
+        return self._settings.tries_max if retries is None else retries + 1
+
+    async def _retry(self, task: LoadedTask, failure: Failure) -> str:
+        attempts, settings = task.row.attempts, self._settings
+        is_reported = attempts + 1 >= self._attempts_max(task)
+        if is_reported and task.handler.limits.retries is not None:
+            return await self._park(task, _POISON, failure)
+        delay_us = task.handler.limits.retry_delay_us(attempts, self._rng)
+        if delay_us is None:
+            delay_us = self._backoff_us(attempts)
+        if is_reported:  # even with backoff=0
+            most_us = settings.backoff_max_us
+            delay_us = max(delay_us, self._rng.randint(most_us // 2, most_us))
+        id, outcome = task.row.task_id, "failed"
+
+        def write(db: AppConnection) -> None:
+            nonlocal outcome
+            if is_reported and incidents.age_us(db, id, STILL_FAILING) >= settings.patience_us:
+                outcome = _POISON
+                self._write_parked(task, _POISON, failure, db)
+                return
+            if failure.attempt is not None:
+                failed_attempts.record(db, id, failure.attempt)
+            is_queued = tasks.record_failure(db.conn, id, failure.error, where=failure.where)
+            # Above READ COMMITTED, a long task's lease ends with its rollback, so it may be claimed by now.
+            claims.requeue(db, task.claim, delay_us=delay_us, ends_any_lease=True)
+            if is_reported and is_queued:
+                # Its own group, because the text of a group must be true of all its tasks.
+                own = failure._replace(cause=incidents.cause_digest(STILL_FAILING, failure.cause))
+                incidents.open_incident(db, _incident(task, STILL_FAILING, own))
+
+        await self._store(task, write)
+        return outcome
+
+    async def _park(self, task: LoadedTask, kind: str, failure: Failure) -> str:
+        await self._store(task, partial(self._write_parked, task, kind, failure))
+        return kind
+
+    @staticmethod
+    def _write_parked(task: LoadedTask, kind: str, failure: Failure, db: AppConnection) -> None:
+        if failure.attempt is not None:
+            failed_attempts.record(db, task.row.task_id, failure.attempt)
+        if tasks.park(db, task.row.task_id, error=failure.error, where=failure.where):
+            incidents.open_incident(db, _incident(task, kind, failure))
+
+    def _report_message(self, task: LoadedTask, error: str) -> Failure:
+        self._report(task, error)
+        return Failure(error, None, incidents.cause_digest(task.handler.function_name, error))
+
+    def _report(self, task: LoadedTask, error: str, cause: BaseException | None = None) -> None:
+        entry = FailureLogEntry(task.call.subject, error, cause)
+        emit = partial(
+            self._on_event, "handling.failed", {"handler": task.handler.name, "error": entry}
+        )
+        if task.scope is None:
+            emit()
+        else:
+            task.scope.report(emit)
+
+    def _backoff_us(self, attempts: int) -> int:
+        settings = self._settings
+        return jittered_us(settings.backoff_us, attempts, settings.backoff_max_us, self._rng)
+
+    async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
+        def write_if_held(db: AppConnection) -> None:
+            # Without a row lock to wait for, only the lease shows that no other worker runs it by now.
+            if claims.lock_if_held(db.conn, task.claim):
+                incidents.close_subjects(
+                    db, [task.row.task_id], only=incidents.OVERDUE, note="its attempt has ended"
+                )
+                write(db)
+
+        while True:
+            try:
+                await self._database.transact(write if task.is_atomic else write_if_held)
+            except StorageError as e:
+                if is_lock_timeout(e) and self._database.monotonic_ms() < task.locked_until_ms:
+                    continue
+                self._on_event("handling.unrecorded", {"why": str(e)})
+                self._abandon([task.claim], e)
+            return

@@ -1,0 +1,212 @@
+"""Calls a function with ``atomic=False``, and stores its return.
+
+The function is not started again while it runs (see run_locks.py). Its return counts, even after its
+timeout or an outage of the database, unless its worker has stopped before.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from functools import partial
+from typing import Final
+from uuid import UUID
+
+from landed._internal.errors import StorageError
+from landed._internal.instrumentation import EventCallback
+from landed._internal.process import on_thread
+from landed.db.connection import AppConnection, is_outage
+from landed.db.database import Database
+from landed.worker.definitions.attempt_scope import HandlerError
+from landed.worker.dispatch.dispatcher import LEASE_S
+from landed.worker.dispatch.loops import report_failure
+from landed.worker.execution.atomic_caller import Invocation, discard_outcome
+from landed.worker.execution.run_locks import RunLock
+from landed.worker.store import claims, incidents, tasks
+from landed.worker.transaction.non_atomic import NonAtomicHandler
+
+_STORE_RETRY_S: Final = 1.0
+
+
+class NonAtomicCaller:
+    """Runs the functions with ``atomic=False`` of one worker.
+
+    Args:
+        database: The worker's database.
+        timeout_max_s: The longest timeout of those functions.
+        on_event: The callback that receives log events.
+    """
+
+    def __init__(self, database: Database, timeout_max_s: float, on_event: EventCallback) -> None:
+        self._database = database
+        self._timeout_max_s = timeout_max_s
+        self._on_event = on_event
+        self._lock: RunLock | None = None
+        self._running: dict[UUID, asyncio.Event] = {}
+        self.left_to_threads: set[claims.Claim] = set()
+        """The tasks that a shutdown could not stop. They must not be put back in the queue."""
+        self.is_winding_down = False
+        """Whether a shutdown is still waiting for other work."""
+
+    async def run(
+        self, claim: claims.Claim, invocation: Invocation, on_overdue: Callable[[], Awaitable[None]]
+    ) -> bool:
+        """Call the function, and mark its task as done. Return ``False`` if the lease was lost before.
+
+        A ``def`` cannot be stopped. At its timeout, ``on_overdue`` is called, and the wait continues.
+
+        Raises:
+            HandlerError: The function raised.
+            TimeoutError: An ``async def`` exceeded its timeout, and was cancelled.
+            StorageError: The database failed.
+        """
+        # After a long partition, this worker may have claimed a task that it is still running.
+        while (earlier_end := self._running.get(claim.task_id)) is not None:
+            await earlier_end.wait()
+        self._running[claim.task_id] = asyncio.Event()
+        try:
+            return await self._run(claim, invocation, on_overdue)
+        except (HandlerError, TimeoutError):
+            raise
+        except BaseException:
+            self.retire_lock()
+            raise
+        finally:
+            self._running.pop(claim.task_id).set()
+
+    def retire_lock(self) -> None:
+        """Give later calls a new run lock, because a task that no longer runs may still name this one."""
+        self._lock = None
+
+    async def _run(
+        self, claim: claims.Claim, invocation: Invocation, on_overdue: Callable[[], Awaitable[None]]
+    ) -> bool:
+        function = invocation.handler.function
+        assert isinstance(function, NonAtomicHandler)
+        lock = self._join_lock()
+        has_returned: Future[bool] = Future()
+        try:
+            await lock.wait_until_acquired()
+            start = partial(
+                claims.mark_started,
+                claim=claim,
+                run_lock=lock.id,
+                lease_us=int(LEASE_S * 1_000_000),
+            )
+            if not await self._database.transact(start):
+                return False
+            invocation.start()
+            if function.function.is_async:
+                await _call_async(function, invocation)
+                has_returned.set_result(True)
+            else:
+                await _call_on_thread(function, invocation, has_returned, on_overdue)
+            self._on_event("crash_point", {"point": "crash-7"})
+            await self._store_return(claim)
+        except asyncio.CancelledError:
+            if has_returned.running() or has_returned.done():
+                self._leave_to_thread(claim, lock, has_returned)
+            raise
+        finally:
+            lock.leave()
+        self._on_event("crash_point", {"point": "crash-8"})
+        return True
+
+    def _join_lock(self) -> RunLock:
+        if self._lock is None or not self._lock.join():
+            self._lock = RunLock(self._database, self._timeout_max_s)
+        return self._lock
+
+    async def _store_return(self, claim: claims.Claim) -> None:
+        """Mark a task as done, and outlast any outage, since only this process knows of the return."""
+        while True:
+            try:
+                return await self._database.transact(partial(_mark_returned, claim))
+            except StorageError as e:
+                if e.is_outcome_known and not is_outage(e):
+                    raise
+                report_failure(self._on_event, claim.queue, e)
+            await asyncio.sleep(_STORE_RETRY_S)
+
+    def _leave_to_thread(
+        self, claim: claims.Claim, lock: RunLock, has_returned: Future[bool]
+    ) -> None:
+        """Keep a task locked after the worker has stopped, until its function or the process ends."""
+        has_ended = has_returned.done()
+
+        def finish() -> None:
+            try:
+                # After the shutdown, the application closes its clients. A function that catches their
+                # errors would return with its work unfinished.
+                if has_returned.result() and (has_ended or self.is_winding_down):
+                    self._database.transact_sync(partial(_mark_returned, claim))
+            except StorageError as e:
+                report_failure(self._on_event, claim.queue, e)
+            finally:
+                lock.leave()
+
+        self.left_to_threads.add(claim)
+        if not self._database.is_shared_connection:  # that connection ends with its test
+            lock.join()
+            threading.Thread(target=finish, name="landed late return", daemon=True).start()
+
+
+async def _call_async(function: NonAtomicHandler, invocation: Invocation) -> None:
+    timeout = asyncio.timeout(invocation.timeout_s)
+    task = asyncio.current_task()
+    assert task is not None
+    try:
+        with invocation.around(), invocation.traced() as update_span:
+            async with timeout:
+                await function.run(invocation.call.cause, invocation.call.argument)
+            if timeout.expired() or task.cancelling():
+                raise asyncio.CancelledError  # noqa: TRY301  # it has caught that, and is unfinished
+            update_span(outcome="returned")
+    except (Exception, SystemExit, asyncio.CancelledError) as e:
+        # The function may have turned a cancellation into another error, or raised its own.
+        if timeout.expired():
+            raise TimeoutError from e
+        if isinstance(e, asyncio.CancelledError) and task.cancelling():
+            raise
+        raise HandlerError(e) from e  # also a database error, which is not Landed's
+
+
+async def _call_on_thread(
+    function: NonAtomicHandler,
+    invocation: Invocation,
+    has_returned: Future[bool],
+    on_overdue: Callable[[], Awaitable[None]],
+) -> None:
+    """Call a ``def`` and wait for its end, which ``has_returned`` also reports to other threads."""
+
+    def call() -> None:
+        try:
+            with invocation.around(), invocation.traced() as update_span:
+                function(invocation.call.cause, invocation.call.argument)
+                update_span(outcome="returned")
+        except BaseException as e:  # even SystemExit must not end the worker
+            has_returned.set_result(False)
+            raise HandlerError(e) from e
+        has_returned.set_result(True)
+
+    has_returned.set_running_or_notify_cancel()
+    thread = asyncio.create_task(on_thread(call, name=f"handler {invocation.handler.name}"))
+    thread.add_done_callback(discard_outcome)
+    try:
+        await asyncio.wait([thread], timeout=invocation.timeout_s)
+        while not has_returned.done():
+            try:
+                await on_overdue()
+                break
+            except StorageError:  # this must not end the attempt, whose thread still runs
+                await asyncio.wait([thread], timeout=_STORE_RETRY_S)
+        await thread
+    finally:
+        thread.cancel()
+
+
+def _mark_returned(claim: claims.Claim, db: AppConnection) -> None:
+    tasks.mark_returned(db, claim.task_id)
+    incidents.close_subjects(db, [claim.task_id])

@@ -1,0 +1,660 @@
+"""The queue: when each row of ``tasks`` is due, and which worker holds it.
+
+A claim only decides who runs a task next. ``finished_tasks`` decides whether it has run, and an effect's own
+row decides whether it may be sent.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from operator import itemgetter
+from typing import Any, Final, NamedTuple
+from uuid import UUID
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    Select,
+    Update,
+    and_,
+    any_,
+    case,
+    cast,
+    column,
+    delete,
+    exists,
+    func,
+    insert,
+    literal_column,
+    or_,
+    select,
+    tuple_,
+    update,
+)
+from sqlalchemy.dialects.postgresql import JSONB
+
+from landed.db.connection import AppConnection, is_postgres
+from landed.db.deadlines import CLAIM_ALIAS
+from landed.db.statements import (
+    ID,
+    NUMBER,
+    TEXT,
+    Each,
+    Prepared,
+    StatementParts,
+    Step,
+    distinct_pairs,
+    run_steps,
+)
+from landed.db.tables import effects, receipts, tasks
+from landed.db.types import check_row
+from landed.worker.store import failed_attempts
+from landed.worker.store.pauses import read_pauses
+from landed.worker.store.tasks import HANDLE_QUEUE, NO_LEASE, TaskRow, find_unlocked, record_failure
+
+LEASE_US: Final = 30_000_000
+"""The lease of a claim that specifies none, in microseconds."""
+WORKER_DIED: Final = "the worker process died while running it"
+EXPIRED_LEASES_MAX: Final = 10
+"""After this many consecutive expired leases, an incident is opened."""
+_EXPIRED_LEASES: Final = tasks.c.expired_leases + case((tasks.c.lease_token.is_(None), 0), else_=1)
+"""Includes the current lease, since a leased row is claimed again only after its lease has expired."""
+
+
+class QueueEntry(Struct, frozen=True, gc=False):
+    """A row that only takes a place in a queue: the schedule of an effect, or a placeholder."""
+
+    task_id: UUID
+    kind: str
+    queue: str
+    function: str
+    """Each function gets a fair share of its queue."""
+    order_domain: str | None = None
+    order_key: str | None = None
+    """The rows of one queue, domain and key are claimed one at a time, in the order of ``order_seq``."""
+    order_seq: int | None = None
+    after_us: int | None = 0
+    """``None`` means never due."""
+    tenant: str | None = None
+
+
+class Claim(Struct, frozen=True, gc=False, eq=False):
+    """A task or effect that a worker has leased, so that no other worker runs it."""
+
+    task_id: UUID
+    queue: str
+    function: str
+    claims: int
+    token: UUID
+    expired_leases: int
+    """The consecutive leases that expired. The task may have killed its worker each time."""
+    row: TaskRow
+    subject: Sequence[Any] | None = None
+    """All columns of the event or effect that the task is about, if the claim has read them.
+
+    They may be outdated, so a write must still check the state.
+    """
+    slot: UUID | None = None
+    """The same for the tasks of a function with ``batch=`` that together take one slot."""
+
+    def __eq__(self, other: object) -> bool:
+        """Compare the leases, so that a claim with a newer row still holds its slot."""
+        return type(other) is Claim and self.task_id == other.task_id and self.token == other.token
+
+    def __hash__(self) -> int:
+        return hash(self.task_id)
+
+
+class ClaimRequest(Struct, frozen=True, kw_only=True):
+    """A worker's limits on how many tasks to claim from one queue, in total and per function."""
+
+    limit: int
+    limits: Mapping[str, int] = {}
+    """Further limits, by function."""
+    default_limit: int = 0
+    """The limit of each function that is not in ``limits``."""
+    held: Mapping[str, int] = {}
+    """The tasks that the worker already holds, by name. Names with fewer are served first."""
+    tenants: Mapping[str, Sequence[str]] = {}
+    """By function, the tenants that get equal shares of its limit. Its oldest tasks fill the rest."""
+    lease_us: int = LEASE_US
+    batches: Mapping[str, int] = {}
+    """The tasks per slot, by function. The default is 1."""
+
+    def limit_of(self, function: str) -> int:
+        """Return the maximum number of tasks to claim for the function ``function``."""
+        return min(self.limit, self.limits.get(function, self.default_limit))
+
+
+ClaimRequests = Mapping[str, ClaimRequest]
+"""By queue."""
+
+
+class Claimed(NamedTuple):
+    """The tasks that a worker has just claimed, and the time until more become due."""
+
+    claims: list[Claim]
+    """Oldest first."""
+    next_due_s: float | None
+    """The seconds until the next delayed task is due, or ``None`` if there is none."""
+    paused: frozenset[str]
+    """The paused scopes. The worker releases the claimed tasks that belong to them."""
+
+
+# --- Adding ---------------------------------------------------------------------------------------
+
+
+def placeholder(subject_id: UUID, domain: str, key: str, seq: int) -> QueueEntry:
+    """Return an entry that makes handlers after ``seq`` wait for an event or effect. It never runs."""
+    id = placeholder_id(subject_id)
+    return QueueEntry(id, "placeholder", HANDLE_QUEUE, "", domain, key, seq, None)
+
+
+def placeholder_id(subject_id: UUID) -> UUID:
+    """Return the task id of an event's or effect's placeholder."""
+    return UUID(int=subject_id.int ^ 1)  # an effect's own id belongs to its schedule
+
+
+def put(db: AppConnection, entries: Sequence[QueueEntry]) -> None:
+    """Add entries to the queue. An existing entry with the same id is left unchanged."""
+    run_steps(db, put_step(entries))
+
+
+def put_step(entries: Sequence[QueueEntry]) -> Step:
+    """Return the ``INSERT`` of these entries, which ``run_steps`` can combine with other writes."""
+    return Step(_PUT, [msgspec.structs.asdict(entry) for entry in entries])
+
+
+_PUT: Final = Each(
+    lambda each: each.insert(
+        tasks, created_at=each.at, ready_at=each.at + each["after_us"]
+    ).on_conflict_do_nothing(),
+    task_id=ID,
+    kind=TEXT,
+    queue=TEXT,
+    function=TEXT,
+    order_domain=TEXT,
+    order_key=TEXT,
+    order_seq=NUMBER,
+    after_us=NUMBER,
+    tenant=TEXT,
+)
+
+
+# --- Claiming -------------------------------------------------------------------------------------
+
+
+def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Claimed:
+    """Reserve due tasks from several queues for one worker, and return them.
+
+    Each function's oldest tasks are claimed first, apart from the shares of tenants. Among tasks that must run in order, only the
+    first can be claimed.
+
+    Write nothing else in the same transaction. On PostgreSQL the transaction commits
+    asynchronously, so a server crash may lose its writes.
+
+    Args:
+        db: The connection.
+        requests: The limits on how many tasks to claim, by queue name.
+        owner: The worker's name, shown to operators.
+    """
+    token = db.new_id()
+    if is_postgres(db.conn.dialect):
+        encoded = msgspec.json.encode(requests).decode()
+        rows: list[Any] = list(_CLAIM.execute(db, requests=encoded, owner=owner, token=token))
+        next_due_s = next((row.ready_at / 1_000_000 for row in rows if row.queue is None), None)
+        paused = frozenset(row.queue for row in rows if row.ready_at is None)
+        rows = [row for row in rows if row.task_id is not None]
+    else:
+        rows, next_due_s = _claim_on_sqlite(db, requests, owner, token)
+        paused = frozenset(read_pauses(db.conn))
+    claims = [_claim_of(row, token) for row in sorted(rows, key=itemgetter(0))]
+    return Claimed(claims, next_due_s, paused)
+
+
+_CLAIMED: Final = ("ready_at", "queue", "claims", "expired_leases", *TaskRow.__struct_fields__)
+
+
+_EVENT: Final = slice(len(_CLAIMED), len(_CLAIMED) + len(receipts.c))
+_EFFECT: Final = slice(_EVENT.stop, _EVENT.stop + len(effects.c))
+
+
+def _claim_of(values: Sequence[Any], token: UUID) -> Claim:
+    _, queue, claims, expired_leases, *fields = values[: len(_CLAIMED)]
+    row = TaskRow(*fields)
+    if (body := check_row(tasks.c.body, row.task_id, row.body)) is not row.body:
+        row = replace(row, body=body)
+    found = values[_EVENT if row.kind == "handler" else _EFFECT]
+    subject = found if found and found[0] is not None else None
+    return Claim(row.task_id, queue, row.function, claims, token, expired_leases, row, subject)
+
+
+def _build_claim(parts: StatementParts) -> Select[Any]:
+    arguments = cast(parts["requests"], JSONB), parts["owner"], parts["token"], parts.at
+    claimed = func.landed.landed_claim(*arguments).table_valued(
+        *(column(name, tasks.c[name].type) for name in _CLAIMED),
+        *(column(f"receipts_{one.name}", one.type) for one in receipts.c),
+        *(column(f"effects_{one.name}", one.type) for one in effects.c),
+        name=CLAIM_ALIAS,
+    )
+    skip_flush = literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)", TEXT)
+    return select(claimed, skip_flush)
+
+
+_CLAIM: Final = Prepared(_build_claim, requests=TEXT, owner=TEXT, token=ID)
+
+
+def _claim_on_sqlite(
+    db: AppConnection, requests: ClaimRequests, owner: str, token: UUID
+) -> tuple[list[Any], float | None]:
+    heads = _requested_heads(db, requests)
+    candidates: dict[str, list[tuple[int, int, UUID]]] = {}
+    for head in heads:
+        if head.has_due:
+            ranked = _rank_due(db, head.queue, head.function, requests[head.queue])
+            candidates.setdefault(head.queue, []).extend(ranked)
+    rows: list[Any] = []
+    for queue, ranked in candidates.items():
+        request = requests[queue]
+        ids = [task_id for *_, task_id in sorted(ranked, key=itemgetter(0, 1))[: request.limit]]
+        leased = _LEASE.execute(db, ids=ids, owner=owner, token=token, lease_us=request.lease_us)
+        by_id = {row.task_id: row for row in leased}
+        rows += [by_id[task_id] for task_id in ids]
+    return rows, _next_due_s(heads)
+
+
+def _rank_due(
+    db: AppConnection, queue: str, function: str, request: ClaimRequest
+) -> list[tuple[int, int, UUID]]:
+    """Return the rank, the due time and the id of each task of a function that a claim may take."""
+    limit, tenants = request.limit_of(function), request.tenants.get(function, ())
+    held = request.held.get(function, 0)
+    ranks: dict[Any, int] = {}
+    for turn, tenant in enumerate(tenants):
+        places = range(turn, limit, len(tenants))
+        due = _DUE_OF_TENANT.execute(
+            db, queue=queue, function=function, tenant=tenant, limit=len(places)
+        )
+        ranks |= {row: held + place for row, place in zip(due.all(), places, strict=False)}
+    oldest = _DUE.execute(db, queue=queue, function=function, limit=limit).all()
+    rest = [row for row in oldest if row not in ranks][: limit - len(ranks)]
+    ranks |= {row: rank for rank, row in enumerate(rest, held + limit * bool(tenants))}
+    return [(rank, row.ready_at, row.task_id) for row, rank in ranks.items()]
+
+
+def peek(db: AppConnection, requests: ClaimRequests) -> Claimed | None:
+    """Return the result of a claim if no task is due, and otherwise ``None``. Nothing is written."""
+    heads = _requested_heads(db, requests)
+    if any(head.has_due for head in heads):
+        return None
+    return Claimed([], _next_due_s(heads), frozenset(read_pauses(db.conn)))
+
+
+def functions(db: AppConnection) -> list[tuple[str, str]]:
+    """Return the distinct ``(queue, function)`` pairs that have unfinished work.
+
+    The query's cost does not grow with the number of tasks.
+    """
+    return [(row.queue, row.function) for row in _FUNCTIONS.execute(db)]
+
+
+def _requested_heads(db: AppConnection, requests: ClaimRequests) -> list[Any]:
+    return [
+        head
+        for head in _HEADS.execute(db)
+        if head.queue in requests and requests[head.queue].limit_of(head.function) > 0
+    ]
+
+
+def _next_due_s(heads: Sequence[Any]) -> float | None:
+    return min((head.wait_us / 1_000_000 for head in heads if head.wait_us), default=None)
+
+
+def is_due(now_us: ColumnElement[int]) -> ColumnElement[bool]:
+    """Return a SQL condition for rows that are due, not leased, and first with their order key."""
+    head = tasks.alias("head")
+    is_same = (head.c[name] == tasks.c[name] for name in ("order_key", "order_domain", "queue"))
+    first_seq = select(func.min(head.c.order_seq)).where(*is_same)
+    is_blocked = tasks.c.order_seq > first_seq.correlate(tasks).scalar_subquery()
+    return and_(
+        tasks.c.ready_at <= now_us,
+        or_(tasks.c.lease_until.is_(None), tasks.c.lease_until < now_us),
+        tasks.c.run_lock.is_(None),
+        or_(tasks.c.order_key.is_(None), ~func.coalesce(is_blocked, False)),
+    )
+
+
+def select_due(parts: StatementParts, tenant: ColumnElement[str]) -> Select[*tuple[Any, ...]]:
+    """Select a tenant's claimable tasks, oldest first. ``parts`` has the ``queue`` and the ``function``."""
+    # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
+    now = select(parts.at).scalar_subquery()
+    is_own = tasks.c.tenant == tenant
+    if parts.is_postgres:  # with an equality, the planner could choose the index without the tenant
+        is_own = (tasks.c.tenant >= tenant) & (
+            tuple_(tasks.c.tenant, tasks.c.ready_at) <= tuple_(tenant, now)
+        )
+    has_function = tasks.c.queue == parts["queue"], tasks.c.function == parts["function"]
+    due = select(tasks.c.ready_at, tasks.c.task_id).where(*has_function, is_own, is_due(now))
+    return due.order_by(tasks.c.tenant, tasks.c.ready_at)
+
+
+def _build_heads(parts: StatementParts) -> Select[Any]:
+    query = distinct_pairs(tasks, "queue", "function")
+    queue, function = query.selected_columns
+    has_name = tasks.c.queue == queue, tasks.c.function == function
+    next_us = select(func.min(tasks.c.ready_at)).where(*has_name, tasks.c.ready_at > parts.at)
+    heads: Select[Any] = query.add_columns(
+        exists().where(*has_name, is_due(parts.at)).label("has_due"),
+        (next_us.scalar_subquery() - parts.at).label("wait_us"),
+    )
+    return heads
+
+
+_FUNCTIONS: Final = Prepared(lambda _: distinct_pairs(tasks, "queue", "function"))
+_HEADS: Final = Prepared(_build_heads)
+_DUE: Final = Prepared(
+    lambda parts: (
+        select(tasks.c.ready_at, tasks.c.task_id)
+        .where(
+            tasks.c.queue == parts["queue"],
+            tasks.c.function == parts["function"],
+            is_due(parts.at),
+        )
+        .order_by(tasks.c.ready_at)
+        .limit(parts["limit"])
+    ),
+    queue=TEXT,
+    function=TEXT,
+    limit=NUMBER,
+)
+_DUE_OF_TENANT: Final = Prepared(
+    lambda parts: select_due(parts, parts["tenant"]).limit(parts["limit"]),
+    queue=TEXT,
+    function=TEXT,
+    tenant=TEXT,
+    limit=NUMBER,
+)
+_LEASE: Final = Prepared(
+    lambda parts: (
+        update(tasks)
+        .where(parts.among(tasks.c.task_id, "ids"))
+        .values(
+            lease_owner=parts["owner"],
+            lease_token=parts["token"],
+            lease_until=parts.at + parts["lease_us"],
+            claims=tasks.c.claims + 1,
+            expired_leases=_EXPIRED_LEASES,
+        )
+        .returning(*(tasks.c[name] for name in _CLAIMED))
+    ),
+    owner=TEXT,
+    token=ID,
+    lease_us=NUMBER,
+)
+
+
+# --- Changing claimed rows. A row that another worker has claimed since is left unchanged ---------
+
+
+def lock_held(conn: Connection, claims: Sequence[Claim]) -> list[UUID]:
+    """Lock and return those of the tasks that still have these leases, and that no transaction has locked."""
+    return list(_LOCK_HELD.execute(conn, **_held(claims)).scalars()) if claims else []
+
+
+def lock_if_held(conn: Connection, claim: Claim) -> bool:
+    """Lock a task, and return whether it still has this lease. This waits for other transactions."""
+    query = select(tasks.c.lease_token).where(tasks.c.task_id == claim.task_id)
+    return conn.scalar(query.with_for_update()) == claim.token
+
+
+def mark_started(db: AppConnection, claim: Claim, *, run_lock: int, lease_us: int) -> bool:
+    """Record that a function with ``atomic=False`` starts. Return ``False`` if the lease is lost."""
+    result = _START.execute(db, run_lock=run_lock, lease_us=lease_us, **_held([claim]))
+    return result.rowcount == 1
+
+
+def excuse_expiry(db: AppConnection, claims: Sequence[Claim]) -> None:
+    """Keep the expiry of these leases from counting as a crash, because their worker is shutting down."""
+    if claims:
+        _EXCUSE_EXPIRY.execute(db, **_held(claims))
+
+
+def is_running(db: AppConnection, task: TaskRow, *, is_atomic: bool, timeout_s: float) -> bool:
+    """Return whether a task's function is running. A claimed task may still be waiting for a slot."""
+    query = select(*tasks.c["run_lock", "lease_token"]).where(tasks.c.task_id == task.task_id)
+    lease = db.conn.execute(query).first()
+    if lease is None:  # it has finished since the caller read it
+        return True
+    if lease.run_lock is not None or lease.lease_token is None or not is_atomic:
+        return lease.run_lock is not None
+    if is_postgres(db.conn.dialect):
+        return not find_unlocked(db.conn, [task.task_id])
+    # SQLite shows nothing of an open transaction, which also keeps the lease from being renewed. Its
+    # worker runs the claimed tasks of a function one at a time, oldest first.
+    claimed = select(tasks.c.task_id).where(
+        tasks.c.queue == HANDLE_QUEUE,
+        tasks.c.function == task.function,
+        tasks.c.lease_until > db.now - int(timeout_s * 1_000_000),
+    )
+    return db.conn.scalar(claimed.order_by(tasks.c.ready_at).limit(1)) == task.task_id
+
+
+def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
+    """Count a failed attempt for each task whose previous worker died or stalled while running it.
+
+    Return the claims with their current rows. Call this just before a task runs, because the next claim
+    of a released task would count it again.
+    """
+    expired = lock_held(db.conn, [claim for claim in claims if claim.expired_leases])
+    counted = {id for id in expired if record_failure(db.conn, id, WORKER_DIED, keeps_place=True)}
+    for id in counted:
+        now_ms = db.context.clock.monotonic_ms()
+        lost = failed_attempts.FailedAttempt(
+            WORKER_DIED, now_ms, now_ms, outcome=failed_attempts.INTERRUPTED
+        )
+        failed_attempts.record(db, id, lost)
+    return [
+        replace(one, row=replace(one.row, attempts=one.row.attempts + 1, last_error=WORKER_DIED))
+        if one.task_id in counted
+        else one
+        for one in claims
+    ]
+
+
+def release(conn: Connection, claims: Sequence[Claim]) -> None:
+    """Release this worker's leases on tasks that have not started, so any worker can take them.
+
+    The tasks keep their place in the queue, and the claim is not counted.
+    """
+    if claims:
+        _RELEASE.execute(conn, **_held(claims))
+
+
+def release_abandoned(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
+    """Release leases on tasks that may have run, without waiting. Return those whose rows are locked.
+
+    They did not kill this worker, so their expired leases are forgotten.
+    """
+    _RELEASE_UNLOCKED.execute(db, **_held(claims))
+    rows = _LEASES.execute(db, ids=[claim.task_id for claim in claims])
+    leases = {(row.task_id, row.lease_token) for row in rows}
+    return [claim for claim in claims if (claim.task_id, claim.token) in leases]
+
+
+def find_leases(db: AppConnection, task_ids: list[UUID]) -> set[tuple[UUID, UUID]]:
+    """Return the id and the lease token of those of these tasks that a worker holds now."""
+    rows: Sequence[Any] = _LEASES.execute(db, ids=task_ids).all() if task_ids else ()
+    # A run lock replaces a lease. So does an open transaction, which above READ COMMITTED blocks renewals.
+    expired = [id for id, token, is_expired in rows if token is not None and is_expired]
+    ended = set(find_unlocked(db.conn, expired))
+    return {(id, token) for id, token, _ in rows if token is not None and id not in ended}
+
+
+def finish(conn: Connection, claims: Sequence[Claim]) -> int:
+    """Remove the schedules of effects from the queue, and return how many were removed.
+
+    A schedule is removed only if this worker still holds its lease.
+    """
+    return _FINISH.execute(conn, **_held(claims)).rowcount if claims else 0
+
+
+def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
+    """Set the leases on these claimed tasks to expire ``lease_us`` microseconds from now.
+
+    Return the number of leases that were updated.
+    """
+    return _RENEW.execute(db, lease_us=lease_us, **_held(claims)).rowcount if claims else 0
+
+
+def requeue(
+    db: AppConnection,
+    claim: Claim,
+    *,
+    delay_us: int | None,
+    queue: str | None = None,
+    keep_expired_leases: bool = False,
+    ends_any_lease: bool = False,
+) -> bool:
+    """Put a claimed task back in the queue, due after a delay.
+
+    Return ``False`` if this worker no longer holds the task's lease.
+
+    Args:
+        db: The connection.
+        claim: The task's lease.
+        delay_us: The delay in microseconds. With ``None`` the task never becomes due, but still
+            blocks the tasks that are ordered after it.
+        queue: Another queue to move the task to.
+        keep_expired_leases: Keep the count of expired leases, which is used to detect a task that
+            crashes workers. Pass ``True`` if the task did not run.
+        ends_any_lease: Also end another worker's lease. The caller must have locked the row, which
+            proves that no worker is running the task.
+    """
+    at, token = db.now, tasks.c.lease_token
+    is_leased = token.is_not(None) if ends_any_lease else token == claim.token
+    result = db.conn.execute(
+        update(tasks)
+        .where(tasks.c.task_id == claim.task_id, is_leased)
+        .values(
+            queue=claim.queue if queue is None else queue,
+            ready_at=None if delay_us is None else at + delay_us,
+            expired_leases=tasks.c.expired_leases if keep_expired_leases else 0,
+            **NO_LEASE,
+        )
+    )
+    return result.rowcount == 1
+
+
+def _held(claims: Sequence[Claim]) -> dict[str, Any]:
+    return {
+        "ids": [claim.task_id for claim in claims],
+        "tokens": list({claim.token for claim in claims}),
+    }
+
+
+def _is_held(parts: StatementParts) -> ColumnElement[bool]:
+    return and_(parts.among(tasks.c.task_id, "ids"), parts.among(tasks.c.lease_token, "tokens"))
+
+
+def _update_unlocked(parts: StatementParts) -> Update:
+    is_chosen = _is_held(parts)
+    if parts.is_postgres:
+        # This lock does not conflict with a running task's. A skipped row is being finished or changed,
+        # and waiting for it could deadlock with a batch of completions.
+        unlocked = select(tasks.c.task_id).where(is_chosen)
+        unlocked = unlocked.with_for_update(skip_locked=True, key_share=True)
+        ids = func.array(unlocked.correlate(None).scalar_subquery())
+        is_chosen = tasks.c.task_id == any_(ids)
+    return update(tasks).where(is_chosen)
+
+
+_LOCK_HELD: Final = Prepared(
+    lambda parts: select(tasks.c.task_id).where(_is_held(parts)).with_for_update(skip_locked=True)
+)
+_START: Final = Prepared(
+    lambda parts: (
+        update(tasks)
+        .where(_is_held(parts))
+        .values(run_lock=parts["run_lock"], lease_until=parts.at + parts["lease_us"])
+    ),
+    run_lock=NUMBER,
+    lease_us=NUMBER,
+)
+# The claim that follows the expiry adds 1.
+_EXCUSE_EXPIRY: Final = Prepared(lambda parts: _update_unlocked(parts).values(expired_leases=-1))
+_FINISH: Final = Prepared(lambda parts: delete(tasks).where(_is_held(parts)))
+_RELEASE: Final = Prepared(
+    lambda parts: update(tasks).where(_is_held(parts)).values(claims=tasks.c.claims - 1, **NO_LEASE)
+)
+_RELEASE_UNLOCKED: Final = Prepared(
+    lambda parts: _update_unlocked(parts).values(expired_leases=0, **NO_LEASE)
+)
+_LEASES: Final = Prepared(
+    lambda parts: select(*tasks.c["task_id", "lease_token"], tasks.c.lease_until < parts.at).where(
+        parts.among(tasks.c.task_id, "ids")
+    )
+)
+_RENEW: Final = Prepared(
+    lambda parts: _update_unlocked(parts).values(lease_until=parts.at + parts["lease_us"]),
+    lease_us=NUMBER,
+)
+
+
+# --- Changing the schedules of effects, and placeholders ------------------------------------------
+
+
+def move(
+    db: AppConnection,
+    effect_id: UUID,
+    *,
+    queue: str,
+    delay_us: int | None,
+    is_crash: bool | None = False,
+) -> None:
+    """Move an effect to ``queue``, due after ``delay_us``, and end any lease on it.
+
+    Its schedule is created if missing. ``is_crash`` updates the count of expired leases, which is
+    used to detect an effect that crashes workers. ``True`` counts the current lease as expired,
+    ``False`` resets the count, and ``None`` leaves it unchanged.
+    """
+    at = db.now
+    expired_leases = {None: tasks.c.expired_leases, True: _EXPIRED_LEASES, False: 0}[is_crash]
+    values = {"queue": queue, "ready_at": None if delay_us is None else at + delay_us, **NO_LEASE}
+    moved = update(tasks).where(tasks.c.task_id == effect_id)
+    if db.conn.execute(moved.values(expired_leases=expired_leases, **values)).rowcount == 0:
+        for name in ("function", "tenant"):
+            stored = select(effects.c[name]).where(effects.c.effect_id == effect_id)
+            values[name] = stored.scalar_subquery()
+        db.conn.execute(
+            insert(tasks).values(task_id=effect_id, kind="effect", created_at=at, **values)
+        )
+
+
+def make_due(db: AppConnection, effect_ids: Collection[UUID]) -> None:
+    """Make these effects due now, unless a worker has leased them."""
+    if effect_ids:
+        _MAKE_DUE.execute(db, ids=list(effect_ids))
+
+
+def drop(conn: Connection, *task_ids: UUID) -> None:
+    """Delete schedules of effects or placeholders, even if workers have leased them."""
+    if task_ids:
+        _DROP.execute(conn, ids=list(task_ids))
+
+
+def drop_step(effect_ids: Collection[UUID]) -> Step:
+    """Return the ``DELETE`` of these effects' schedules, which ``run_steps`` can combine with other writes."""
+    return Step(_DROP, [{"ids": list(effect_ids)}] if effect_ids else [])
+
+
+_MAKE_DUE: Final = Prepared(
+    lambda parts: (
+        update(tasks)
+        .where(parts.among(tasks.c.task_id, "ids"), tasks.c.lease_token.is_(None))
+        .values(ready_at=parts.at)
+    )
+)
+_DROP: Final = Prepared(lambda parts: delete(tasks).where(parts.among(tasks.c.task_id, "ids")))

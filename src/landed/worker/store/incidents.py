@@ -1,0 +1,358 @@
+"""Opens and closes incidents, in the transaction that causes them.
+
+An incident closes when its subject no longer needs attention, whether or not an operator acted.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Collection
+from dataclasses import dataclass
+from typing import Final
+from uuid import UUID
+
+from sqlalchemy import (
+    ColumnElement,
+    Connection,
+    case,
+    false,
+    literal_column,
+    select,
+    update,
+)
+
+from landed._internal.config import prepare_error, read_setting
+from landed.db.connection import AppConnection, insert_into
+from landed.db.tables import alerts, incidents
+from landed.worker.store import claims, tasks
+
+ALERT_QUEUE = "alert"
+STILL_FAILING: Final = "still_failing"
+"""The kind of the incident about a task that keeps failing and is still being retried."""
+OVERDUE: Final = "task_overdue"
+"""The kind of the incident about a ``def`` with ``atomic=False`` that runs beyond its timeout."""
+NEVER_FINISHES: Final = "task_never_finishes"
+"""The kind of the incident about a task that shutdowns keep cutting off."""
+IS_OPEN: Final[ColumnElement[bool]] = incidents.c.state != literal_column("'closed'")
+"""Written as in the partial indexes, because SQLite does not use them otherwise."""
+ITEM: Final = "item."
+"""With a row's id, this prefix addresses one subject of an incident as if it were an incident itself."""
+_PAGE: Final = 500
+_QUIET_US: Final = 3_600_000_000
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NewIncident:
+    """The details of a new incident, which is a problem that needs an operator's attention.
+
+    An event, effect or job has at most one open incident of each kind.
+    """
+
+    kind: str
+    subject_kind: str
+    subject_id: str
+    severity: str
+    """``warning`` or ``critical``."""
+    description: str
+    owner: str = "installation"
+    cause: str = ""
+    """A ``cause_digest``. Incidents that share it are listed and resolved together."""
+    is_known: bool = False
+    """An operator is already working on it, so no alert is sent."""
+
+
+def cause_digest(*parts: str) -> str:
+    """Hash strings that describe a failure's cause into an id of 12 hexadecimal digits.
+
+    Incidents with the same id, such as failures on one line of a handler, are grouped together.
+    """
+    return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:12]
+
+
+def belongs_to(id: str) -> ColumnElement[bool]:
+    """Return an SQL condition for the rows of an incident: those of a cause, or one ``ITEM``."""
+    if not id.startswith(ITEM):
+        return incidents.c.cause == id
+    try:
+        return incidents.c.incident_id == UUID(id.removeprefix(ITEM))
+    except ValueError:
+        return false()
+
+
+def open_incident(db: AppConnection, incident: NewIncident) -> bool:
+    """Open an incident about an event, effect or job, and enqueue an alert for operators.
+
+    No second incident is opened if the item already has an open one of the same kind.
+    An item that joins the open incident of its cause sends no further alert.
+
+    Return ``True`` if the incident is new, or if it was reopened because a retry failed.
+    """
+    if incident.subject_kind == tasks.TASK:  # a task waits for one reason at a time
+        id, why = incident.subject_id, f"now: {prepare_error(incident.description)}"[:2000]
+        close_subjects(db, [id], note=why, but=incident.kind)
+    at = db.now
+    new_id = db.new_id()
+    statement = insert_into(db.conn, incidents).values(
+        incident_id=new_id,
+        kind=incident.kind,
+        subject_kind=incident.subject_kind,
+        subject_id=incident.subject_id,
+        cause=incident.cause or incident.subject_id,
+        severity=incident.severity,
+        owner=incident.owner,
+        description=prepare_error(incident.description)[:2000],
+        opened_at=at,
+    )
+    opened = db.conn.execute(
+        statement.on_conflict_do_update(
+            index_elements=[incidents.c.subject_id, incidents.c.kind],
+            index_where=IS_OPEN,
+            set_={
+                "state": "open",
+                "description": statement.excluded.description,
+                "cause": statement.excluded.cause,
+            },
+            where=incidents.c.state == "retrying",
+        ).returning(incidents.c.incident_id)
+    ).first()
+    if opened is None:
+        return False
+    if not incident.is_known:
+        _enqueue_alert(db, incident, new_id)
+    return True
+
+
+def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
+    """Return whether an event, effect or job has an open incident of this kind."""
+    found = conn.execute(
+        select(incidents.c.incident_id).where(
+            IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == subject_id
+        )
+    )
+    return found.first() is not None
+
+
+def age_us(db: AppConnection, subject_id: UUID, kind: str) -> int:
+    """Return how long a subject's incident of this kind has been open, or 0 if it has none."""
+    is_it = IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == str(subject_id)
+    return int(db.conn.scalar(select(db.now - incidents.c.opened_at).where(*is_it)) or 0)
+
+
+def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: UUID) -> None:
+    """Mark the incidents of the given events, effects or jobs as being retried by an operator.
+
+    The incidents close when the retry succeeds.
+    """
+    for page in _pages(subject_ids):
+        conn.execute(
+            update(incidents)
+            .where(IS_OPEN, incidents.c.subject_id.in_(page))
+            .values(state="retrying", decision_id=decision_id)
+        )
+
+
+def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None:
+    """Group the open incidents about these tasks or effects under the id ``cause``.
+
+    Operators then see and resolve them as one incident.
+    """
+    for page in _pages(subject_ids):
+        conn.execute(
+            update(incidents).where(IS_OPEN, incidents.c.subject_id.in_(page)).values(cause=cause)
+        )
+
+
+def leave_other_group(db: AppConnection, subject_id: UUID, kind: str, cause: str) -> bool:
+    """Close a subject's incident of this kind if it has another cause, and return whether it had.
+
+    The caller opens a new one. A row that was moved instead would keep its time, so an operator's
+    decision about the group would include it although the operator has not seen it.
+    """
+    is_it = IS_OPEN, incidents.c.subject_id == str(subject_id), incidents.c.kind == kind
+    found = db.conn.scalar(select(incidents.c.cause).where(*is_it))
+    if found in (None, cause):
+        return False
+    return bool(close_subjects(db, [subject_id], only=kind, note="replaced by a new incident"))
+
+
+def transfer(conn: Connection, subject_id: UUID, to: UUID, decision_id: UUID) -> None:
+    """Reassign the open incidents of a task or effect to the new one that retries it.
+
+    ``subject_id`` is the id of the original, and ``to`` is the id of the new one.
+    """
+    conn.execute(
+        update(incidents)
+        .where(IS_OPEN, incidents.c.subject_id == str(subject_id))
+        .values(subject_id=str(to), state="retrying", decision_id=decision_id)
+    )
+
+
+def close_subject(
+    db: AppConnection, *, subject_id: UUID | str, by: str = "", note: str = ""
+) -> int:
+    """Close the open incidents of one event, effect or job. See ``close_subjects``."""
+    return close_subjects(db, [subject_id], by=by, note=note)
+
+
+def close_subjects(
+    db: AppConnection,
+    subject_ids: Collection[UUID | str],
+    *,
+    by: str = "",
+    note: str = "",
+    but: str = "",
+    only: str | None = None,
+) -> int:
+    """Close the open incidents of several events, effects or jobs, and return how many were closed.
+
+    Args:
+        db: The connection, in a transaction.
+        subject_ids: The ids of the events, effects or jobs.
+        by: The operator's name. Empty if the application resolved the incidents.
+        note: The reason for closing them.
+        but: A kind of incident to leave open. Ignored if ``only`` is given.
+        only: The only kind of incident to close. ``None`` closes all kinds.
+    """
+    is_chosen = incidents.c.kind != but if only is None else incidents.c.kind == only
+    return sum(
+        db.conn.execute(
+            update(incidents)
+            .where(IS_OPEN, incidents.c.subject_id.in_(page), is_chosen)
+            .values(
+                state="closed",
+                closed_by=by or "the application",
+                closed_at=db.now,
+                resolution_note=note or "resolved",
+            )
+        ).rowcount
+        for page in _pages(subject_ids)
+    )
+
+
+def _pages(subject_ids: Collection[UUID | str]) -> list[list[str]]:
+    texts = [str(subject_id) for subject_id in subject_ids]
+    return [texts[start : start + _PAGE] for start in range(0, len(texts), _PAGE)]
+
+
+def _was_open(conn: Connection, incident: NewIncident, new_id: UUID) -> bool:
+    """Return whether this cause had an open incident before the row ``new_id`` was added."""
+    earlier = select(incidents.c.incident_id).where(
+        IS_OPEN, incidents.c.cause == incident.cause, incidents.c.incident_id != new_id
+    )
+    return conn.execute(earlier.limit(1)).first() is not None
+
+
+def _enqueue_alert(db: AppConnection, incident: NewIncident, new_id: UUID) -> None:
+    at = db.now
+    key = f"{incident.kind}/{incident.owner}/{incident.cause}"
+    # "critical" sorts before "warning". A shared alert keeps the higher severity.
+    is_worse = alerts.c.severity > incident.severity
+    is_restarted = is_worse | (alerts.c.last_at < at - _QUIET_US)
+    count, severity = db.conn.execute(
+        insert_into(db.conn, alerts)
+        .values(dedupe_key=key, severity=incident.severity, first_at=at, last_at=at, count=1)
+        .on_conflict_do_update(
+            index_elements=["dedupe_key"],
+            set_={
+                "last_at": at,
+                # After an escalation or a quiet period, the count restarts, so the alert is sent
+                # again.
+                "count": case((is_restarted, 1), else_=alerts.c.count + 1),
+                "severity": case((is_worse, incident.severity), else_=alerts.c.severity),
+            },
+        )
+        .returning(alerts.c.count, alerts.c.severity)
+    ).one()
+    if incident.cause:
+        # The statement above has locked the cause, so concurrent failures see each other's rows.
+        is_due = count == 1 or not _was_open(db.conn, incident, new_id)
+    else:
+        # These are separate incidents of one kind. Only the 1st, 10th, 100th and so on alert.
+        is_due = str(count).rstrip("0") == "1"
+    if not is_due:
+        return
+    # Alerts leave the system, so they omit the description, which may quote a payload.
+    tasks.add(
+        db,
+        [
+            tasks.NewTask(
+                kind="alert",
+                function="alerts",
+                key=f"{key}/{count}/{db.new_id()}",
+                type=incident.kind,
+                body=json.dumps(
+                    {
+                        "kind": incident.kind,
+                        "severity": severity,
+                        "owner": incident.owner,
+                        "subject": f"{incident.subject_kind}/{incident.subject_id}",
+                        "cause": incident.cause,
+                        "count": count,
+                    },
+                    ensure_ascii=False,
+                ).encode(),
+            )
+        ],
+    )
+
+
+# --- Tasks that cannot run in this process
+
+NO_KEY: Final = "no_key"
+"""The kind of the incident about a missing encryption key."""
+_LATER_US: Final = 60_000_000
+"""The delay until the next check for the key."""
+
+
+def wait_for_key(db: AppConnection, claim: claims.Claim, why: str) -> None:
+    """Postpone a task by a minute and open an incident, because its encryption key is missing.
+
+    The task runs once the key is configured.
+    """
+    kind = "effect" if claim.row.kind == "effect" else tasks.TASK
+    if kind == tasks.TASK:
+        tasks.record_failure(db.conn, claim.task_id, why, attempts=0)
+    claims.requeue(db, claim, delay_us=_LATER_US)
+    open_incident(
+        db,
+        NewIncident(
+            kind=NO_KEY,
+            subject_kind=kind,
+            subject_id=str(claim.task_id),
+            severity="critical",
+            description=why,
+            cause=cause_digest(NO_KEY, kind, why),
+        ),
+    )
+
+
+UNREADABLE: Final = "unreadable"
+"""The kind of the incident about a task that the running release cannot run."""
+
+
+def is_unrunnable(conn: Connection, function: str) -> bool:
+    """Return whether ``report_unrunnable`` has an open incident for a function."""
+    is_reported = incidents.c.cause == cause_digest(UNREADABLE, function)
+    query = select(incidents.c.incident_id).where(IS_OPEN, is_reported)
+    return conn.execute(query.limit(1)).first() is not None
+
+
+def report_unrunnable(db: AppConnection, task_id: UUID, function: str, error: str) -> None:
+    """Open an incident for a task that the deployed application code cannot run.
+
+    For example, a job's stored arguments no longer match its signature. Tasks of the same function
+    share one incident.
+    """
+    name = read_setting("LANDED_RELEASE") or None
+    open_incident(
+        db,
+        NewIncident(
+            kind=UNREADABLE,
+            subject_kind=tasks.TASK,
+            subject_id=str(task_id),
+            severity="warning",
+            description=f"{f'release {name}' if name else 'the application'}: {error}",
+            cause=cause_digest(UNREADABLE, function),
+        ),
+    )

@@ -1,0 +1,249 @@
+"""The stored state of each projection: its cursor, the versions that it has applied, and its lag.
+
+``aggregates/projections.py`` applies the events. This module does not depend on the log, so that
+metrics and incidents can use it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Final, NamedTuple
+from uuid import UUID
+
+import msgspec
+from sqlalchemy import delete, func, select, update
+
+from landed.db.connection import AppConnection, insert_into
+from landed.db.tables import incidents as incident_rows
+from landed.db.tables import projection_cursors as cursors
+from landed.db.tables import projection_versions as versions
+from landed.worker.store import incidents
+
+STOPPED: Final = "projection_stopped"
+"""The kind of the incident that a worker opens when it cannot advance a projection."""
+SUBJECT_KIND: Final = "projection"
+HEARTBEAT_US: Final = 10_000_000
+"""How often a worker confirms that an idle projection is current."""
+STALLED_US: Final = 60_000_000
+"""A projection has stalled if it was neither advanced nor confirmed for this long."""
+_KEYS_MAX: Final = 500
+
+
+class State(msgspec.Struct, frozen=True, kw_only=True):
+    """How far a projection has read the log, and which events its tables reflect."""
+
+    log: tuple[UUID, int] | None = None
+    """The log's id and restore epoch. None until a worker has called the application's ``reset``."""
+    version: int | None = None
+    """The ``version`` of the projection that fills the tables. None until a release has recorded it."""
+    after: int = 0
+    anchor: tuple[int, str] | None = None
+    """The position and identity of the last relevant entry. It shows whether a restore lost any."""
+    handled: dict[str, str] = {}
+    """The event types that any release handles, each with the type id of its aggregate."""
+    skipped: frozenset[str] = frozenset()
+    """The event types, or type ids of whole kinds of aggregates, that the cursor has passed without a function."""
+    events: int = 0
+    """The number of events applied since the last rebuild began."""
+    events_before: int = 0
+    """The number of events applied before that, as an estimate of the rebuild's size."""
+
+
+class Cursor(NamedTuple):
+    """A projection's row, as it was read at ``read_us``. Times are Unix microseconds."""
+
+    name: str
+    revision: int
+    """Increases with each change of ``state``. Unlike a position, it never recurs after a rebuild."""
+    state: State
+    behind_since: int | None
+    """The time of the events that are being applied, or None if the projection has caught up."""
+    checked_at: int
+    read_us: int
+
+    @property
+    def subject(self) -> str:
+        """The projection's name in incidents and in ``landed worker --queues``."""
+        return queue_of(self.name)
+
+    @property
+    def is_stalled(self) -> bool:
+        """Whether no worker has advanced or confirmed the projection for a minute."""
+        return self.checked_at < self.read_us - STALLED_US
+
+    @property
+    def lag_s(self) -> float:
+        """The seconds by which the tables may be behind the log."""
+        since = self.behind_since
+        if since is None and self.checked_at < self.read_us - 2 * HEARTBEAT_US:
+            since = self.checked_at
+        return 0.0 if since is None else max(0, self.read_us - since) / 1_000_000
+
+
+class Applied(NamedTuple):
+    """The newest version of an aggregate that a projection has applied."""
+
+    version: int
+    aggregate_id: str
+    """Stored because the log's entry for an erasure has only a hash of it."""
+    tenant: str | None
+
+
+def queue_of(name: str) -> str:
+    """Return ``projection:NAME``, the name of a projection's worker loop."""
+    return f"projection:{name}"
+
+
+def load_cursors(db: AppConnection, name: str | None = None) -> list[Cursor]:
+    """Return the cursor of the named projection, if it has one, or of all projections."""
+    query = select(cursors, db.now).order_by(cursors.c.name)
+    rows = db.conn.execute(query if name is None else query.where(cursors.c.name == name))
+    return [
+        Cursor(found, revision, msgspec.json.decode(state, type=State), *times)
+        for found, revision, state, *times in rows
+    ]
+
+
+def lock_cursor(db: AppConnection, name: str) -> Cursor:
+    """Lock a projection's cursor until the transaction ends, and return it. Create it if necessary."""
+    db.conn.execute(
+        insert_into(db.conn, cursors)
+        .values(name=name, revision=0, state="{}", behind_since=db.now, checked_at=db.now)
+        .on_conflict_do_update(index_elements=["name"], set_={"revision": cursors.c.revision})
+    )
+    return load_cursors(db, name)[0]
+
+
+def advance(db: AppConnection, cursor: Cursor, state: State, behind_since: int | None) -> bool:
+    """Store a projection's progress and close its incident, unless another process was first.
+
+    Return whether the row was still at ``cursor.revision``. It stays locked until the commit.
+    """
+    values: dict[str, object] = {"behind_since": behind_since, "checked_at": db.now}
+    if state != cursor.state:
+        values |= {"state": msgspec.json.encode(state).decode(), "revision": cursor.revision + 1}
+    if not _update(db, cursor, values):
+        return False
+    incidents.close_subjects(db, [cursor.subject], note="The projection continues.")
+    return True
+
+
+def add_definition(
+    db: AppConnection, name: str, version: int, handled: Mapping[str, str]
+) -> list[str]:
+    """Record the event types of this release, so that other releases do not skip them.
+
+    Nothing is recorded if another version of the projection fills the tables.
+
+    Returns:
+        The event types that the cursor has already passed. If there are any, nothing is recorded.
+    """
+    cursor = lock_cursor(db, name)
+    state = cursor.state
+    if state.version not in (None, version):
+        return []
+    missed = sorted(one for one, kind in handled.items() if {one, kind} & state.skipped)
+    merged = msgspec.structs.replace(state, version=version, handled={**state.handled, **handled})
+    if not missed and merged != state:
+        encoded = msgspec.json.encode(merged).decode()
+        _update(db, cursor, {"state": encoded, "revision": cursor.revision + 1})
+    return missed
+
+
+def request_rebuild(db: AppConnection, name: str, version: int, handled: Mapping[str, str]) -> int:
+    """Make the workers reset a projection and apply the log again. Return the current time."""
+    cursor = lock_cursor(db, name)
+    state = State(
+        handled=dict(handled),
+        version=version,
+        events_before=max(cursor.state.events, cursor.state.events_before),
+    )
+    advance(db, cursor, state, cursor.read_us)
+    return cursor.read_us
+
+
+def report_stop(db: AppConnection, cursor: Cursor, reason: str, behind_since: int | None) -> bool:
+    """Open an incident about a projection. Return ``False`` if another process has advanced it."""
+    if is_current := _update(db, cursor, {"behind_since": behind_since or cursor.behind_since}):
+        incident = incidents.NewIncident(
+            kind=STOPPED,
+            subject_kind=SUBJECT_KIND,
+            subject_id=cursor.subject,
+            severity="critical",
+            description=reason.rstrip(". "),
+            cause=incidents.cause_digest(STOPPED, cursor.name),
+        )
+        incidents.open_incident(db, incident)
+    return is_current
+
+
+def find_stopped(db: AppConnection) -> set[str]:
+    """Return the ``subject`` of each projection about which a worker has opened an incident."""
+    is_stopped = incidents.IS_OPEN, incident_rows.c.kind == STOPPED
+    return set(db.conn.scalars(select(incident_rows.c.subject_id).where(*is_stopped)))
+
+
+def remove(db: AppConnection, name: str) -> bool:
+    """Delete Landed's rows about a projection, and return whether it had any. Its tables are kept."""
+    found = db.conn.execute(delete(cursors).where(cursors.c.name == name)).rowcount
+    db.conn.execute(delete(versions).where(versions.c.projection == name))
+    incidents.close_subjects(db, [queue_of(name)], note="The projection was removed.")
+    return bool(found)
+
+
+def _update(db: AppConnection, cursor: Cursor, values: Mapping[str, object]) -> bool:
+    is_current = cursors.c.name == cursor.name, cursors.c.revision == cursor.revision
+    return db.conn.execute(update(cursors).where(*is_current).values(values)).rowcount == 1
+
+
+# --- The applied version of each aggregate
+
+
+def load_versions(db: AppConnection, name: str, keys: Collection[bytes]) -> dict[bytes, Applied]:
+    """Return what a projection has applied of the aggregates with these packed keys."""
+    found, wanted = {}, list(keys)
+    columns = versions.c.key, versions.c.version, versions.c.aggregate_id, versions.c.tenant
+    for at in range(0, len(wanted), _KEYS_MAX):
+        is_wanted = versions.c.projection == name, versions.c.key.in_(wanted[at : at + _KEYS_MAX])
+        for key, *applied in db.conn.execute(select(*columns).where(*is_wanted)):
+            found[bytes(key)] = Applied(*applied)
+    return found
+
+
+def save_versions(db: AppConnection, name: str, changed: Mapping[bytes, Applied | None]) -> None:
+    """Store the applied versions by packed key. ``None`` deletes the row of an erased aggregate."""
+    if erased := [key for key, applied in changed.items() if applied is None]:
+        is_erased = versions.c.projection == name, versions.c.key.in_(erased)
+        db.conn.execute(delete(versions).where(*is_erased))
+    if rows := [
+        {"projection": name, "key": key, **applied._asdict()}
+        for key, applied in changed.items()
+        if applied is not None
+    ]:
+        statement = insert_into(db.conn, versions)
+        set_ = {"version": statement.excluded.version}
+        db.conn.execute(
+            statement.on_conflict_do_update(index_elements=["projection", "key"], set_=set_), rows
+        )
+
+
+def remember_tenant(tenant: str | None) -> dict[bytes, Applied]:
+    """Return the entry by which a rebuild finds a tenant after all of its aggregates were erased."""
+    return {f"erased/{tenant or ''}".encode(): Applied(0, "", tenant)}
+
+
+def find_tenants(db: AppConnection, name: str) -> dict[str | None, bool]:
+    """Return the tenants whose events a projection has applied, and whether each still has any.
+
+    ``None`` stands for no tenant.
+    """
+    query = select(versions.c.tenant, func.max(versions.c.version)).group_by(versions.c.tenant)
+    rows = db.conn.execute(query.where(versions.c.projection == name))
+    return {tenant: version > 0 for tenant, version in rows}
+
+
+def delete_versions(db: AppConnection, name: str, tenant: str | None) -> None:
+    """Delete the applied versions of one tenant, in the transaction that deletes its rows."""
+    db.conn.execute(
+        delete(versions).where(versions.c.projection == name, versions.c.tenant == tenant)
+    )

@@ -1,0 +1,1 @@
+"""The transactions in which tasks are enqueued and functions run."""

@@ -1,0 +1,61 @@
+"""Functions with ``atomic=False``, which run at least once and outside any transaction of Landed's."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.tenants import Tenants, activate_tenant
+from landed.worker.transaction.sessions import (
+    Cause,
+    await_result,
+    check_finished,
+    running_non_atomic,
+)
+
+
+class _Framework(Protocol):
+    """The part of ``Runtime`` that surrounds application code."""
+
+    tenants: Tenants | None
+
+    def application_context(self) -> AbstractContextManager[object]: ...
+
+    def after_async_call(self) -> None: ...
+
+
+@dataclass(frozen=True)
+class NonAtomicHandler:
+    """A job, handler or ``done`` function that gets no session, and whose own commits are real."""
+
+    call: Callable[[Any, Any], Any]
+    function: FunctionSpec
+    framework: _Framework
+
+    @property
+    def limits(self) -> Limits:
+        """The function's retry, timeout and concurrency settings."""
+        return self.function.limits
+
+    def __call__(self, cause: Cause, argument: Any) -> None:
+        """Call a ``def``, on a thread of its own."""
+        with self.framework.application_context(), self._as_task(cause):
+            check_finished(self.call(None, argument))
+
+    async def run(self, cause: Cause, argument: Any) -> None:
+        """Call an ``async def``."""
+        # As for an effect: Flask stores a tenant in its application context.
+        context = nullcontext() if cause.tenant is None else self.framework.application_context()
+        try:
+            with context, self._as_task(cause):
+                await await_result(self.call(None, argument))
+        finally:
+            self.framework.after_async_call()
+
+    @contextmanager
+    def _as_task(self, cause: Cause) -> Iterator[None]:
+        with running_non_atomic(cause), activate_tenant(self.framework.tenants, cause.tenant):
+            yield

@@ -1,0 +1,601 @@
+"""The transactions in which tasks are enqueued and handlers run.
+
+A handler's session joins a transaction that Landed has begun, and Landed ends it with an ordinary
+``session.commit()``. Async code uses this module through ``AsyncSession.run_sync``.
+"""
+
+from __future__ import annotations
+
+import copy
+import functools
+import inspect
+import logging
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple, TypeVar, cast
+from uuid import UUID
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+from sqlalchemy import Connection, Engine, event
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.ext.asyncio import AsyncConnection, AsyncSession, async_sessionmaker
+from sqlalchemy.orm import Session, sessionmaker
+from sqlalchemy.util import await_only
+
+from landed._internal.config import log_exception
+from landed._internal.errors import ConfigurationError
+from landed._internal.task_errors import MisuseError
+from landed.db.commit_guard import CommitGuard, add_guard_listeners
+from landed.db.connection import AppConnection, as_retry
+from landed.db.lineage import read_restores
+from landed.db.roles import transaction_scoped_settings
+from landed.db.sessions import (
+    COMMITTED,
+    HANDLER_TX,
+    WRITES,
+    is_flushing,
+    run_deferred,
+    write_bind,
+    write_connection,
+)
+from landed.db.types import hashed
+from landed.worker.definitions.registry import ReceivedEvent
+from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.tenants import Tenants, activate_tenant, activating
+from landed.worker.transaction.derived_ids import DerivedIds
+
+_LOGGER: Final = logging.getLogger("landed")
+
+# --- The origin of a row: live traffic or a replay
+
+LIVE: Final = "live"
+BATCH: Final = "batch"
+"""The kind of a batch function's ``Cause``. Only what its commit enqueues has it."""
+
+
+# --- The transaction in which tasks are enqueued
+
+R = TypeVar("R")
+
+
+_PROJECTION: Final[ContextVar[str | None]] = ContextVar("landed_projection", default=None)
+
+
+@contextmanager
+def running_projection(name: str) -> Iterator[None]:
+    """Make ``check_outside_projection`` raise in the block, also in ``on_commit`` and other sessions."""
+    before = _PROJECTION.set(name)
+    try:
+        yield
+    finally:
+        _PROJECTION.reset(before)
+
+
+def check_outside_projection(action: str) -> None:
+    """Raise ``ConfigurationError`` if a projection tries an action such as ``run a command``."""
+    if (name := _PROJECTION.get()) is not None:
+        raise ConfigurationError(
+            f"The projection {name} cannot {action}, because a rebuild would repeat that. Move the "
+            "call to a @store.on handler."
+        )
+
+
+_IS_DRY_RUN: Final = ContextVar("landed_dry_run", default=False)
+
+
+@contextmanager
+def running_dry() -> Iterator[None]:
+    """Make ``check_may_commit`` raise in the block."""
+    before = _IS_DRY_RUN.set(True)
+    try:
+        yield
+    finally:
+        _IS_DRY_RUN.reset(before)
+
+
+def check_may_commit(action: str) -> None:
+    """Raise ``ConfigurationError`` in a projection or a dry run, for an action that commits by itself."""
+    check_outside_projection(action)
+    if _IS_DRY_RUN.get():
+        raise ConfigurationError(f"A dry run cannot {action}, because no rollback would undo that.")
+
+
+class Cause(Struct, frozen=True, kw_only=True):
+    """The trigger of a job or effect, such as a webhook event, another job or an operator's action."""
+
+    kind: str
+    id: str
+    handler: str | None = None
+    origin: str = "live"
+    tenant: str | None = None
+    """The tenant of the task that is running."""
+    since_us: int | None = None
+    """The earliest time at which this work could have run, in microseconds since the Unix epoch.
+
+    Work from before a restore may have run already. ``None`` means that the work is new.
+    """
+    ids: DerivedIds | None = None
+    """For an event's handler, the ids of the jobs and messages that it enqueues."""
+    cancelled: set[tuple[str, str]] = field(default_factory=set)
+    """The name and key of each job or effect that this run has cancelled."""
+
+    def digest_as_repeat(self, function: str, key: str) -> str | None:
+        """Return ``digest`` if a call of ``later`` may only be repeating one of an earlier run."""
+        return None if (function, key) in self.cancelled else self.digest
+
+    @property
+    def digest(self) -> str | None:
+        """The ``cause_digest`` of a job or message, by which an erasure finds it from its cause."""
+        # Hashed, because the id of a job contains its key.
+        return hashed(self.id) if self.kind in ("receipt", "effect", "job") else None
+
+    def delayed_since_us(self, delay_us: int | None) -> int | None:
+        """Return ``since_us`` for a job or effect that this work enqueues with a delay."""
+        return None if self.since_us is None else self.since_us + max(0, delay_us or 0)
+
+
+class _Running(NamedTuple):
+    since_us: int | None = None
+    task: Cause | None = None
+    is_repeatable: bool = False
+    is_item: bool = False
+    """Whether ``task`` is one item of a batch. ``event`` is then its event, if it has one."""
+    event: ReceivedEvent[Any] | None = None
+
+
+_RUNNING: Final = ContextVar("landed_running", default=_Running())  # noqa: B039  # immutable
+
+
+@contextmanager
+def _running(running: _Running) -> Iterator[None]:
+    before = _RUNNING.set(running)
+    try:
+        yield
+    finally:
+        _RUNNING.reset(before)
+
+
+def running_task(cause: Cause) -> AbstractContextManager[None]:
+    """Make a task the cause of the work that the block enqueues outside the task's transaction.
+
+    Examples are Django's ``on_commit`` functions and SQLAlchemy's ``after_commit`` listeners.
+    """
+    return _running(_Running(cause.since_us, cause))
+
+
+def running_item(cause: Cause, event: ReceivedEvent[Any] | None) -> AbstractContextManager[None]:
+    """Make one task of a batch the cause of the work that the block enqueues."""
+    return _running(_Running(cause.since_us, cause, is_item=True, event=event))
+
+
+def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
+    """Return ``work`` with the cause that a batch function has stated now, since it may run later.
+
+    Raises:
+        MisuseError: A batch function is running, and has not stated a cause.
+    """
+    running = _RUNNING.get()
+    # A commit's listeners cannot state a cause, and after the commit an error would lose their work.
+    if (cause := running.task) is not None and cause.kind == BATCH and is_open():
+        raise MisuseError(
+            f"{cause.id} handles a batch, so Landed cannot tell which item this call belongs to. Write "
+            "`with batch.cause(item):` around it, where `batch` is the function's parameter. With "
+            'publish_many, pass each message as a dict with `"cause": batch.cause(item)`.'
+        )
+    if cause is None or not running.is_item:
+        return work
+
+    def caused(tx: Tx) -> R:
+        tx = copy.copy(tx)
+        tx.cause, tx.event = cause, running.event
+        return work(tx)
+
+    return caused
+
+
+def reject_iterator(call: str, items: object) -> None:
+    """Raise ``TypeError`` if ``later_many`` or ``publish_many`` gets an iterator, which may run a generator.
+
+    They store nothing until they have read every item. An item that is yielded inside a savepoint or
+    before a commit would look like a part of that transaction, and would not be one.
+    """
+    if isinstance(items, Iterator):
+        raise TypeError(
+            f"{call} takes a list, not a generator or another iterator, because it stores all items "
+            "together at the end. If your loop commits or uses savepoints, enqueue each item "
+            "inside it. Otherwise pass a list."
+        )
+
+
+def running_non_atomic(cause: Cause) -> AbstractContextManager[None]:
+    """Make a task with ``atomic=False`` the cause of the work that the block enqueues."""
+    # No derived ids. A retry may skip what it has committed, so its first call can be another one.
+    return _running(_Running(cause.since_us, replace(cause, ids=None), is_repeatable=True))
+
+
+def running_effect(since_us: int | None) -> AbstractContextManager[None]:
+    """Give ``since_us`` to the work that an effect's function enqueues in the block."""
+    return _running(_Running(since_us, is_repeatable=True))
+
+
+def is_repeatable() -> bool:
+    """Return whether the caller's function may run again after what it enqueues has committed."""
+    # Within such a function, an open transaction is that of landed.run, whose key commits once.
+    return _RUNNING.get().is_repeatable and not is_open()
+
+
+def local_cause(kind: str, id: UUID) -> Cause:
+    """Return the cause of work that is enqueued in a transaction of the application's own."""
+    since_us, task, is_repeated, *_ = _RUNNING.get()
+    # A call of `now` keeps its own cause, which shows that a caller is waiting for the result.
+    if task is not None and (kind == "local" or is_repeated):
+        return task
+    return Cause(kind=kind, id=str(id), since_us=since_us, ids=task.ids if task else None)
+
+
+class Tx:
+    """An open database transaction in which jobs and effects can be enqueued.
+
+    ``cause`` records what triggered them, such as the webhook event that is being handled.
+    """
+
+    def __init__(
+        self,
+        db: AppConnection,
+        *,
+        cause: Cause,
+        event: ReceivedEvent[Any] | None = None,
+        session: Session | None = None,
+        finish: Callable[[], None] | None = None,
+    ) -> None:
+        self.conn = db.conn
+        self._session = session
+        self.db = db
+        self.cause = cause
+        self.event = event
+        self.finish = finish
+        """The worker's last writes before it commits a handler. ``None`` in a dry run, which never commits."""
+        if event is not None and cause.ids is not None:  # a transaction may be retried
+            cause.ids.restart()
+            cause.cancelled.clear()
+
+    def run(self, work: Callable[[], R]) -> R:
+        """Call ``work``, which executes Landed's SQL in this transaction, and return its result.
+
+        A deadlock or serialization failure raises ``RetryTransactionError``.
+        """
+        check_outside_projection("enqueue or change jobs, effects or messages")
+        try:
+            if self._session is not None and self._session.in_nested_transaction():
+                # emits the pending SAVEPOINT, which must cover this write
+                write_connection(self._session)
+            return work()
+        except DBAPIError as e:
+            raise (as_retry(e) or e) from e.__cause__
+
+    def find_lost_due_us(self, after_us: int) -> int | None:
+        """Return when a lost run of this work may have made a task due with this delay.
+
+        Return ``None`` unless that time precedes a restore, so that the task may have run.
+        """
+        due_us = self.cause.delayed_since_us(after_us)
+        if due_us is not None and any(due_us < one.at for one in read_restores(self.conn)):
+            return due_us
+        return None
+
+
+# --- A handler's transaction and session
+
+Sessions = sessionmaker[Session] | async_sessionmaker[AsyncSession]
+"""The application's session factory."""
+
+_OWN_BIND: Final = "landed.own_bind"
+_OPEN: Final[ContextVar[bool]] = ContextVar("landed_transaction_is_open", default=False)
+
+
+class OuterTransaction:
+    """The transaction of an async handler, on a connection that its session is then bound to.
+
+    If the session's connection is already in a transaction, as in a test, this one is a savepoint.
+
+    Args:
+        session: A session with no open transaction.
+    """
+
+    def __init__(self, session: Session) -> None:
+        bind = write_bind(session)
+        self._is_connected_here = isinstance(bind, Engine)
+        self.conn: Connection = bind.connect() if isinstance(bind, Engine) else bind
+        is_inner = self.conn.in_transaction()
+        self._transaction = self.conn.begin_nested() if is_inner else self.conn.begin()
+
+    def commit(self) -> None:
+        """Commit, if the session has not."""
+        if self._transaction.is_active:
+            self._transaction.commit()
+
+    def end(self) -> None:
+        """Roll back unless committed, and release the connection."""
+        if self._is_connected_here:
+            self.conn.close()
+        elif self._transaction.is_active:
+            self._transaction.rollback()
+
+
+def session_factory(sessions: Any, kind: type | None) -> Any:
+    """Return a sessionmaker that creates instances of ``kind``, such as SQLModel's ``Session``.
+
+    The result is a copy of ``sessions`` with another session class. ``sessions`` is returned
+    unchanged if it already creates such sessions, or if its class is incompatible with ``kind``.
+    """
+    if kind is None or issubclass(sessions.class_, kind):
+        return sessions
+    if isinstance(sessions, sessionmaker) and issubclass(kind, Session):
+        derived = copy.copy(sessions)
+        derived.class_ = _combined_class(cast("Any", sessions.class_), cast("Any", kind))
+        return derived
+    if issubclass(kind, sessions.class_):
+        derived = copy.copy(sessions)
+        derived.class_ = kind
+        return derived
+    return sessions
+
+
+@functools.cache
+def _combined_class(own: Any, kind: Any) -> Any:
+    return type(kind.__name__, (own, kind), {})
+
+
+def call_in_session(
+    tx: Tx, session: Session, handler: SessionHandler, call: Callable[[], object]
+) -> None:
+    """Call a function in a session that joins ``tx``, and commit that session unless it is a dry run."""
+    conn, finish, own = tx.conn, tx.finish, handler.own_bind()
+    session.bind = conn
+    session.join_transaction_mode = "rollback_only" if finish is None else "control_fully"
+    pin_connection(session, conn, own)
+    session.info[HANDLER_TX] = tx
+    if not session.in_transaction():
+        session.begin()
+    with activate_tenant(handler.tenants, tx.cause.tenant), ExitStack() as settings:
+        if handler.tenants is not None:
+            schemas = conn.get_execution_options().get("schema_translate_map")
+            settings.callback(conn.execution_options, schema_translate_map=schemas)
+            settings.enter_context(transaction_scoped_settings(conn))
+        with CommitGuard(conn, session, fixes=_format_fixes(handler, tx)), in_managed_transaction():
+            with activating(tx.cause.tenant):  # an after_begin listener selects its rows
+                write_connection(session)
+            check_finished(call())
+            run_deferred(session)
+            session.flush()
+        if finish is None:
+            return
+
+        def before_commit(_: Session) -> None:
+            if not session.in_nested_transaction():
+                session.flush()
+                settings.close()
+                finish()
+
+        # As the last listener, so that Landed's checks also cover what the application's listeners do.
+        event.listen(session, "before_commit", before_commit)
+        session.info[_OWN_BIND] = own
+        try:
+            session.commit()
+        except (Exception, SystemExit) as e:
+            if COMMITTED not in session.info:
+                raise
+            log_exception(
+                _LOGGER, e, "An after_commit listener failed. The transaction is committed."
+            )
+        finally:
+            event.remove(session, "before_commit", before_commit)
+
+
+def _detach(session: Session) -> None:
+    """Make a handler's committed session an ordinary one, before the application's listeners see it."""
+    if _OWN_BIND in session.info and not session.in_nested_transaction():
+        session.bind = session.info.pop(_OWN_BIND)
+        del session.info[HANDLER_TX], vars(session)["get_bind"]
+        session.info[COMMITTED] = True
+
+
+def _detaching(sessions: Any) -> Any:
+    """Return a copy of a session factory, whose sessions call ``_detach`` first after a commit."""
+    if isinstance(sessions, type):
+        return _detaching_class(sessions)
+    if isinstance(sessions, sessionmaker | async_sessionmaker):
+        derived = copy.copy(sessions)
+        derived.class_ = _detaching_class(cast("Any", sessions.class_))
+        return derived
+
+    def create(*args: Any, **options: Any) -> Any:  # sync_session_class may be any callable
+        session = sessions(*args, **options)
+        event.listen(session, "after_commit", _detach, insert=True)
+        return session
+
+    return create
+
+
+@functools.cache
+def _detaching_class(base: Any) -> Any:
+    # A subclass, because the listeners of a class or a sessionmaker precede all of an instance's.
+    derived: Any = type(base.__name__, (base,), {})
+    if issubclass(base, Session):
+        event.listen(derived, "after_commit", _detach, insert=True)
+        add_guard_listeners(derived)
+        return derived
+
+    def initialize(self: Any, *args: Any, sync_session_class: Any = None, **options: Any) -> None:
+        create = _detaching(sync_session_class or base.sync_session_class)
+        base.__init__(self, *args, sync_session_class=create, **options)
+
+    derived.__init__ = initialize
+    return derived
+
+
+def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
+    db = handler.function.session or "db.session"
+    connection = f"{'await ' * handler.function.is_async}{db}.connection()"
+    inner = f'sessions(bind={connection}, join_transaction_mode="create_savepoint")'
+    fixes = (
+        f"Landed commits when the function returns, so use {db}.flush() instead of {db}.commit(). "
+        f"Or give code that commits a session on a savepoint, `{inner}`, and use only that session "
+        "until it is closed. This needs a sessionmaker without binds= or get_bind."
+    )
+    if tx.cause.kind == "projection":
+        return fixes
+    return f"{fixes} Or pass atomic=False, take no session and open your own, to run at least once."
+
+
+def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
+    """Make a session run its statements on ``conn``, even if its class overrides ``get_bind``.
+
+    ``own`` is the engine for the session's writes. The session may read from another engine. A write
+    to one raises ``ConfigurationError``.
+    """
+    chosen, engines = session.get_bind, (conn.engine, own.engine)
+    # Applications expect an engine from get_bind(), as in `db.get_bind().name == "sqlite"`.
+    vars(conn).update(name=conn.engine.name, driver=conn.engine.driver, url=conn.engine.url)
+
+    def get_bind(*given: Any, **named: Any) -> Engine | Connection:
+        if not (given or named):
+            return conn
+        if (bind := chosen(*given, **named)).engine in engines:
+            return conn
+        mapper, clause = given[0] if given else named.get("mapper"), named.get("clause")
+        is_dml = getattr(clause, "is_dml", False) or WRITES.match(getattr(clause, "text", ""))
+        if is_dml or is_flushing(session):
+            raise ConfigurationError(
+                "This session writes to a second engine, which Landed's transaction does not cover. "
+                "Make that write in an effect, or move its table to the first database."
+            )
+        # A replica cannot see what the function has written, because it has not been committed.
+        is_replica = mapper is not None and write_bind(session, mapper, chosen).engine in engines
+        return conn if is_replica else bind
+
+    vars(session)["get_bind"] = get_bind
+
+
+def is_open() -> bool:
+    """Return whether the caller runs in a transaction that Landed manages."""
+    return _OPEN.get()
+
+
+@contextmanager
+def in_managed_transaction() -> Iterator[None]:
+    """Mark the code within the block as running in a transaction that Landed manages.
+
+    ``is_open()`` returns ``True`` there.
+    """
+    before = _OPEN.set(True)
+    try:
+        yield
+    finally:
+        _OPEN.reset(before)
+
+
+def attached_tx(session: Session) -> Tx | None:
+    """Return the ``Tx`` of a handler's session, whose cause its jobs and effects get, or else ``None``."""
+    found = session.info.get(HANDLER_TX)
+    return found if isinstance(found, Tx) else None
+
+
+@dataclass(frozen=True)
+class SessionHandler:
+    """A function that runs in a session of the application, in Landed's transaction."""
+
+    call: Callable[[Any, Any], Any]
+    function: FunctionSpec
+    sessions: Any
+    tenants: Tenants | None
+
+    @property
+    def limits(self) -> Limits:
+        """The function's retry, timeout and concurrency settings."""
+        return self.function.limits
+
+    def own_bind(self) -> Engine | Connection:
+        """Return the synchronous engine that the sessions are bound to, or a test's connection."""
+        bind = self.sessions.kw["bind"]
+        if isinstance(bind, AsyncConnection):
+            return cast("Connection", bind.sync_connection)
+        return cast("Engine | Connection", getattr(bind, "sync_engine", bind))
+
+
+class SyncHandler(SessionHandler):
+    """A ``def`` with a session."""
+
+    def __call__(self, tx: Tx, argument: Any) -> None:
+        """Call the function in a new session, and commit."""
+        with self.sessions(bind=tx.conn) as session:
+            call_in_session(tx, session, self, lambda: self.call(session, argument))
+
+
+class AsyncHandler(SessionHandler):
+    """An ``async def`` with a session."""
+
+    def __call__(self, session: AsyncSession, tx: Tx, argument: Any) -> None:
+        """Call the function and commit. This must run in ``session.run_sync``."""
+
+        def call() -> None:
+            await_only(await_result(self.call(session, argument)))
+
+        call_in_session(tx, session.sync_session, self, call)
+
+
+def in_transaction(
+    function: FunctionSpec,
+    sessions: Sessions,
+    call: Callable[[Any, Any], Any],
+    tenants: Tenants | None,
+) -> Callable[..., Any]:
+    """Wrap ``call(session, argument)`` so that a worker can run it in a session of the application.
+
+    Raises:
+        ConfigurationError: The function is async and the sessions are not, or the reverse.
+    """
+    sessions = _detaching(session_factory(sessions, function.session_class))
+    if isinstance(sessions, async_sessionmaker):
+        if not function.is_async:
+            raise _mismatch_error(function, "an async", "async def")
+        return AsyncHandler(call, function, sessions, tenants)
+    if function.is_async:
+        raise _mismatch_error(function, "a synchronous", "def")
+    return SyncHandler(call, function, sessions, tenants)
+
+
+async def await_result(returned: object) -> object:
+    """Await what an ``async def`` has returned, including ``return helper(db)`` without ``await``."""
+    while inspect.isawaitable(returned):
+        returned = await returned
+    check_finished(returned)
+    return returned
+
+
+def check_finished(returned: object) -> None:
+    """Raise ``TypeError`` if a handler returned an awaitable or a generator.
+
+    Its code has not run in that case, so the task must not be marked as done.
+    """
+    if inspect.iscoroutine(returned):
+        returned.close()
+    if (
+        inspect.isawaitable(returned)
+        or inspect.isgenerator(returned)
+        or inspect.isasyncgen(returned)
+    ):
+        raise TypeError(
+            f"The function returned an unfinished {type(returned).__name__}, so its work was not done. "
+            "Remove `yield`. With a synchronous session, write the function and its helpers with `def`."
+        )
+
+
+def _mismatch_error(function: FunctionSpec, kind: str, keyword: str) -> ConfigurationError:
+    return ConfigurationError(
+        f"{function.name} does not match Landed's sessions, which come from {kind} sessionmaker. "
+        f"Write `{keyword} {function.name}`."
+    )
