@@ -28,7 +28,7 @@ from landed.inbox.provider import (
     text,
 )
 from landed.inbox.signatures import Authentication, HmacScheme
-from landed.providers.stripe import StripeApi, StripeEvents
+from landed.providers.stripe_api import StripeApi, StripeEvents
 from landed.worker.definitions.registry import ReceivedEvent
 
 # --- Payments and shops
