@@ -29,7 +29,7 @@ from typing import ClassVar, Final, LiteralString, NamedTuple
 import httpx
 import psycopg
 
-from landed.providers.services import Stripe
+from landed.providers import Stripe
 from tests.support import postgres
 
 ROOT: Final = Path(__file__).parents[1]

@@ -21,7 +21,7 @@ from landed.effects.api import Api
 from landed.log import DeviceQueue, connect
 from landed.log.errors import InvalidWriteError
 from landed.log.ids import AggregateKey
-from landed.providers.services import Stripe
+from landed.providers import Stripe
 from landed.worker.definitions.registry import ReceivedEvent
 from tests.support import serving
 from tests.support.sqlite import wal_url

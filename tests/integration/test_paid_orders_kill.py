@@ -10,7 +10,7 @@ from typing import Any
 import httpx
 import pytest
 
-from landed.providers.services import Stripe
+from landed.providers import Stripe
 from tests.integration.dying_app import client, dying, outside
 
 SECRET = "whsec_of_a_shop_that_dies"

@@ -8,21 +8,21 @@ if TYPE_CHECKING:
     from landed.effects.api import Smtp
     from landed.providers.adyen import Adyen
     from landed.providers.braintree import Braintree
+    from landed.providers.cloudevents import CloudEvents
+    from landed.providers.github import GitHub
     from landed.providers.mollie import Mollie
+    from landed.providers.paddle import Paddle
     from landed.providers.paypal import PayPal
-    from landed.providers.services import (
-        GitHub,
-        Paddle,
-        Paystack,
-        SendGrid,
-        Shopify,
-        Slack,
-        Square,
-        Stripe,
-        Twilio,
-        Zendesk,
-    )
-    from landed.providers.standards import CloudEvents, StandardWebhooks, Svix, Webhook
+    from landed.providers.paystack import Paystack
+    from landed.providers.sendgrid import SendGrid
+    from landed.providers.shopify import Shopify
+    from landed.providers.slack import Slack
+    from landed.providers.square import Square
+    from landed.providers.standard_webhooks import StandardWebhooks, Svix
+    from landed.providers.stripe import Stripe
+    from landed.providers.twilio import Twilio
+    from landed.providers.webhook import Webhook
+    from landed.providers.zendesk import Zendesk
 
 __all__ = [
     "Adyen",
@@ -52,21 +52,21 @@ __getattr__ = import_on_use(
         "landed.effects.api": ["Smtp"],
         "landed.providers.adyen": ["Adyen"],
         "landed.providers.braintree": ["Braintree"],
+        "landed.providers.cloudevents": ["CloudEvents"],
+        "landed.providers.github": ["GitHub"],
         "landed.providers.mollie": ["Mollie"],
+        "landed.providers.paddle": ["Paddle"],
         "landed.providers.paypal": ["PayPal"],
-        "landed.providers.services": [
-            "GitHub",
-            "Paddle",
-            "Paystack",
-            "SendGrid",
-            "Shopify",
-            "Slack",
-            "Square",
-            "Stripe",
-            "Twilio",
-            "Zendesk",
-        ],
-        "landed.providers.standards": ["CloudEvents", "StandardWebhooks", "Svix", "Webhook"],
+        "landed.providers.paystack": ["Paystack"],
+        "landed.providers.sendgrid": ["SendGrid"],
+        "landed.providers.shopify": ["Shopify"],
+        "landed.providers.slack": ["Slack"],
+        "landed.providers.square": ["Square"],
+        "landed.providers.standard_webhooks": ["StandardWebhooks", "Svix"],
+        "landed.providers.stripe": ["Stripe"],
+        "landed.providers.twilio": ["Twilio"],
+        "landed.providers.webhook": ["Webhook"],
+        "landed.providers.zendesk": ["Zendesk"],
     },
 )
 

@@ -16,19 +16,26 @@ import pytest
 from landed._internal.errors import ConfigurationError
 from landed.inbox.events import QUERY, RejectedDelivery, Verified
 from landed.inbox.provider import Provider, ProviderEvent
-from landed.providers import Adyen, Braintree, Mollie, Paddle, PayPal
-from landed.providers.services import (
+from landed.providers import (
+    Adyen,
+    Braintree,
+    CloudEvents,
     GitHub,
+    Mollie,
+    Paddle,
+    PayPal,
     Paystack,
     SendGrid,
     Shopify,
     Slack,
     Square,
+    StandardWebhooks,
     Stripe,
+    Svix,
     Twilio,
+    Webhook,
     Zendesk,
 )
-from landed.providers.standards import CloudEvents, StandardWebhooks, Svix, Webhook
 
 NOW_S = 1_767_225_600
 NOW = datetime.fromtimestamp(NOW_S, UTC)

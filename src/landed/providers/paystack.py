@@ -1,0 +1,32 @@
+"""Paystack's webhooks."""
+
+from __future__ import annotations
+
+from landed._internal.signing_keys import SigningKey
+from landed.inbox.provider import (
+    Provider,
+)
+from landed.inbox.signatures import Authentication, HmacScheme
+
+
+class Paystack(Provider):
+    """Paystack webhooks. The secret is your API secret key, ``sk_live_…``.
+
+    Paystack signs no timestamp, and its events have no id. Deliveries with identical bodies are
+    therefore treated as one event.
+    """
+
+    name = "paystack"
+    id_member = ""
+    type_member = "event"
+    object_path = ("data",)
+    subjects = ("{reference}",)
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-paystack-signature",
+            prefixes=("",),
+            timestamp_prefix=None,
+            algorithm="sha512",
+        )

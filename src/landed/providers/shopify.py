@@ -1,0 +1,61 @@
+"""Shopify's webhooks."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+from landed._internal.signing_keys import SigningKey
+from landed.inbox.provider import (
+    Headers,
+    Mode,
+    Provider,
+    ProviderEvent,
+)
+from landed.inbox.signatures import Authentication, HmacScheme
+
+
+class Shopify(Provider):
+    """Shopify webhooks. The secret is the app's client secret.
+
+    Shopify signs only the body, so a captured delivery can be replayed with another event id.
+    """
+
+    name = "shopify"
+    id_headers = ("x-shopify-event-id", "x-shopify-webhook-id")
+    type_header = "x-shopify-topic"
+    version_header = "x-shopify-api-version"
+    time_header = "x-shopify-triggered-at"
+    stored_headers = (
+        *id_headers,
+        type_header,
+        version_header,
+        time_header,
+        "x-shopify-shop-domain",
+        "x-shopify-test",
+    )
+    subjects = ("{name}",)
+    has_modes = True
+
+    def mode_of(self, document: Any, headers: Mapping[str, str]) -> Mode | None:
+        """Recognize a test order or transaction, and the admin's test notification.
+
+        :meta private:
+        """
+        is_test = document.get("test") is True or headers.get("x-shopify-test") == "true"
+        return "test" if is_test else None
+
+    def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
+        # One action of a merchant triggers several topics with the same event id.
+        event = super()._identify(headers, data, document)
+        return replace(event, event_source=f"{self.name}/{event.type[:200]}")
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-shopify-hmac-sha256",
+            prefixes=("",),
+            timestamp_prefix=None,
+            encoding="base64",
+        )

@@ -1,0 +1,70 @@
+"""Slack's webhooks."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+from urllib.parse import urlencode
+
+from landed._internal.signing_keys import SigningKey
+from landed.inbox.provider import (
+    Provider,
+    ProviderEvent,
+    digest,
+    form,
+    text,
+)
+from landed.inbox.signatures import Authentication, HmacScheme
+
+
+class Slack(Provider):
+    """Slack events, interactions and slash commands. The secret is the app's signing secret.
+
+    All three may use the same URL. The event type is Slack's, such as ``app_mention`` or
+    ``block_actions``, or the name of a command, such as ``/deploy``. Interactions and commands have
+    no id, so they are deduplicated by their body.
+    """
+
+    name = "slack"
+    object_path = ("event",)
+    time_member = "event_time"
+    challenge_type = "url_verification"
+
+    def document(self, data: bytes) -> Any:
+        """Parse a Slack request's body.
+
+        Return the JSON of an event, the ``payload`` field of an interaction, or the form fields of
+        a slash command.
+        """
+        try:
+            return json.loads(data)
+        except ValueError:
+            fields = form(data)
+        return json.loads(fields["payload"]) if "payload" in fields else fields
+
+    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+        return HmacScheme(
+            keys=keys,
+            header="x-slack-signature",
+            prefixes=("v0=",),
+            timestamp_header="x-slack-request-timestamp",
+            intro=b"v0:",
+            joiner=b":",
+        )
+
+    def _event(self, data: bytes, document: Any) -> ProviderEvent:
+        if "event_id" in document:
+            return ProviderEvent(text(document["event_id"]), text(document["event"]["type"]))
+        # This includes Slack's own notices, such as app_rate_limited.
+        return ProviderEvent(
+            digest(data), text(document["command" if "command" in document else "type"])
+        )
+
+    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+        if "command" in document:
+            return {}, urlencode({**document, "test_id": id}).encode()
+        if "event" not in document:
+            return {}, urlencode({"payload": json.dumps({**document, "test_id": id})}).encode()
+        event = {**document["event"], "type": type}
+        made = {"type": "event_callback", **document, "event_id": id, "event": event}
+        return {}, json.dumps(made).encode()

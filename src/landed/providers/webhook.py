@@ -1,0 +1,109 @@
+"""``Webhook``: a provider for a sender that has its own signature scheme."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from datetime import datetime
+from typing import Any
+
+from landed.inbox.events import RejectedDelivery, Verified
+from landed.inbox.provider import (
+    Headers,
+    Provider,
+    ProviderEvent,
+    notice,
+    text,
+    unparseable,
+)
+from landed.worker.definitions.registry import ReceivedEvent
+
+
+class Webhook(Provider):
+    """A webhook provider for a sender without built-in support, defined by two functions.
+
+    Both functions receive the request's headers, by lower-case name, and its raw body.
+
+    Args:
+        name: The source's name. It must not change after deployment.
+        verify: Returns ``True`` if the delivery is authentic. Any other value rejects it with
+            status 401, and an exception with 503.
+        read: Returns the event's id and type, both taken from data that ``verify`` covers, as a pair
+            or a ``ProviderEvent``. For a batch it returns a list of ``ProviderEvent``, each with its
+            own ``data``. If it raises, the delivery is quarantined.
+        headers: Names of the request headers to store and to pass to handlers. Include those that
+            ``read`` uses, so that a quarantined delivery can be parsed again.
+        change_notices: The sender says only that an object has changed, with the same body each time.
+            ``read`` then returns the object's id instead of an event's. Every delivery is handled,
+            one at a time for each object, and the handler fetches the object's current state.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        verify: Callable[[Mapping[str, str], bytes], bool],
+        read: Callable[
+            [Mapping[str, str], bytes], tuple[str, str] | ProviderEvent | list[ProviderEvent]
+        ],
+        headers: Sequence[str] = (),
+        change_notices: bool = False,
+    ) -> None:
+        super().__init__(name=name, headers=headers)
+        self.sends_notices = change_notices
+        self._verify, self._read = verify, read
+        self.has_configured_secret = True
+
+    def load(self, environ: Mapping[str, str]) -> None:
+        """Load no signing secret, because a custom webhook's ``verify`` function manages its own."""
+
+    def verify(
+        self,
+        headers: Headers,
+        body: bytes,
+        now: datetime,  # noqa: ARG002
+        *,
+        is_stale_approved: bool = False,  # noqa: ARG002
+    ) -> Verified | RejectedDelivery:
+        """Authenticate a delivery with the application's ``verify`` function."""
+        if self._verify(_joined(headers), body) is True:
+            return Verified(source=self.name, key_id="own", method="own")
+        return RejectedDelivery(
+            status=401, reason="unauthenticated", detail="its verify function did not return True"
+        )
+
+    def without_unsigned(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
+        """Remove nothing, because only the application knows what its ``verify`` function covers.
+
+        :meta private:
+        """
+        return event
+
+    def document(self, data: bytes) -> Any:
+        """Parse a webhook's body as JSON. Return the raw bytes if the body is not JSON."""
+        try:
+            return json.loads(data)
+        except (ValueError, RecursionError):
+            return data
+
+    def _split(self, body: bytes) -> tuple[bytes, ...]:
+        return (body,)
+
+    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
+        found = self._read(_joined(headers), data)
+        if isinstance(found, ProviderEvent):
+            found = [found]
+        events = found if isinstance(found, list) else [ProviderEvent(*found)]
+        return [self._checked(event, data) for event in events]
+
+    def _checked(self, event: ProviderEvent, body: bytes) -> ProviderEvent:
+        try:
+            event = replace(event, id=text(event.id), type=text(event.type))
+        except ValueError as e:
+            return unparseable(event.data or body, e)
+        return notice(event) if self.sends_notices else event
+
+
+def _joined(headers: Headers) -> dict[str, str]:
+    return {name: ", ".join(lines) for name, lines in headers.items()}
