@@ -292,7 +292,7 @@ def check_database_exists(engine: Engine) -> None:
 
 
 def _name_of(engine: Engine) -> str:
-    from landed.db import migrations
+    from landed.db import key_values, migrations
     from landed.db.database import Database
     from landed.idempotency.tables import TABLES
 
@@ -313,7 +313,7 @@ def _name_of(engine: Engine) -> str:
         if has(TABLES) and not has(migrations.CORE):
             raise not_started from None
         raise ConfigurationError(str(e)) from None
-    name = database.read_sync(lambda db: migrations.read(db.conn, migrations.APP_NAME))
+    name = database.read_sync(lambda db: key_values.read(db.conn, key_values.APP_NAME))
     if name is None:
         raise not_started
     return name

@@ -1,4 +1,4 @@
-"""Schema creation and upgrades, and the metadata that is checked at startup.
+"""Schema creation and upgrades, and the checks of a database at startup.
 
 A new database gets the tables as they are currently defined. An existing one runs the numbered
 steps that it lacks. After a release, every change to a table needs such a step, and the same change
@@ -11,7 +11,6 @@ import hmac
 import math
 from collections.abc import Callable
 from typing import Final, NamedTuple, TypeVar
-from uuid import UUID
 
 from sqlalchemy import (
     Column,
@@ -35,25 +34,18 @@ from sqlalchemy.schema import CreateTable
 from landed._internal.config import environment_flag
 from landed._internal.errors import ConfigurationError, IncompatibleStorageError
 from landed._internal.schema_versions import StoredSchema, prerelease_error
+from landed.db import key_values
 from landed.db.connection import (
     NO_PRIVILEGE,
     AppConnection,
     AppContext,
     check_durability,
-    insert_into,
     is_postgres,
     sqlstate_of,
 )
 from landed.db.database import Database
 from landed.db.tables import (
-    DIGEST_KEY,
-    INSTALLATION,
-    effects,
-    finished_tasks,
-    meta,
     metadata,
-    receipts,
-    tasks,
 )
 from landed.db.types import (
     PREFIX,
@@ -293,10 +285,7 @@ def check_privileges(conn: Connection, tables: TableSet, *, is_writing: bool = T
     )
 
 
-# --- Metadata
-
-APP_NAME: Final = "app_name"
-DIGEST_KEY_CHECK: Final = "digest_key_check"
+# --- The checks at startup
 
 
 def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = True) -> None:
@@ -315,27 +304,6 @@ def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = Tru
     run_at_startup(engine, lambda conn: check_database(app_context.on(conn)))
 
 
-def read(conn: Connection, name: str) -> str | None:
-    """Return the value stored under ``name`` in Landed's metadata table, or ``None`` if unset."""
-    return conn.execute(select(meta.c.value).where(meta.c.name == name)).scalar()
-
-
-def read_all(conn: Connection, prefix: str) -> dict[str, str]:
-    """Return the metadata entries whose names start with ``prefix``, by the rest of their names."""
-    rows = conn.execute(select(meta).where(meta.c.name.startswith(prefix, autoescape=True)))
-    return {row.name.removeprefix(prefix): row.value for row in rows}
-
-
-def installation(db: AppConnection) -> str:
-    """Return the unique id of this database, by which external services tell installations apart.
-
-    The id is cached after the first call.
-    """
-    if INSTALLATION not in db.context.cache:
-        db.context.cache[INSTALLATION] = _drawn(db.conn, INSTALLATION)
-    return str(db.context.cache[INSTALLATION])
-
-
 def digest_key(engine: Engine) -> bytes:
     """Read the digest key, the secret that Landed uses to hash payloads, from the database.
 
@@ -344,64 +312,7 @@ def digest_key(engine: Engine) -> bytes:
             ``landed admin digest-key --export``.
         StorageError: Landed's tables do not exist, or the database failed.
     """
-    return run_at_startup(engine, read_digest_key)
-
-
-def read_digest_key(conn: Connection) -> bytes:
-    """Return the secret for Landed's keyed hashes, using the caller's open transaction."""
-    found = read(conn, DIGEST_KEY)
-    if found is None:
-        raise ConfigurationError(
-            "The digest key was exported from this database. Set LANDED_DIGEST_KEY to the "
-            "value that the application uses."
-        )
-    return found.encode()
-
-
-def export_digest_key(conn: Connection) -> str | None:
-    """Remove the secret for Landed's keyed hashes from the database, and return it.
-
-    Return ``None`` if it was already removed. Afterwards, the application needs
-    ``LANDED_DIGEST_KEY``.
-    """
-    found = read(conn, DIGEST_KEY)
-    conn.execute(delete(meta).where(meta.c.name == DIGEST_KEY))
-    return found
-
-
-def _drawn(conn: Connection, name: str) -> str:
-    found = read(conn, name)
-    assert found is not None, "generated when the table was created"
-    return found
-
-
-def has_digest_key(db: AppConnection) -> bool:
-    """Return whether this process's hashing secret matches the checksum in the database.
-
-    Also return ``True`` if no checksum is stored yet.
-    """
-    return read(db.conn, DIGEST_KEY_CHECK) in (None, _digest_key_check(db))
-
-
-def _digest_key_check(db: AppConnection) -> str:
-    return db.context.identity_digest("landed digest key check").hex()
-
-
-def write(conn: Connection, name: str, value: str) -> None:
-    """Store ``value`` under ``name`` in Landed's metadata table, replacing any previous value."""
-    conn.execute(
-        insert_into(conn, meta)
-        .values(name=name, value=value)
-        .on_conflict_do_update(index_elements=["name"], set_={"value": value})
-    )
-
-
-def write_if_absent(conn: Connection, name: str, value: str) -> str:
-    """Add an entry to Landed's metadata table unless ``name`` exists. Return the stored value."""
-    conn.execute(insert_into(conn, meta).values(name=name, value=value).on_conflict_do_nothing())
-    stands = read(conn, name)
-    assert stands is not None, "the row was inserted or already existed"
-    return stands
+    return run_at_startup(engine, key_values.read_digest_key)
 
 
 def check_database(db: AppConnection, *, may_write: bool = True) -> None:
@@ -418,66 +329,23 @@ def check_application(db: AppConnection, *, may_write: bool = True) -> None:
     """
 
     def read_or_store(name: str, own: str) -> str:
-        return write_if_absent(db.conn, name, own) if may_write else read(db.conn, name) or own
+        return (
+            key_values.write_if_absent(db.conn, name, own)
+            if may_write
+            else key_values.read(db.conn, name) or own
+        )
 
     check_version(db.conn)
-    name = read_or_store(APP_NAME, db.context.name)
+    name = read_or_store(key_values.APP_NAME, db.context.name)
     if name != db.context.name:
         raise ConfigurationError(
             f"This database belongs to the application {name!r}, not {db.context.name!r}. "
             "Restore the name, or give this application its own database."
         )
-    check = _digest_key_check(db)
-    if not hmac.compare_digest(read_or_store(DIGEST_KEY_CHECK, check), check):
+    check = key_values.digest_key_check(db)
+    if not hmac.compare_digest(read_or_store(key_values.DIGEST_KEY_CHECK, check), check):
         raise ConfigurationError(
             "The digest key differs from the one that this database was created with, so "
             "duplicates would not be detected. Restore the original key (LANDED_DIGEST_KEY, "
             "or its file)."
         )
-
-
-# --- The latest stored time
-#
-# On SQLite, a new process continues from the latest stored time. If the host's clock were set back,
-# an expired idempotency key would otherwise look recent enough to retry, and a killed worker's
-# leases would last for hours. PostgreSQL uses the server's clock instead.
-
-NEWEST: Final = "newest_us"
-
-
-def keep(db: AppConnection) -> None:
-    """Save the current time in the database, so that timestamps do not go back after a restart.
-
-    Workers call this every few seconds.
-    """
-    now_us = db.now_us()
-    write(db.conn, NEWEST, str(max(now_us, _marked(db.conn))))
-
-
-def resume(db: AppConnection) -> int:
-    """Advance this process's clock to the latest time stored in a SQLite database, if behind.
-
-    Return how many microseconds the clock was advanced. On PostgreSQL, do nothing and return 0.
-    """
-    if is_postgres(db.conn.dialect):
-        return 0
-    # The ids are version 7 UUIDs, so the primary key index gives the latest time.
-    newest = [
-        db.conn.execute(select(func.max(column))).scalar()
-        for column in (
-            receipts.c.receipt_id,
-            tasks.c.task_id,
-            finished_tasks.c.task_id,
-            effects.c.effect_id,
-        )
-    ]
-    stored_us = max([_marked(db.conn), *(_us_of(id) for id in newest if id is not None)])
-    return db.context.not_below(stored_us)
-
-
-def _marked(conn: Connection) -> int:
-    return int(read(conn, NEWEST) or 0)
-
-
-def _us_of(id: UUID) -> int:
-    return (id.int >> 80) * 1000

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
 from landed._internal.times import to_datetime, to_unix_us
-from landed.db import migrations
+from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.database import Database
 from landed.db.types import is_storable, storable
@@ -113,10 +113,10 @@ def remember(database: Database, registry: Registry) -> dict[str, Paths]:
 
     def _work(db: AppConnection) -> dict[str, Paths]:
         for name, paths in sorted(declared.items()):
-            migrations.write_if_absent(db.conn, _SCHEME + name, json.dumps(paths))
+            key_values.write_if_absent(db.conn, _SCHEME + name, json.dumps(paths))
         return {
             name: tuple(tuple(path) for path in json.loads(paths))
-            for name, paths in migrations.read_all(db.conn, _SCHEME).items()
+            for name, paths in key_values.read_all(db.conn, _SCHEME).items()
         }
 
     return database.transact_sync(_work, lock_wait_s=WAIT_S)

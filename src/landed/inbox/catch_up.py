@@ -16,7 +16,7 @@ from sqlalchemy import Connection, select, update
 from landed._internal.config import ENVIRON
 from landed._internal.durations import parse_duration
 from landed._internal.errors import StorageError
-from landed.db import migrations
+from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.database import Database
 from landed.db.tables import meta, receipts
@@ -205,7 +205,7 @@ class CatchUpLoop:
     def _claim(self, db: AppConnection) -> _State | None:
         now_s = db.context.wall_us() // 1_000_000
         # Events from before the first start may have been handled by the system that Landed replaces.
-        stored = migrations.read(db.conn, self.name) or migrations.write_if_absent(
+        stored = key_values.read(db.conn, self.name) or key_values.write_if_absent(
             db.conn, self.name, _State(now_s, now_s).encode()
         )
         state = _State(*map(int, stored.split()))

@@ -8,7 +8,7 @@ from typing import Any, Final
 from sqlalchemy import Connection, Row, select
 
 from landed._internal.fingerprint import JCS
-from landed.db import markers, migrations
+from landed.db import key_values, markers
 from landed.db.connection import AppConnection
 from landed.db.markers import Marker
 from landed.db.tables import receipt_conflicts, receipts
@@ -48,12 +48,12 @@ def write_markers(db: AppConnection, rows: Sequence[Row[Any]]) -> None:
     newest = {row.source: row.received_at for row in sorted(rows, key=lambda r: r.received_at)}
     for source, received_us in sorted(newest.items()):
         if received_us > (deleted_until(db.conn, source) or 0):
-            migrations.write(db.conn, f"deleted_until/{source}", str(received_us))
+            key_values.write(db.conn, f"deleted_until/{source}", str(received_us))
 
 
 def deleted_until(conn: Connection, source: str) -> int | None:
     """Return when the newest deleted event of a source was received, in microseconds since 1970."""
-    value = migrations.read(conn, f"deleted_until/{source}")
+    value = key_values.read(conn, f"deleted_until/{source}")
     return None if value is None else int(value)
 
 

@@ -22,7 +22,7 @@ from landed._internal.fingerprint import JCS, RAW, Fingerprint, fingerprint_raw
 from landed._internal.instrumentation import current_traceparent
 from landed._internal.keys import if_readable
 from landed._internal.tenants import scoped_order_key
-from landed.db import markers, migrations
+from landed.db import key_values, markers
 from landed.db.connection import AppConnection, insert_into
 from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts
 from landed.db.tables import FEED_CURSOR, meta, quarantine, receipt_conflicts, receipts
@@ -859,7 +859,7 @@ def _reason(disposition: Disposition) -> str | None:
 
 def load(conn: Connection, name: str) -> str | None:
     """Return how far an event feed has been read, or ``None`` if no position was saved."""
-    return migrations.read(conn, FEED_CURSOR + name)
+    return key_values.read(conn, FEED_CURSOR + name)
 
 
 def lock(db: AppConnection, name: str) -> str:
@@ -881,4 +881,4 @@ def save(db: AppConnection, name: str, position: str) -> None:
 
     Call this in the transaction that stores the events up to that position.
     """
-    migrations.write(db.conn, FEED_CURSOR + name, position)
+    key_values.write(db.conn, FEED_CURSOR + name, position)

@@ -13,7 +13,7 @@ from uuid import UUID
 from sqlalchemy import ColumnElement, exists
 
 from landed._internal.durations import to_seconds
-from landed.db import migrations
+from landed.db import saved_clock
 from landed.db.connection import AppConnection
 from landed.db.statements import StatementParts
 from landed.effects.effect import find_effect
@@ -182,7 +182,7 @@ class Housekeeper(ConditionalLoop):
         worker_context = self._worker_context
 
         def _work(db: AppConnection) -> tuple[list[state_changes.UnresolvedAge], int]:
-            migrations.keep(db)
+            saved_clock.save_clock(db)
             return (
                 list(state_changes.get_unresolved_ages(db)),
                 state_changes.alert_age_us(db),

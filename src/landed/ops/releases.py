@@ -21,7 +21,7 @@ from sqlalchemy import ColumnElement, Connection, Select, and_, delete, exists, 
 
 from landed._internal.errors import ConfigurationError
 from landed._internal.keys import if_readable
-from landed.db import migrations
+from landed.db import key_values, saved_clock
 from landed.db.connection import AppConnection, uuid_text
 from landed.db.statements import sql_literals
 from landed.db.tables import effects, meta
@@ -121,9 +121,9 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     }
     if gone := sorted(previous.keys() - known.keys()):
         _LOG.warning("This release does not have %s.", ", ".join(gone))
-    migrations.write(conn, _PREVIOUS, _encode(known))
-    if migrations.read(conn, _started(release)) is None:
-        migrations.write(conn, _started(release), "")
+    key_values.write(conn, _PREVIOUS, _encode(known))
+    if key_values.read(conn, _started(release)) is None:
+        key_values.write(conn, _started(release), "")
         # Otherwise a confirmation that was never used would apply to a much later release.
         for name, declaration in release.items():
             is_same = meta.c.name == _RETIRED + name, meta.c.value == _encode(declaration)
@@ -135,7 +135,7 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     }
     subscriptions.store_namings(conn, namings)
     has_work = len(release) > 1
-    if has_work and not runtime.has_secrets and migrations.read(conn, migrations.NEWEST) is None:
+    if has_work and not runtime.has_secrets and key_values.read(conn, saved_clock.NEWEST) is None:
         _LOG.warning(
             "Enqueued work will wait, because no worker has ever run. Start `landed worker MODULE:APP`, "
             "`flask landed worker` or `manage.py landed worker`. With FastAPI, call install(landed, app)."
@@ -148,7 +148,7 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
     A release that has started before has no problems, because a restart or a rollback must work.
     """
     release, previous = release_of(runtime, registry), _previous(conn)
-    if migrations.read(conn, _started(release)) is not None:
+    if key_values.read(conn, _started(release)) is not None:
         return []
     problems = []
     for name, old in sorted(previous.items()):
@@ -160,7 +160,7 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
             added = [n for n, new in release.items() if new.role == old.role and n not in previous]
             problem = _check_removal(conn, name, added if old.role else [])
             problem = problem or _check_pause(conn, registry, name)
-        if problem and migrations.read(conn, _RETIRED + name) != _encode(old):
+        if problem and key_values.read(conn, _RETIRED + name) != _encode(old):
             command = f'landed admin remove-handler "{name}" --app MODULE:APP'
             problems.append(f"{problem} To deploy it as it is, first run: {command}")
     return problems
@@ -271,7 +271,7 @@ def _has_unfinished(conn: Connection, name: str) -> bool:
 
 
 def _previous(conn: Connection) -> Release:
-    stored = migrations.read(conn, _PREVIOUS) or "{}"
+    stored = key_values.read(conn, _PREVIOUS) or "{}"
     return msgspec.json.decode(stored, type=dict[str, Declaration])
 
 
@@ -293,7 +293,7 @@ def retire(conn: Connection, name: str) -> list[str]:
     for known, declaration in sorted(_previous(conn).items()):
         names = known, known.partition(" ")[2]
         if name in (*names, *(one.partition("/")[0] for one in names)):
-            migrations.write(conn, _RETIRED + known, _encode(declaration))
+            key_values.write(conn, _RETIRED + known, _encode(declaration))
             found.append(known)
     removed = subscriptions.remove(conn, name.removeprefix("handler "))
     return found or removed

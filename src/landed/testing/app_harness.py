@@ -31,7 +31,7 @@ from landed._internal.clock import MonotonicMs, SystemClock, WallMs
 from landed._internal.durations import parse_delay
 from landed._internal.errors import ConfigurationError
 from landed.app import Landed
-from landed.db import migrations
+from landed.db import key_values, migrations
 from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, listening
 from landed.db.database import Database, Options, Work
 from landed.db.roles import restricted_role, set_role
@@ -280,7 +280,7 @@ class Harness:
         migrations.migrate_within(conn, migrations.CORE)
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
         conn.execute(delete(task_rows).where(false()))
-        key = migrations.read(conn, DIGEST_KEY)
+        key = key_values.read(conn, DIGEST_KEY)
         assert key is not None, "created with the tables"
         return _SimulatedContext(self._landed.name, key.encode(), self._clock)
 

@@ -26,7 +26,7 @@ from landed._internal.instrumentation import EventCallback
 from landed._internal.keys import load_digest_key
 from landed._internal.process import is_loading_in_uwsgi, run_coroutine
 from landed._internal.task_errors import InvalidOptionError
-from landed.db import migrations
+from landed.db import key_values, migrations, saved_clock
 from landed.db.connection import AppConnection, AppContext, is_postgres
 from landed.db.database import Database
 from landed.db.engines import (
@@ -320,7 +320,7 @@ class Runtime:
             migrations.prepare(engine, self.app_context, auto_migrate=False)
             run_at_startup(engine, partial(self._run_callbacks, self.on_open))
             behind_us = run_at_startup(
-                engine, lambda conn: migrations.resume(self.app_context.on(conn))
+                engine, lambda conn: saved_clock.resume_clock(self.app_context.on(conn))
             )
         for warning in self.registry.warnings:
             self.on_event("app.warned", {"message": warning})
@@ -407,7 +407,7 @@ class Runtime:
         """Check the database and run startup callbacks in a transaction that may still roll back."""
         migrations.check_version(conn)
         if "app_context" not in vars(self):
-            key = load_digest_key(None) or migrations.read_digest_key(conn)
+            key = load_digest_key(None) or key_values.read_digest_key(conn)
             self.app_context = AppContext(self.name, key, self.clock)
         migrations.check_database(self.app_context.on(conn), may_write=False)
         for group in callbacks:
@@ -656,7 +656,7 @@ class Runtime:
         self.registry.freeze()
         if not has_tables(conn):
             migrations.migrate_within(conn, migrations.CORE)
-        key = load_digest_key(None) or migrations.read_digest_key(conn)
+        key = load_digest_key(None) or key_values.read_digest_key(conn)
         db = AppContext(self.name, key, self.clock).on(conn)
         for callback in self.on_open:
             callback(db, self.registry)

@@ -25,7 +25,7 @@ from landed import (
     StorageError,
 )
 from landed._internal import keys as payload_keys
-from landed.db.migrations import DIGEST_KEY_CHECK
+from landed.db.key_values import DIGEST_KEY_CHECK
 from landed.inbox import receipts
 from landed.inbox.classification import QuarantinedEvent, QuarantineReason
 from tests.both_databases import worker_lives

@@ -40,7 +40,7 @@ from landed._internal.task_errors import (
 from landed.db import markers
 from landed.db.connection import AppConnection, insert_into, is_postgres
 from landed.db.deadlines import limit_idle_time
-from landed.db.migrations import installation
+from landed.db.key_values import installation
 from landed.db.statements import (
     BYTES,
     ID,

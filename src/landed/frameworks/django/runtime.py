@@ -30,7 +30,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.keys import load_digest_key
 from landed._internal.process import running_loop
 from landed._internal.task_errors import RetryTransactionError
-from landed.db import migrations
+from landed.db import key_values, migrations
 from landed.db.commit_guard import CommitGuard
 from landed.db.connection import AppConnection, AppContext, as_retry
 from landed.db.database import Database
@@ -214,7 +214,7 @@ class DjangoRuntime(_ProjectRuntime):
         """
         migrations.check_version(conn)
         self.registry.freeze()
-        key = load_digest_key(None) or migrations.read_digest_key(conn)
+        key = load_digest_key(None) or key_values.read_digest_key(conn)
         self.app_context = AppContext(self.name, key, self.clock)
         migrations.check_application(self.app_context.on(conn))
         self._run_callbacks(self.on_open, conn)

@@ -13,7 +13,7 @@ from sqlalchemy import ColumnElement, Connection, Select, and_, exists, func, or
 
 from landed._internal.fingerprint import JCS, fingerprint_canonical
 from landed.db.connection import AppConnection, uuid_text
-from landed.db.migrations import has_digest_key, installation
+from landed.db.key_values import has_digest_key, installation
 from landed.db.tables import (
     attempts,
     audit_log,

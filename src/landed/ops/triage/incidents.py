@@ -29,7 +29,7 @@ from sqlalchemy import (
     text,
 )
 
-from landed.db import migrations
+from landed.db import key_values, saved_clock
 from landed.db.connection import AppConnection, uuid_text
 from landed.db.tables import (
     FAILING_TASKS,
@@ -138,7 +138,7 @@ def stalled_projections(db: AppConnection) -> Iterator[DerivedIncident]:
 
 def _idle(conn: Connection, now_us: int) -> Iterator[DerivedIncident]:
     """Yield an incident if work is overdue and no worker has sent a recent heartbeat."""
-    sign_us = int(migrations.read(conn, migrations.NEWEST) or 0)
+    sign_us = int(key_values.read(conn, saved_clock.NEWEST) or 0)
     if sign_us > now_us - IDLE_US:
         return
     due = select(tasks.c.ready_at).where(tasks.c.ready_at < now_us - IDLE_US)

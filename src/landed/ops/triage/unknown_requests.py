@@ -16,7 +16,7 @@ from typing import Any, Final
 from sqlalchemy import ColumnElement, Connection, Row, except_, exists, func, select
 
 from landed._internal.errors import StorageError
-from landed.db import migrations
+from landed.db import key_values, migrations, saved_clock
 from landed.db.connection import AppConnection, is_postgres
 from landed.db.database import Database
 from landed.db.tables import incidents
@@ -138,7 +138,7 @@ def _apply_changes(db: AppConnection) -> int:
     failures = _find_reported_failures(db)
     close_subjects(db, ended, only=KIND, note="the request has ended")
     # Only a worker sends alerts. Without one, an alert would wait, and be reported as overdue work.
-    has_worker = migrations.read(db.conn, migrations.NEWEST) is not None
+    has_worker = key_values.read(db.conn, saved_clock.NEWEST) is not None
     for id, row in sorted(load(db.conn, new).items(), key=lambda item: item[1].recorded_at):
         # One outage raises several kinds of error, which should alert once together.
         has_other_group = bool(failures[row.route] - {row.cause})

@@ -20,8 +20,8 @@ from landed._internal.config import environment_flag
 from landed.db import lineage
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import Database
+from landed.db.key_values import installation
 from landed.db.lineage import Identity, Restore, Sighting
-from landed.db.migrations import installation
 from landed.db.statements import StatementParts
 from landed.db.tables import effects, finished_tasks, functions, markers, receipts, tasks
 from landed.db.tables import incidents as incident_rows

@@ -16,7 +16,7 @@ from typing import Final
 
 from sqlalchemy import delete
 
-from landed.db import migrations
+from landed.db import key_values
 from landed.db.connection import (
     AppConnection,
 )
@@ -98,7 +98,7 @@ class Scheduler:
         db: AppConnection,
     ) -> tuple[_Position, int]:
         if position is None or is_sending_blocked(db):  # a restore moves the stored cursor back
-            stored = migrations.write_if_absent(db.conn, _CURSOR + name, now.isoformat())
+            stored = key_values.write_if_absent(db.conn, _CURSOR + name, now.isoformat())
             start = datetime.fromisoformat(stored)
         else:
             start = position.done_until
@@ -121,7 +121,7 @@ class Scheduler:
                 del ticks[0]
         until = ticks[-1] if len(ticks) == _BATCH else now
         # The cursor's row lock comes first, so that workers cannot deadlock on the ticks.
-        migrations.write(db.conn, _CURSOR + name, until.isoformat())
+        key_values.write(db.conn, _CURSOR + name, until.isoformat())
         for tick in ticks:
             # The latest tick also does the work of those that are skipped.
             since_us = int((tick if schedule.run_missed else first).timestamp() * 1_000_000)
