@@ -120,7 +120,7 @@ def digest_key(
 
     Example: landed admin digest-key --app shop:landed --export
     """
-    from landed.db import migrations as metadata
+    from landed.db import key_values
     from landed.db.tables import DIGEST_KEY
 
     if not is_confirmed:
@@ -131,7 +131,7 @@ def digest_key(
             else "The digest key is not in this database."
         )
         return CommandResult({"is_kept_here": is_there}, [line])
-    found = db.transact_sync(lambda tx: metadata.export_digest_key(tx.conn))
+    found = db.transact_sync(lambda tx: key_values.export_digest_key(tx.conn))
     line = (
         "The digest key is not in this database." if found is None else f"LANDED_DIGEST_KEY={found}"
     )

@@ -295,7 +295,7 @@ def _words(do: str) -> str:
 
 
 def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> ExternalIncidents:
-    from landed.ops.triage.incidents import open_device_queues
+    from landed.ops.triage.device_queues import DeviceQueues
 
     if missing := [path for path in queues or [] if not path.is_file()]:
         raise ConfigurationError(
@@ -306,7 +306,7 @@ def _devices(db: OpenedDatabase | None, queues: list[Path] | None) -> ExternalIn
             "No database or queue was specified. Pass --app MODULE:APP, --database URL, or a "
             "device's --queue FILE."
         )
-    return open_device_queues(queues or [])
+    return DeviceQueues(queues or [])
 
 
 def _incident_list(

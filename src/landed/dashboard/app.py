@@ -49,7 +49,7 @@ from landed.ops.replays.dry_run import DryRun
 from landed.ops.replays.retained import replay_event
 from landed.ops.timeline import load_timelines, subjects_named, subjects_of
 from landed.ops.triage import unknown_requests
-from landed.ops.triage.incidents import IncidentList, open_device_queues
+from landed.ops.triage.incidents import ExternalIncidents, IncidentList
 from landed.ops.triage.resolution import (
     REASON_MISSING,
     WHY_CHARS_MIN,
@@ -202,7 +202,11 @@ class Dashboard:
         device_queues: Sequence[str | Path] = (),
     ) -> None:
         check_auth(auth)
-        self._devices = open_device_queues(device_queues) if device_queues else None
+        self._devices: ExternalIncidents | None = None
+        if device_queues:
+            from landed.ops.triage.device_queues import DeviceQueues  # noqa: PLC0415  # loads the log
+
+            self._devices = DeviceQueues(device_queues)
         self._name = intake.runtime.name
         self._intake = intake
         self._runtime = intake.runtime

@@ -9,8 +9,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from importlib import import_module
-from pathlib import Path
 from typing import Any, Final, NamedTuple, Protocol
 from uuid import UUID
 
@@ -91,12 +89,6 @@ class ExternalIncidents(Protocol):
         Raises:
             ActionRejectedError: The incident is no longer open.
         """
-
-
-def open_device_queues(paths: Sequence[str | Path]) -> ExternalIncidents:
-    """Return the blocked events of the offline queues in these files. This loads the event log."""
-    queues: ExternalIncidents = import_module("landed.aggregates.devices").DeviceQueues(paths)
-    return queues
 
 
 def derived_incidents(conn: Connection, now_us: int) -> list[DerivedIncident]:
