@@ -124,7 +124,7 @@ def digest_key(
     from landed.db.tables import DIGEST_KEY
 
     if not is_confirmed:
-        is_there = db.read_sync(lambda tx: metadata.read(tx.conn, DIGEST_KEY)) is not None
+        is_there = db.read_sync(lambda tx: key_values.read(tx.conn, DIGEST_KEY)) is not None
         line = (
             "The digest key is stored in this database. Pass --export to move it out."
             if is_there
