@@ -66,7 +66,7 @@ class Receivers:
     ) -> list[dict[str, Any]]:
         """Deliver events in new processes. Return each one's responses and the signal that killed it.
 
-        ``kill`` is ``point="crash-1"``, ``statement=3`` or ``commit="before"`` (or ``"after"``).
+        ``kill`` is ``point="before_receipt_commit"``, ``statement=3`` or ``commit="before"`` (or ``"after"``).
         """
         assert self._process.stdin is not None
         assert self._process.stdout is not None

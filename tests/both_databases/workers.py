@@ -240,7 +240,7 @@ def add_effect(
 
     async def trace(step: str, _info: object) -> None:
         if step.endswith("send_request_headers.complete"):  # the body is not written yet
-            landed.runtime.on_event("crash_point", {"point": "crash-17"})
+            landed.runtime.on_event("crash_point", {"point": "during_request"})
 
     @landed.effect(provider, name=name, key="{key}")
     async def effect(api: ApiClient, id: str = "", key: str = "", cents: int = 0) -> None:

@@ -23,11 +23,11 @@ from landed.inbox.reader import ReaderLoop
 from landed.worker.store import broker_status
 
 BOUNDARIES = {
-    "crash-6": "before the receipt",
-    "crash-3": "between the receipt and the acknowledgement",
+    "before_receipt_insert": "before the receipt",
+    "after_receipt_commit": "between the receipt and the acknowledgement",
     "handler": "in the handler, after publish",
-    "crash-9": "before the publication",
-    "crash-10": "between the confirmation and its record",
+    "before_message_send": "before the publication",
+    "after_message_send": "between the confirmation and its record",
 }
 
 

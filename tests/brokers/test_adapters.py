@@ -262,7 +262,9 @@ async def test_a_kafka_rebalance_or_offset_reset_handles_no_message_twice(broker
             stored = []
             second.landed.runtime.on_event = lambda _, fields: stored.append(fields.get("point"))
             async with second.running():
-                while "crash-3" not in stored:  # until it has stored a batch of its own partitions
+                while (
+                    "after_receipt_commit" not in stored
+                ):  # until it has stored a batch of its own partitions
                     await send()
                     await asyncio.sleep(0.2)
             await send()

@@ -110,7 +110,9 @@ class Chaos:
         await self.query(
             "CREATE TABLE handled (at bigserial, key text, n int)"
         )  # nothing is unique
-        boundaries = {"": list(BOUNDARIES), "early-ack": ["crash-6"]}.get(mutation, [])
+        boundaries = {"": list(BOUNDARIES), "early-ack": ["before_receipt_insert"]}.get(
+            mutation, []
+        )
         async with peer_of(self.broker) as peer:
             await peer.create(self.name + "in")
             await peer.create(self.name + "out")

@@ -1,7 +1,7 @@
 """An application with a projection, whose processes kill themselves.
 
-``KILL_AT`` is ``apply:N`` (in the Nth function call), ``crash-7:N`` (before the Nth commit) or
-``crash-8:N`` (after it).
+``KILL_AT`` is ``apply:N`` (in the Nth function call), ``before_handler_commit:N`` (before the Nth commit) or
+``after_handler_commit:N`` (after it).
 """
 
 from __future__ import annotations

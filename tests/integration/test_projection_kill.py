@@ -86,7 +86,7 @@ async def test_a_projection_rebuilt_under_load_and_process_kills_matches_the_eve
 
         for _ in range(30):
             await write()
-        for point in ("apply", "crash-7", "crash-8") * rounds:
+        for point in ("apply", "before_handler_commit", "after_handler_commit") * rounds:
             # A rebuild is killed on its own. Two workers then compete to finish it, and die too.
             rebuild = start(REBUILD, f"{point}:{rng.randint(1, 6)}")
             assert await write_until_exit(rebuild) == -signal.SIGKILL

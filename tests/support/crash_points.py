@@ -1,11 +1,9 @@
 """Crashes at the named points of docs/development/crash-points.md."""
 
 import os
-import re
 import signal
 from collections.abc import Mapping
 
-from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback
 from landed.testing.boundaries import Crash
 
@@ -14,18 +12,11 @@ def crash_at(point: str, *, passes: int = 0, kill: bool = True) -> EventCallback
     """Return an ``on_event`` callback that crashes the process at a named point in Landed's code.
 
     Args:
-        point: The name of the crash point, such as ``"crash-15"``.
+        point: The name of the crash point, such as ``"after_attempt_commit"``.
         passes: How many times to skip the point. With 0, the first visit crashes.
         kill: Whether to send SIGKILL to this process. Use that only in a child process. If
             false, ``Crash`` is raised instead, and open transactions are rolled back.
-
-    Raises:
-        ConfigurationError: ``point`` does not have the form ``crash-n``.
     """
-    if not re.fullmatch(r"crash-[1-9]\d?", point):
-        raise ConfigurationError(
-            f"Crash point {point!r} is invalid. Use the form crash-n, such as crash-15."
-        )
     left = passes
 
     def _on_event(name: str, fields: Mapping[str, object]) -> None:

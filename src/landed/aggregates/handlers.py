@@ -282,7 +282,7 @@ class _FeedFollower:
             if receipts.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
                 store_receipts(db, list(self._build_receipts(db.conn, info, entries)))
                 receipts.save(db, SOURCE, _encode(cursor))
-                self._on_event("crash_point", {"point": "crash-1"})
+                self._on_event("crash_point", {"point": "before_receipt_commit"})
 
         await self._database.transact(store)
         return max(1, len(entries))

@@ -163,7 +163,7 @@ class WebhookApp:
             {"type": "http.response.body", "body": b"" if scope["method"] == "HEAD" else body}
         )
         if status in (200, 202) and scope["method"] == "POST":
-            self.intake.on_event("crash_point", {"point": "crash-4"})
+            self.intake.on_event("crash_point", {"point": "after_acknowledgement"})
 
     async def _route(
         self, scope: AsgiMessage, receive: Receive

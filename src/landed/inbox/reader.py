@@ -273,7 +273,7 @@ class ReaderLoop:
         receipts = await asyncio.to_thread(
             lambda: [receipt for message in messages for receipt in self._to_receipts(message)]
         )
-        self._context.crash_point("crash-6")
+        self._context.crash_point("before_receipt_insert")
         for chunk in _split(receipts):
             while True:
                 try:
@@ -283,7 +283,7 @@ class ReaderLoop:
                     detail = str(e) if isinstance(e, StorageError) else type(e).__name__
                     self._fail(f"The database did not store a batch: {detail}")
                     await asyncio.sleep(RETRY_S)
-        self._context.crash_point("crash-3")
+        self._context.crash_point("after_receipt_commit")
         self._notify()
 
     def _fail(self, error: str, *, is_misconfigured: bool = False) -> None:

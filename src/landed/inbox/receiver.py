@@ -246,7 +246,7 @@ class ReceiptGroups:
             ):
                 return [rejection_for(e)] * len(group)
         else:
-            self._on_event("crash_point", {"point": "crash-3"})
+            self._on_event("crash_point", {"point": "after_receipt_commit"})
             return outcomes
         started_ms = self._database.monotonic_ms()
         alone: list[DeliveryOutcome] = []
@@ -281,10 +281,10 @@ def store_deliveries(
     event is too old.
     """
     arrivals = [a for admitted in group for a in admitted.arrivals if isinstance(a, NewReceipt)]
-    on_event("crash_point", {"point": "crash-6"})
+    on_event("crash_point", {"point": "before_receipt_insert"})
     taken = iter(store_receipts(db, arrivals))
     if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
-        on_event("crash_point", {"point": "crash-5"})
+        on_event("crash_point", {"point": "before_quarantine_commit"})
     outcomes: list[DeliveryOutcome] = []
     for admitted in group:
         outcome = tuple(
@@ -292,7 +292,7 @@ def store_deliveries(
         )
         is_whole = len(outcome) == 1 and isinstance(outcome[0], RejectedDelivery)
         outcomes.append(outcome[0] if is_whole else outcome)  # type: ignore[arg-type]  # just checked
-    on_event("crash_point", {"point": "crash-1"})
+    on_event("crash_point", {"point": "before_receipt_commit"})
     return outcomes
 
 

@@ -199,7 +199,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
     async def _send(self, claim: task_queue.Claim, row: tasks.TaskRow) -> _Sent:
         if self._outage is not None and self.database.monotonic_ms() < self._paused_until_ms:
             return _Sent(claim, row, self._outage)
-        self._on_event("crash_point", {"point": "crash-9"})
+        self._on_event("crash_point", {"point": "before_message_send"})
         self._check_dedup_window(claim, row)
         started_ms = self.database.monotonic_ms()
         result, trace = await self._attempt(row)
@@ -220,7 +220,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
         elif result.kind == "failed" and result.retry_after is not None:
             until_ms = ended_ms + to_seconds(result.retry_after) * 1000
             self._paused_until_ms = max(self._paused_until_ms, until_ms)
-        self._on_event("crash_point", {"point": "crash-10"})
+        self._on_event("crash_point", {"point": "after_message_send"})
         return _Sent(claim, row, result, (ended_ms - started_ms) / 1000, failure)
 
     async def _attempt(self, row: tasks.TaskRow) -> tuple[SendResult, str | None]:

@@ -150,7 +150,7 @@ async def test_an_erasure_survives_the_crash_of_the_worker_that_finishes_it(app_
         with pytest.raises(Rejected, match="erased"):
             await cards.do(redeem, "c", 2)
         await cards.do(redeem, "d", 1)
-        cards.kill_at("crash-1")
+        cards.kill_at("before_receipt_commit")
         with pytest.raises(Killed):
             await cards.work_until(1)
     async with recording(app_db) as cards:

@@ -75,7 +75,9 @@ async def test_a_received_outcome_is_stored_although_the_worker_is_cancelled(app
         return call.response(200, result=b"ok")
 
     def cancel(_name, fields):
-        if fields.get("point") == "crash-18":  # the sender has returned, nothing is written yet
+        if (
+            fields.get("point") == "after_request"
+        ):  # the sender has returned, nothing is written yet
             asyncio.current_task().cancel()
 
     async with workers.acme(app_db, send=send, on_event=cancel) as acme:

@@ -135,7 +135,7 @@ class Billing:
 
         async def trace(step: str, _info: object) -> None:
             if step.endswith("send_request_headers.complete"):  # the body is not written yet
-                on_event("crash_point", {"point": "crash-17"})
+                on_event("crash_point", {"point": "during_request"})
 
         @landed.effect(acme, key="{id}")
         async def collect(api: ApiClient, id: str, cents: int) -> httpx.Response:

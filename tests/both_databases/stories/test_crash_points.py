@@ -34,7 +34,7 @@ def _pass_time(db: AppDb) -> None:
 async def test_messages_published_around_a_worker_kill_are_all_delivered_with_their_original_ids(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
-    killed("crash-10", app_db, bank, bus, invoices=3, passes=1)
+    killed("after_message_send", app_db, bank, bus, invoices=3, passes=1)
     async with billing(app_db, bank, bus) as service:
         before = service.published()
         assert len(before) == 2
@@ -52,7 +52,7 @@ async def test_an_effect_lookup_is_repeated_if_the_worker_is_killed_before_stori
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     bank.next("lose")
-    killed("crash-23", app_db, bank, bus)
+    killed("before_lookup_commit", app_db, bank, bus)
     async with billing(app_db, bank, bus) as service:
         assert (await service.charge()).state == "unknown"
         await service.recover()
@@ -64,9 +64,9 @@ async def test_an_effect_lookup_is_repeated_if_the_worker_is_killed_before_stori
 async def test_an_interrupted_charge_completes_once_even_if_the_recovering_worker_is_killed(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
-    killed("crash-18", app_db, bank, bus)
+    killed("after_request", app_db, bank, bus)
     app_db.transact(lambda conn: conn.execute(update(effects).values(send_deadline=1)))
-    killed("crash-25", app_db, bank, bus)
+    killed("after_recovery_commit", app_db, bank, bus)
     async with billing(app_db, bank, bus) as service:
         assert (await service.charge()).state == "unknown"
         await service.recover()
@@ -78,14 +78,16 @@ async def test_a_tombstone_request_is_retried_when_its_response_is_lost(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
     bank.next("drop")
-    killed("crash-16", app_db, bank, bus, passes=1)  # dropped first; it dies before the resend
+    killed(
+        "before_request", app_db, bank, bus, passes=1
+    )  # dropped first; it dies before the resend
     async with billing(app_db, bank, bus) as service:
         key = str(service.stored().idempotency_key)
         _pass_time(app_db)
         await service.work("rescue")
         with service.sessions.begin() as db:
             assert service.collect.cancel(db, "481") is False, "it may have been executed"
-    killed("crash-24", app_db, bank, bus)
+    killed("after_tombstone_request", app_db, bank, bus)
     assert bank._tombstone(key).state == "tombstoned", (
         "the tombstone was written, and its response lost"
     )
@@ -102,7 +104,7 @@ async def test_a_tombstone_request_is_retried_when_its_response_is_lost(
 async def test_a_frozen_worker_that_resumes_after_a_takeover_does_not_charge_twice(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
-    with asleep("crash-16", app_db, bank, bus):
+    with asleep("before_request", app_db, bank, bus):
         async with billing(app_db, bank, bus) as service:
             assert (await service.charge()).state == "sending"
             await service.recover()
@@ -124,7 +126,7 @@ async def test_a_frozen_worker_that_resumes_after_a_takeover_does_not_charge_twi
 async def test_the_api_fence_rejects_the_outdated_request_of_a_frozen_worker_that_resumes(
     app_db: AppDb, bank: FaultyApi, bus: Path
 ):
-    with asleep("crash-16", app_db, bank, bus, terms=1):
+    with asleep("before_request", app_db, bank, bus, terms=1):
         async with billing(app_db, bank, bus) as service:
             await service.change_terms("terms 2", version=2)
             await service.work()
@@ -167,8 +169,14 @@ async def test_a_webhook_gets_503_and_leaves_no_partial_rows_when_the_disk_is_fu
 
 def test_every_crash_point_is_documented_with_a_test_that_exists():
     table = (ROOT / "docs/development/crash-points.md").read_text()
-    rows = re.findall(r"^\| (crash-\d+) \|.*\| (.+?) \|$", table, re.MULTILINE)
-    assert [point for point, _ in rows] == [f"crash-{n}" for n in range(1, 34)]
+    rows = re.findall(r"^\| `(\w+)` \|.*\| (.+?) \|$", table, re.MULTILINE)
+    emitted = {
+        point
+        for path in (ROOT / "src").rglob("*.py")
+        for point in re.findall(r'crash_point(?:\(|", \{"point": )"(\w+)"', path.read_text())
+    }
+    assert "after_handler_commit" in emitted
+    assert emitted - {point for point, _ in rows} == set()
     named = {name for _, tests in rows for name in re.findall(r"`(test_\w+)`", tests)}
     defined = {
         name
@@ -177,7 +185,7 @@ def test_every_crash_point_is_documented_with_a_test_that_exists():
     }
     assert named - defined == set()
     for point, tests in rows:
-        assert "`test_" in tests or tests.startswith("not built"), point
+        assert "`test_" in tests, point
 
 
 # --- Behind a proxy that pools transactions

@@ -71,11 +71,11 @@ async def test_concurrent_and_later_duplicates_of_a_webhook_cause_one_receipt_an
 
 
 CRASHES = {
-    "before the receipt commits": "crash-1",
-    "after the receipt committed": "crash-3",
-    "after the acknowledgement": "crash-4",
-    "after the publication": "crash-10",
-    "after the bank acted": "crash-18",
+    "before the receipt commits": "before_receipt_commit",
+    "after the receipt committed": "after_receipt_commit",
+    "after the acknowledgement": "after_acknowledgement",
+    "after the publication": "after_message_send",
+    "after the bank acted": "after_request",
 }
 
 
@@ -87,7 +87,21 @@ async def test_a_webhook_causes_exactly_one_charge_after_a_crash_at_each_main_pr
 
 
 @SQLITE_FIRST
-@pytest.mark.parametrize("point", [f"crash-{n}" for n in (7, 8, 9, 13, 14, 15, 16, 17, 19, 20)])
+@pytest.mark.parametrize(
+    "point",
+    [
+        "before_handler_commit",
+        "after_handler_commit",
+        "before_message_send",
+        "after_effect_claim",
+        "before_attempt_commit",
+        "after_attempt_commit",
+        "before_request",
+        "during_request",
+        "before_outcome_commit",
+        "after_outcome_commit",
+    ],
+)
 async def test_a_webhook_causes_exactly_one_charge_after_a_crash_at_each_secondary_crash_point(
     app_db: AppDb, bank: FaultyApi, bus: Path, point: str
 ):
@@ -97,9 +111,13 @@ async def test_a_webhook_causes_exactly_one_charge_after_a_crash_at_each_seconda
 async def crash_and_recover(point: str, db: AppDb, bank: FaultyApi, bus: Path) -> None:
     is_acknowledged = killed(point, db, bank, bus)
     executed, sent = bank.effects, len(bank.requests)
-    assert (executed, sent) == ((1, 1) if point in ("crash-18", "crash-19", "crash-20") else (0, 0))
+    assert (executed, sent) == (
+        (1, 1)
+        if point in ("after_request", "before_outcome_commit", "after_outcome_commit")
+        else (0, 0)
+    )
     async with billing(db, bank, bus) as service:
-        assert service.receipts() == (0 if point == "crash-1" else 1)
+        assert service.receipts() == (0 if point == "before_receipt_commit" else 1)
         if not is_acknowledged:
             response = await service.invoice()  # the shop knows no better
             assert response.status_code == 200

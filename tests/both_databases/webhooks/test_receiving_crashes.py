@@ -42,12 +42,17 @@ def test_concurrent_duplicate_deliveries_to_four_processes_create_one_event(
 @pytest.mark.parametrize(
     ("kill", "is_kept"),
     [
-        ({"point": "crash-1"}, False),
+        ({"point": "before_receipt_commit"}, False),
         ({"commit": "before"}, False),
         ({"commit": "after"}, True),
-        ({"point": "crash-3"}, True),
+        ({"point": "after_receipt_commit"}, True),
     ],
-    ids=["crash-1", "crash-2 before", "crash-2 after", "crash-3"],
+    ids=[
+        "before_receipt_commit",
+        "during_receipt_commit before",
+        "during_receipt_commit after",
+        "after_receipt_commit",
+    ],
 )
 def test_redelivery_after_the_receiver_is_killed_before_responding_leaves_one_receipt(
     app_db: AppDb, lives: Receivers, kill, is_kept: bool
@@ -77,7 +82,7 @@ def test_killing_the_receiver_at_any_statement_while_it_quarantines_an_event_lea
     assert statement > 5, "there were statements to be killed at"
     assert result["answers"][0]["disposition"] == "quarantined"
     assert [app_db.count(table) for table in tables] == [1] * 5
-    (killed,) = lives.live(app_db.url, [UNKNOWN | {"id": "e2"}], point="crash-5")
+    (killed,) = lives.live(app_db.url, [UNKNOWN | {"id": "e2"}], point="before_quarantine_commit")
     assert killed["signal"] == -signal.SIGKILL
     assert [app_db.count(table) for table in tables] == [1] * 5
     assert app_db.find_violations() == []
@@ -87,7 +92,7 @@ def test_killing_the_receiver_during_a_group_commit_leaves_no_partly_stored_even
     app_db: AppDb, lives: Receivers
 ):
     events = [{"id": f"e{n}"} for n in range(5)]
-    (died,) = lives.live(app_db.url, events, at_once=True, point="crash-6")
+    (died,) = lives.live(app_db.url, events, at_once=True, point="before_receipt_insert")
     assert died == {"answers": [], "signal": -signal.SIGKILL}
     assert app_db.count(receipts) == 0
     for statement in (2, 3, 4):

@@ -496,12 +496,12 @@ class Attempts:
                 return AttemptNotBegun(effect)
             begun = attempts.begin(db, effect, contract, worker=worker_context.worker)
             if isinstance(begun, BegunAttempt):
-                worker_context.crash_point("crash-14")
+                worker_context.crash_point("before_attempt_commit")
             return begun
 
         begun = await worker_context.database.transact(_work)
         if isinstance(begun, BegunAttempt):
-            worker_context.crash_point("crash-15")
+            worker_context.crash_point("after_attempt_commit")
         return begun
 
     # --- Send
@@ -527,7 +527,7 @@ class Attempts:
             # The process was suspended after it started the attempt.
             return NotSent("the attempt timed out before the request was sent")
         headers = headers_of(begun, contract)
-        self._worker_context.crash_point("crash-16")
+        self._worker_context.crash_point("before_request")
         try:
             async with asyncio.timeout(left_s):
                 outcome = await call(headers=headers, deadline=deadline)
@@ -539,7 +539,7 @@ class Attempts:
             return Ambiguous("the function was cancelled")
         except (Exception, SystemExit) as e:  # noqa: BLE001  # an error proves nothing
             return sanitize(Ambiguous(prepare_error(e)[:500]))
-        self._worker_context.crash_point("crash-18")
+        self._worker_context.crash_point("after_request")
         return sanitize(outcome)
 
     # --- Store the outcome
@@ -549,7 +549,7 @@ class Attempts:
         ended = await self._worker_context.database.transact(
             lambda db: self._written(db, group), by_key=True
         )
-        self._worker_context.crash_point("crash-20")
+        self._worker_context.crash_point("after_outcome_commit")
         return ended
 
     async def _write_alone(self, waiting: PendingOutcome, is_retry: bool) -> AttemptEnd:
@@ -584,7 +584,7 @@ class Attempts:
                     raise
                 await asyncio.sleep(min(_END_PAUSE_MAX_S, _END_PAUSE_S * tries))
             else:
-                worker_context.crash_point("crash-20")
+                worker_context.crash_point("after_outcome_commit")
                 return ended
         raise AssertionError("The retry loop ended without returning or raising.")
 
@@ -593,7 +593,7 @@ class Attempts:
         for one, end in zip(group, ended, strict=True):
             if one.is_resend and end.state is EffectState.UNKNOWN and not end.was_late:
                 self._count_check(db, one.finished)
-        self._worker_context.crash_point("crash-19")
+        self._worker_context.crash_point("before_outcome_commit")
         return ended
 
     def _count_check(self, db: AppConnection, finished: attempts.FinishedAttempt) -> None:

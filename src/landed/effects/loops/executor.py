@@ -255,7 +255,7 @@ class Executor(ApiLoop[AttemptToSend]):
             await self.database.transact(begin, by_key=True)
             begun = [one for one in made if one.begun is not None]
             if begun:
-                self._worker_context.crash_point("crash-15")
+                self._worker_context.crash_point("after_attempt_commit")
             permitted = await self._attempts.confirm(permit, len(begun))
         except StorageError as e:
             self._withdraw(() if e.is_outcome_known else made)
@@ -318,7 +318,7 @@ class Executor(ApiLoop[AttemptToSend]):
         limited = list(filter(self.limits.apply_to, claims)) if self.limits.by_scope else []
         slotless = {one.task_id for one in limited} - lock_leased(db, limited) if limited else ()
         found = claimed_views(db, claims)
-        worker_context.crash_point("crash-13")
+        worker_context.crash_point("after_effect_claim")
         made = {
             one.task_id: self._inspect(db, one, found.get(one.task_id), started_ms)
             for one in claims
@@ -352,7 +352,7 @@ class Executor(ApiLoop[AttemptToSend]):
         retried = [effect.effect_id for _, effect, _ in ready if effect.attempt_no > 0]
         incidents.close_subjects(db, retried, only=MISMATCH)
         if any(one.begun is not None for one in made.values()):
-            worker_context.crash_point("crash-14")
+            worker_context.crash_point("before_attempt_commit")
         return list(made.values())
 
     def _inspect(

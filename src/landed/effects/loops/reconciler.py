@@ -261,7 +261,7 @@ class Reconciler(ApiLoop[queue.Claim]):
                 certainty=certainty,
                 keeps_lease=keeps_lease,
             )
-            worker_context.crash_point("crash-23")
+            worker_context.crash_point("before_lookup_commit")
             return checked
 
         checked = await shielded(worker_context.database.transact(_work))
@@ -306,7 +306,7 @@ class Reconciler(ApiLoop[queue.Claim]):
     async def _write_tombstone(self, unresolved: UnresolvedEffect, *, is_cancelling: bool) -> None:
         worker_context = self._worker_context
         outcome = await self._run_tombstone(unresolved)
-        worker_context.crash_point("crash-24")
+        worker_context.crash_point("after_tombstone_request")
 
         def _work(db: AppConnection) -> lookups.CheckResult:
             return lookups.record_tombstone(
@@ -435,7 +435,7 @@ class AttemptRecovery(ConditionalLoop):
             return effect if attempts.abandon(db, effect, contract, delays=delays) else None
 
         recovered = await worker_context.database.transact(_work)
-        worker_context.crash_point("crash-25")
+        worker_context.crash_point("after_recovery_commit")
         if recovered is not None:
             fields = {"effect_id": str(effect_id), "type": recovered.function}
             worker_context.on_event("attempt.recovered", fields)

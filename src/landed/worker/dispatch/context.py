@@ -48,7 +48,7 @@ class WorkerContext:
     worker_settings: WorkerSettings = field(default_factory=WorkerSettings)
 
     def crash_point(self, point: str) -> None:
-        """Report reaching a named point, such as ``"crash-14"``, where tests can inject a crash.
+        """Report reaching a named point, such as ``"before_attempt_commit"``, where tests can inject a crash.
 
         The points are listed in docs/development/crash-points.md.
         """

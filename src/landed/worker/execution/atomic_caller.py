@@ -439,7 +439,7 @@ class HandlerCaller:
             raise
         finally:
             timer.cancel()
-        self._on_event("crash_point", {"point": "crash-8"})
+        self._on_event("crash_point", {"point": "after_handler_commit"})
         return has_run
 
     def _probe(self, task: Invocation) -> None:
@@ -558,7 +558,7 @@ def _finish(task: Invocation, transaction: CallTransaction, on_event: EventCallb
     transaction.finish()
     task.is_committing = True
     if task.has_started:
-        on_event("crash_point", {"point": "crash-7"})
+        on_event("crash_point", {"point": "before_handler_commit"})
 
 
 def discard_outcome(work: asyncio.Future[Any]) -> None:

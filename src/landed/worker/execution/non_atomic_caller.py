@@ -103,7 +103,7 @@ class NonAtomicCaller:
                 has_returned.set_result(True)
             else:
                 await _call_on_thread(function, invocation, has_returned, on_overdue)
-            self._on_event("crash_point", {"point": "crash-7"})
+            self._on_event("crash_point", {"point": "before_handler_commit"})
             await self._store_return(claim)
         except asyncio.CancelledError:
             if has_returned.running() or has_returned.done():
@@ -111,7 +111,7 @@ class NonAtomicCaller:
             raise
         finally:
             lock.leave()
-        self._on_event("crash_point", {"point": "crash-8"})
+        self._on_event("crash_point", {"point": "after_handler_commit"})
         return True
 
     def _join_lock(self) -> RunLock:

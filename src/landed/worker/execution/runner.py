@@ -505,7 +505,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
     ) -> str:
         is_timeout = isinstance(error, TimeoutError)
         if isinstance(error, StorageError) and not error.is_outcome_known:
-            # The next run either finds the done mark or runs the handler again (crash-8).
+            # The next run either finds the done mark or runs the handler again.
             self.abandon([task.claim], error)
             return "unknown"
         if isinstance(error, HandlerError):
