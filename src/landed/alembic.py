@@ -98,7 +98,8 @@ def _discard_operations(context: Any, operations: Any, *_: object) -> None:
     """Remove the operations on Landed's tables, since this runs only after they were compared."""
 
     def is_kept(operation: Any) -> bool:
-        name, schema = getattr(operation, "table_name", None), getattr(operation, "schema", None)
+        name = getattr(operation, "table_name", None)
+        schema = getattr(operation, "schema", None)
         is_declared = name in context.table_key_to_table
         return not name or is_declared or include_name(name, "table", {"schema_name": schema})
 

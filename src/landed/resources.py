@@ -78,7 +78,9 @@ class Settings:
 
     def check_database(self, database: object) -> None:
         """Raise ``ConfigurationError`` if the argument ``database`` does not fit these settings."""
-        name, using, worker_engine = self.name, self.using, self.worker_engine
+        name = self.name
+        using = self.using
+        worker_engine = self.worker_engine
         if isinstance(database, str):
             raise ConfigurationError(
                 f'Landed takes your sessionmaker or engine, not a URL. Write Landed("{name}", '
@@ -147,7 +149,8 @@ class Resources:
             watch_engine(engine)
             if settings.worker_engine is not None:
                 check_worker_engine(settings.worker_engine, engine)
-        self.database, self.settings = database, settings
+        self.database = database
+        self.settings = settings
         self.effects: dict[str, Effect[Any]] = {}
         self.jobs: dict[str, Job[Any]] = {}
         self.topics: dict[str, Topic] = {}
@@ -172,7 +175,8 @@ class Resources:
     @cached_property
     def keys(self) -> KeyStore:
         """The store of idempotency keys."""
-        settings, store = self.settings, self._create_key_store()
+        settings = self.settings
+        store = self._create_key_store()
         store.tenants = settings.tenants
         store.timing = Timing(
             settings.duplicate_wait.total_seconds(), settings.unknown_after.total_seconds()
@@ -180,11 +184,13 @@ class Resources:
         ttl = settings.retention if settings.response_ttl is None else settings.response_ttl
         store.response_ttl = store.response_ttl if ttl is None else ttl
         if self.flask_database is not None:
-            store.scoped, store.is_session_optional = self.flask_database.current_session, True
+            store.scoped = self.flask_database.current_session
+            store.is_session_optional = True
         return store
 
     def _create_key_store(self) -> KeyStore:
-        name, auto_migrate = self.settings.name, self.settings.auto_migrate
+        name = self.settings.name
+        auto_migrate = self.settings.auto_migrate
         if self.database is None and is_django_project():
             from landed.frameworks.django.key_store import DjangoKeyStore
 
@@ -209,7 +215,8 @@ class Resources:
         return runtime
 
     def _create_runtime(self) -> Runtime:
-        name, sessions = self.settings.name, self.keys.sessions
+        name = self.settings.name
+        sessions = self.keys.sessions
         options: dict[str, Any] = {
             "auto_migrate": self.settings.auto_migrate,
             "worker_engine": self.settings.worker_engine,
@@ -360,7 +367,8 @@ class Resources:
 
             check_app(app)
         with self._entering:
-            was_running, self.is_running = self.is_running, True
+            was_running = self.is_running
+            self.is_running = True
         if was_running:  # an application may use both this and install(), and a test two clients
             if self.store is not None:
                 await self.store.check_host()

@@ -11,7 +11,8 @@ def with_full_path(scope: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
 
     Behind a proxy that strips ``/api``, ``FastAPI(root_path="/api")`` adds it to ``root_path`` only.
     """
-    outer, path = scope.get("app_root_path"), scope.get("path", "")
+    outer = scope.get("app_root_path")
+    path = scope.get("path", "")
     if not outer or f"{path}/".startswith(f"{scope['root_path']}/"):
         return scope
     return {**scope, "path": outer + path}

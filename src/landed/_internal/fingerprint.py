@@ -120,7 +120,8 @@ def digest_parts(*parts: bytes) -> bytes:
 
 def digest_file(file: IO[bytes]) -> bytes:
     """Return the SHA-256 digest of a whole seekable file, and leave its position unchanged."""
-    position, content = file.tell(), hashlib.sha256()
+    position = file.tell()
+    content = hashlib.sha256()
     file.seek(0)
     while chunk := file.read(_CHUNK_BYTES):
         content.update(chunk)

@@ -145,7 +145,8 @@ class PayloadKeys:
         if not stored.startswith(MARK):
             return stored
         begin = len(MARK) + NAME_BYTES
-        name, kept = stored[len(MARK) : begin], stored[begin:]
+        name = stored[len(MARK) : begin]
+        kept = stored[begin:]
         if name == PLAIN:
             return kept
         if name not in self._ciphers:

@@ -67,7 +67,8 @@ _CHOICES_MAX: Final = 20
 """How often the related aggregates of one command may change before it gives up."""
 _READS_MAX: Final = 64
 """The number of concurrent reads of one call."""
-_BEFORE, _AFTER = 0, 1
+_BEFORE = 0
+_AFTER = 1
 """Indexes into the versions of a receipt."""
 _LOG: Final = logging.getLogger("landed")
 _NEVER_WRITTEN: Final = UUID(int=0)
@@ -239,7 +240,8 @@ class _Decider:
 
     def __call__(self, folded: tuple[Folded, ...]) -> loop.Decision:
         states = dict(zip(self.keys, folded[1:], strict=True))
-        self.rejection, events = None, {}
+        self.rejection = None
+        events = {}
         try:
             self.groups = self._call.choose(states)
             if set(keys_of(self.groups)) != states.keys():
@@ -418,7 +420,8 @@ class Executor:
 
     async def append(self, write: model.Write, state: Folded) -> None:
         """Commit a write that no command has decided, and cache ``state`` for its first aggregate."""
-        part, epoch = write.parts[0], self._cache.epoch
+        part = write.parts[0]
+        epoch = self._cache.epoch
         (view,) = await self._cache.load((part.key,), None, self.folder)
         await self.log.write(write, timeout_s=TIMEOUT_S)
         if view.version == part.expected_version and self._cache.epoch == epoch:

@@ -365,7 +365,8 @@ def _start_cursor(info: LogInfo, db: AppConnection) -> None:
     cursor = _decode_cursor(receipts.lock(db, SOURCE))
     _check_same_log(cursor, info)
     if cursor.log is None:
-        cursor.log, cursor.after = (info.log_id, info.restore_epoch), info.position
+        cursor.log = (info.log_id, info.restore_epoch)
+        cursor.after = info.position
         cursor.newest_ms = SystemClock().wall_ms()
         receipts.save(db, SOURCE, _encode(cursor))
 

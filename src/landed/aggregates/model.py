@@ -418,7 +418,8 @@ class Target(Generic[First_contra, States_co, Events_contra, Result_co]):
 
     def _check(self, version: int) -> None:
         """Raise ``Rejected`` unless an aggregate at this version is as the caller requires."""
-        name, expected = self._aggregate.name, self._expected
+        name = self._aggregate.name
+        expected = self._expected
         if expected == "existing" and not version:
             raise Rejected("not_found", f"The {name} does not exist.", status=404)
         if expected == "new" and version:

@@ -152,8 +152,10 @@ class TableProjection:
         self._runtime.block_on(self.wait(ref, timeout=timeout))
 
     async def _wait(self, key: AggregateKey, version: int | None, timeout_s: float) -> None:
-        runtime, pause_s = self._runtime, _POLL_FIRST_S
-        deadline_s, notify_at_s = time.monotonic() + timeout_s, 0.0
+        runtime = self._runtime
+        pause_s = _POLL_FIRST_S
+        deadline_s = time.monotonic() + timeout_s
+        notify_at_s = 0.0
         if version is None:
             version = await self._log.run_on_log(partial(_current_version, key, timeout_s))
         if runtime.run_queue is not None:  # a test, which has no worker in the background
@@ -205,7 +207,8 @@ class TableProjection:
         return await asyncio.create_task(self._rebuild(progress), context=self._context.copy())
 
     async def _rebuild(self, progress: Callable[[RebuildProgress], object] | None) -> int:
-        runtime, definition = self._runtime, self._definition
+        runtime = self._runtime
+        definition = self._definition
         await runtime.off_loop(runtime.prepare)
         database = runtime.database.for_worker()
         projector = Projector(definition, runtime, self._log, database)

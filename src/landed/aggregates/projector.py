@@ -78,7 +78,8 @@ class Definition:
         if isinstance(source, UUID):
             type_id, event_type, self.aggregates[source] = source, str(source), None
         else:
-            type_id, event_type = self.names.type_of(source.name), f"{source.name}.{event}"
+            type_id = self.names.type_of(source.name)
+            event_type = f"{source.name}.{event}"
             self.aggregates[type_id] = source
         self.handled[event_type] = str(type_id)
         known = self.functions.setdefault(event_type, [])
@@ -172,14 +173,16 @@ class _Planner:
 
     def _plan_entry(self, entry: FeedEntry) -> _Write:
         write = _Write(entry.position, entry.batch and entry.batch.server_ms * 1000)
-        type_id, definition = entry.key.type, self._definition
+        type_id = entry.key.type
+        definition = self._definition
         if type_id not in definition.aggregates:
             if type_id != INTERNAL:
                 self._functions(write, str(type_id))
             return write
         write.anchor, aggregate = _identify(entry), definition.aggregates[type_id]
         if aggregate is None:
-            write.about, write.events = str(entry.key), 1
+            write.about = str(entry.key)
+            write.events = 1
             write.calls = [
                 _Call(one, repeat(entry)) for one in self._functions(write, str(type_id))
             ]
@@ -204,14 +207,16 @@ class _Planner:
     ) -> None:
         known = self._applied.get(entry.key.packed)
         for event in read_events(self._definition.names, aggregate.name, entry.key, batch):
-            stored, version = event.stored.event, event.stored.version
+            stored = event.stored.event
+            version = event.stored.version
             if version != (applied := known.version if known else 0) + 1:
                 raise _StopError(
                     f"The log has version {version} of {event.subject} after version {applied}, so it "
                     f"has lost events or was trimmed. {_rebuild_hint(self._definition)}",
                     since_us=write.at_us,
                 )
-            known, write.tenant = Applied(version, stored.id, stored.tenant), stored.tenant
+            known = Applied(version, stored.id, stored.tenant)
+            write.tenant = stored.tenant
             functions = self._functions(write, event.event_type)
             write.events += bool(functions)
             for one in functions:
@@ -247,7 +252,8 @@ def _merge(writes: Iterable[_Write]) -> _Write:
         merged.versions |= one.versions
         merged.skipped |= one.skipped
         if one.calls:
-            merged.tenant, merged.about = one.tenant, one.about
+            merged.tenant = one.tenant
+            merged.about = one.about
             merged.calls += one.calls
     return merged
 
@@ -394,7 +400,8 @@ class Projector:
         self._runtime.on_event("handling.failed", {"handler": self.name, "error": entry})
 
     async def _advance(self) -> int:
-        definition, state = self._definition, self._cursor.state
+        definition = self._definition
+        state = self._cursor.state
         if state.version not in (None, definition.version):
             raise _StopError(
                 f"The tables were built by version {state.version} of the projection, and this release "
@@ -427,7 +434,8 @@ class Projector:
 
         With tenants, it runs as each tenant whose events were applied, which may have its own schema.
         """
-        definition, state = self._definition, self._cursor.state
+        definition = self._definition
+        state = self._cursor.state
         started = replace_state(state, log=(info.log_id, info.restore_epoch))
         calls = [_Call(definition.reset, repeat(None))]
         reset = partial(_apply_calls, calls)
@@ -497,7 +505,8 @@ class Projector:
         return page._replace(entries=entries)
 
     async def _apply_page(self, info: LogInfo) -> int:
-        definition, cursor = self._definition, self._cursor
+        definition = self._definition
+        cursor = self._cursor
         page = await self._read_commands()
         if await is_restored(self._log, info):
             return 1
@@ -539,7 +548,8 @@ class Projector:
         """
         while writes:
             count = _count_same_tenant(writes[: self._writes_max])
-            write, state = _merge(writes[:count]), self._cursor.state
+            write = _merge(writes[:count])
+            state = self._cursor.state
             following = replace_state(
                 state,
                 after=write.after,

@@ -182,8 +182,10 @@ class SharedLog:
     async def close(self) -> None:
         """Close the log. The next operation reopens it."""
         with self._starting:
-            loop, self._loop = self._loop, None
-            was_hosted, self._is_hosted = self._is_hosted, False
+            loop = self._loop
+            self._loop = None
+            was_hosted = self._is_hosted
+            self._is_hosted = False
         if loop is None or loop.is_closed() or self._pid != os.getpid():
             return
         if loop is running_loop():

@@ -137,8 +137,10 @@ class Folder:
             return before
         if event.type_major == ERASING:
             return Folded(None, before.version, is_erased=True)
-        stored, version = open_event(self._names, aggregate.name, key, event), before.version + 1
-        decoded, is_stored = aggregate._decode(stored, version), event.event_seq > 0
+        stored = open_event(self._names, aggregate.name, key, event)
+        version = before.version + 1
+        decoded = aggregate._decode(stored, version)
+        is_stored = event.event_seq > 0
         try:
             return Folded(aggregate._apply(before.state, decoded, is_stored=is_stored), version)
         except Exception as error:  # even a Rejected, because a fact cannot be rejected
@@ -181,7 +183,8 @@ class States(MemoryProjection[Folded]):
     ) -> tuple[View[Folded], ...]:
         """Return the cached states, and take those that are missing from their snapshots."""
         del event_id
-        views, epoch = await super().load(keys, None, domain), self.epoch
+        views = await super().load(keys, None, domain)
+        epoch = self.epoch
         if not (
             missing := [
                 one.key for one in views if not one.version and self._has_snapshots(one.key)
@@ -275,7 +278,8 @@ class States(MemoryProjection[Folded]):
         self, key: AggregateKey, version_max: int | None
     ) -> Advance[Folded] | None:
         """Return the newest snapshot that this release would have written, and that is not too new."""
-        aggregate, place = self._folder.aggregate_of(key), self._names.snapshots_of(key)
+        aggregate = self._folder.aggregate_of(key)
+        place = self._names.snapshots_of(key)
         assert aggregate is not None
         try:
             details = await self._event_log.details(place, timeout_s=TIMEOUT_S)
@@ -295,17 +299,21 @@ class States(MemoryProjection[Folded]):
 
     async def _save_snapshot(self, step: Advance[Folded]) -> None:
         """Store a snapshot. A failure is only logged, because a command may already be committed."""
-        aggregate, log = self._folder.aggregate_of(step.key), self._event_log
+        aggregate = self._folder.aggregate_of(step.key)
+        log = self._event_log
         if aggregate is None or aggregate._snapshot_version is None or step.state.is_erased:
             return
-        place, client_id = self._names.snapshots_of(step.key), self._names.client_id
+        place = self._names.snapshots_of(step.key)
+        client_id = self._names.client_id
         guards: tuple[Part, ...] = ()
         if self.epoch is not None:  # so that no snapshot follows an erasure or a restore
             unchanged = Part(step.key, (), step.version, False, False)
             guards = unchanged, build_epoch_guard(self._names.org, *self.epoch)
         try:
-            state, version = step.state.state, step.state.version
-            release, stored = aggregate._describe_release(state), aggregate._codec.dump(state)
+            state = step.state.state
+            version = step.state.version
+            release = aggregate._describe_release(state)
+            stored = aggregate._codec.dump(state)
             snapshot = _Snapshot(release, stored, version, step.version, step.client_seq)
             event = Event.new(SNAPSHOT, msgspec.json.encode(snapshot), client_seq=0, event_id=None)
             write = Write(client_id, (Part(place, (event,), None, True, False), *guards))

@@ -360,7 +360,8 @@ class Store:
     async def _read_history(
         self, ref: Ref[Any, E], address: Address, executor: Executor
     ) -> list[HistoryEntry[E]]:
-        key, aggregate = address.key, address.aggregate
+        key = address.key
+        aggregate = address.aggregate
         batches = await executor.read_history(key)
         if any(batch.events[0].type_major == ERASING for batch in batches):
             raise erased()
@@ -561,7 +562,8 @@ def find_store(landed: Landed) -> Store | None:
 
 def _find_default_location(landed: Landed) -> LogLocation:
     """Return the location of the log in the application's database."""
-    engine, sessions = landed._resources.settings.worker_engine, landed._resources.keys.sessions
+    engine = landed._resources.settings.worker_engine
+    sessions = landed._resources.keys.sessions
     if (flask_database := landed._resources.flask_database) is not None:
         return LogLocation(
             lambda: default_log_url(engine or flask_database.engine) or "",
@@ -609,14 +611,16 @@ def _erase_by_name(
             if tenant is None
             else f"All tenants share {what}. Omit --tenant."
         )
-    ref, is_deleted = known[name][id], False
+    ref = known[name][id]
+    is_deleted = False
     try:
         with nullcontext() if tenant is None else app.for_tenant(tenant):
             key = store._address(ref).key
             try:
                 batches = store._log.run_sync(lambda executor: executor.read_history(key))
             except Rejected:  # an earlier run may have ended before the data left the storage
-                batches, is_deleted = [], True
+                batches = []
+                is_deleted = True
             # An id without events is probably mistyped, and an erasure would close it permanently.
             if is_confirmed and (batches or is_deleted) and not run_coroutine(_delete(store, ref)):
                 remarks.append(_STILL_IN_LOG)

@@ -293,7 +293,8 @@ def load_value(kind: type[Value], data: Any) -> Any:
     Raises:
         TypeError: A field is unknown, missing or invalid.
     """
-    fields, members = kind.__landed_fields__, {}
+    fields = kind.__landed_fields__
+    members = {}
     if type(data) is not dict:
         raise TypeError(f"{kind.__name__} is stored as an object, not as {type(data).__name__}.")
     for name, member in data.items():
@@ -332,7 +333,8 @@ def compile_codec(annotation: Any) -> Codec:
         codec = compile_codec(some[0]) if len(some) == 1 else _union(some)
         return codec if len(some) == len(members) else _optional(codec)
     (hint,) = members
-    origin, arguments = typing.get_origin(hint), typing.get_args(hint)
+    origin = typing.get_origin(hint)
+    arguments = typing.get_args(hint)
     if origin is typing.Literal:
         return _literal(arguments)
     if origin in (abc.Sequence, frozenset, abc.Set) or (
@@ -475,7 +477,8 @@ def _mapping(key_hint: Any, item: Codec) -> Codec:
     def freeze(members: Any) -> FrozenMap:
         if not isinstance(members, Mapping):
             _wrong("a mapping", members)
-        keys, values = members.keys(), members.values()
+        keys = members.keys()
+        values = members.values()
         frozen = _freeze_all(key, keys), _freeze_all(item, values)
         if frozen[0] is not keys or frozen[1] is not values:
             return FrozenMap(zip(*frozen, strict=True))

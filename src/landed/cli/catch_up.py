@@ -72,14 +72,16 @@ def _catch_up(
         db.act(audit.perform, action, "source.catch_up", f"source/{source}", lambda: ({}, details))
     counts = Counter({"accepted": 0, "quarantined": 0, "duplicate": 0})
     interval = range(since_us // _SECOND_US, now_us // _SECOND_US + 1)
-    lines, is_complete = [], True
+    lines = []
+    is_complete = True
     try:
         for page in read_pages(db, db.registry, source, events, interval):
             counts.update(map(disposition_name, db.act(_store, page, is_dry_run=is_dry_run)))
     except LandedError:
         raise
     except Exception as e:  # noqa: BLE001  # the network, or a response of another shape
-        lines, is_complete = [f"Not finished: {format_error(e)}. Run the command again."], False
+        lines = [f"Not finished: {format_error(e)}. Run the command again."]
+        is_complete = False
     summary = ", ".join(f"{count:,} {name}" for name, count in counts.items())
     lines.insert(0, f"Events since {when(since_us)}: {summary}.")
     lines += ["Events of connected accounts are not in the list. Have Stripe resend those."]

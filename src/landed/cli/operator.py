@@ -133,7 +133,8 @@ def with_options(
             if has_action:
                 given["action"] = action_of(*map(given.pop, ("by", "why", "action_id")))
             if has_database:
-                url, app = given.pop("database"), given.pop("app")
+                url = given.pop("database")
+                app = given.pop("app")
                 place = target_of(url, app)
                 stack.callback(TARGET.reset, TARGET.set(_format_target(url, app)))
                 is_named = any(place) or not is_optional

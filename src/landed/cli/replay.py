@@ -187,10 +187,13 @@ def _execute(
     from landed.ops.replays.backfill import Backfill
     from landed.ops.replays.dry_run import DryRun
 
-    kind, report = runs.BACKFILL if isinstance(run, Backfill) else runs.REPLAY, run.report
+    kind = runs.BACKFILL if isinstance(run, Backfill) else runs.REPLAY
+    report = run.report
     listed = [] if manifest is None else gaps.read_manifest(manifest)
     missing_before = db.read_sync(lambda tx: gaps.find_missing(tx, source, listed))
-    dry_run, id, origin = DryRun(db, db.registry), None, None
+    dry_run = DryRun(db, db.registry)
+    id = None
+    origin = None
     process: Callable[[Any], Any]
     if approval is not None:
         id = db.act(runs.record_start, kind, source, run.describe(), approval)

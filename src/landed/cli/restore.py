@@ -91,7 +91,8 @@ def _restore(
         suspect_us=suspect_for * 60_000_000,
     )
     recorded = _record(db, confirm, is_dry_run=is_dry_run)
-    counts, last = _mark(db, recorded, is_dry_run=is_dry_run), recorded.restores[-1]
+    counts = _mark(db, recorded, is_dry_run=is_dry_run)
+    last = recorded.restores[-1]
     lines = [
         f"Transactions between {when(last.lost_from)} and {when(last.at)} may be lost.",
         f"Effects {'to mark' if is_dry_run else 'marked'} as unknown: {counts.total():,}",

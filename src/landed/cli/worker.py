@@ -504,7 +504,8 @@ def _send(port: int, what: str, data: str) -> None:
         body: Any = {"source": source, "type": type, "data": json.loads(data)}
     except ValueError as e:
         raise ConfigurationError(f"--data is not valid JSON: {e}") from None
-    url, token = f"http://127.0.0.1:{port}/landed/api/events", {"token": dev_token()}
+    url = f"http://127.0.0.1:{port}/landed/api/events"
+    token = {"token": dev_token()}
     try:
         response = httpx.post(url, json=body, params=token, trust_env=False, timeout=30)
     except httpx.TransportError:

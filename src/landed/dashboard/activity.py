@@ -310,13 +310,15 @@ def act(runtime: Runtime, body: Json, *, actor: str, key: str) -> Json:
         InvalidRequestError: The request is invalid. Nothing was changed.
         StorageError: The database failed, perhaps during a commit. Repeat the request with the same ``key``.
     """
-    verb, ids = body["action"], body["ids"]
+    verb = body["action"]
+    ids = body["ids"]
     reason = check_text("reason", body.get("reason", ""))
     if verb not in ("retry", "cancel"):
         raise InvalidRequestError("action must be retry or cancel.")
     if not isinstance(ids, list) or not 0 < len(ids) <= BULK_MAX:
         raise InvalidRequestError(f"ids must be a list of 1 to {BULK_MAX} ids.")
-    unique_ids, results = dict.fromkeys(map(UUID, ids)), []
+    unique_ids = dict.fromkeys(map(UUID, ids))
+    results = []
     detect_restore(runtime)
     for id in unique_ids:
         action_id = uuid5(uuid5(NAMESPACE_URL, f"{actor}/{key}"), f"{verb}/{id}")
@@ -346,7 +348,9 @@ def change_pause(runtime: Runtime, body: Json, *, actor: str, key: str) -> tuple
     Raises:
         InvalidRequestError: The request is invalid. Nothing was changed.
     """
-    verb, kind, name = body["action"], body["kind"], check_text("name", body["name"])
+    verb = body["action"]
+    kind = body["kind"]
+    name = check_text("name", body["name"])
     reason = check_text("reason", body.get("reason", ""))
     if verb not in ("pause", "resume") or kind not in PAUSABLE:
         raise InvalidRequestError(
@@ -382,7 +386,8 @@ def reveal(runtime: Runtime, id: UUID, body: Json, *, actor: str) -> Json:
     action = audit.Action(action_id=uuid4(), actor=actor, reason=reason)
 
     def work(db: AppConnection) -> list[bytes]:
-        items, timeline = Activity(db).load([id]), load_timelines(db, [id]).get(id)
+        items = Activity(db).load([id])
+        timeline = load_timelines(db, [id]).get(id)
         if not items or timeline is None:
             return []
         if items[0].kind == "publication":  # its timeline may be that of the event that caused it

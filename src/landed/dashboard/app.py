@@ -395,11 +395,13 @@ class Dashboard:
                 case ["api", "events", id, "again"] if self._runtime.is_dev:
                     status, result = await Events(self._intake).again(id)
                 case _:
-                    status, result = 404, {"title": "There is no such action."}
+                    status = 404
+                    result = {"title": "There is no such action."}
         except PayloadUnreadableError as e:
             status, result = 409, {"title": str(e)}
         except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
-            status, result = 400, {"title": "The request body is invalid."}
+            status = 400
+            result = {"title": "The request body is invalid."}
         return JSONResponse(result, status)
 
     async def _resolve(self, id: str, resolution: ResolutionRequest) -> tuple[int, Json]:

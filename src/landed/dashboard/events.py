@@ -215,11 +215,14 @@ class Events:
             state = "ignored"
             description = f'No handler is registered. Add @{row.source}.on("{row.type}")'
         elif progress.failure is not None:
-            state, description = "failed", progress.failure["text"]
+            state = "failed"
+            description = progress.failure["text"]
         elif progress.is_waiting:
-            state, description = "waiting", "In progress"
+            state = "waiting"
+            description = "In progress"
         else:
-            state, description = "done", f"Handled by {', '.join(progress.handled)}"
+            state = "done"
+            description = f"Handled by {', '.join(progress.handled)}"
         return {
             "id": str(row.receipt_id),
             "event_id": row.event_id,
@@ -293,7 +296,8 @@ def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
     Return a mapping from each effect's id to the id of its event.
     """
     found: dict[UUID, UUID] = {}
-    causes, kind = {str(id): id for id in receipt_ids}, "receipt"
+    causes = {str(id): id for id in receipt_ids}
+    kind = "receipt"
     while causes:
         rows = conn.execute(
             select(effect_causes.c.effect_id, effect_causes.c.cause_id).where(
@@ -302,7 +306,8 @@ def _caused(conn: Connection, receipt_ids: Sequence[UUID]) -> dict[UUID, UUID]:
         )
         new = {row.effect_id: causes[row.cause_id] for row in rows if row.effect_id not in found}
         found |= new
-        causes, kind = {str(effect): receipt for effect, receipt in new.items()}, "effect"
+        causes = {str(effect): receipt for effect, receipt in new.items()}
+        kind = "effect"
     return found
 
 

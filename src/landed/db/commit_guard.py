@@ -59,8 +59,10 @@ class CommitGuard:
         fixes: str,
         is_single_engine: bool = False,
     ) -> None:
-        self._conn, self._session = conn, session
-        self._fixes, self._is_single_engine = fixes, is_single_engine
+        self._conn = conn
+        self._session = session
+        self._fixes = fixes
+        self._is_single_engine = is_single_engine
         self._begun = conn.get_nested_transaction() or conn.get_transaction()
         self._session_begun = None if session is None else session.get_transaction()
         self._is_sqlite = conn.dialect.name == "sqlite"
@@ -81,12 +83,14 @@ class CommitGuard:
         """
         if self._begun is not None and not self._begun.is_active:
             return True
-        session, begun = self._session, self._session_begun
+        session = self._session
+        begun = self._session_begun
         return session is not None and begun is not None and session.get_transaction() is not begun
 
     def __enter__(self) -> Self:
         self._check_sqlite()
-        listen, conn = self._listeners.enter_context, self._conn
+        listen = self._listeners.enter_context
+        conn = self._conn
         listen(listening(conn, "before_cursor_execute", self._check_statement, retval=True))
         listen(listening(conn, "commit", self._roll_back))
         if (session := self._session) is not None:

@@ -317,7 +317,8 @@ def discard_read_only_connections(engine: Engine) -> None:
 
 
 def _recycle(context: ExceptionContext) -> None:
-    error, conn = context.original_exception, context.connection
+    error = context.original_exception
+    conn = context.connection
     state = sqlstate_of(error)
     if state == _READ_ONLY and conn is not None and not conn.invalidated:
         # Not is_disconnect: the transaction may be read-only on purpose, and must stay usable after a
@@ -488,7 +489,8 @@ def is_outage(error: BaseException | None) -> bool:
     The same work can succeed later without any change, so it gets a 503 or is retried without using up an
     attempt. Errors are followed to their causes, since Landed and the frameworks wrap the driver's.
     """
-    is_storage, seen = False, set()
+    is_storage = False
+    seen = set()
     while error is not None and id(error) not in seen:  # `raise e from e` makes a cycle
         seen.add(id(error))
         is_storage = is_storage or isinstance(error, StorageError | DBAPIError)

@@ -181,7 +181,8 @@ class Database:
         if self._task_allowance is None or self.is_shared_connection:
             return self
         other = copy.copy(self)
-        other._allowance, other._priority = allowance, priority
+        other._allowance = allowance
+        other._priority = priority
         return other
 
     def reserving_connection(self, since_s: float | None = None) -> AbstractContextManager[None]:
@@ -199,7 +200,8 @@ class Database:
     def with_patience(self) -> Database:
         """Return a copy whose statements may take any time."""
         patient = Database(self.engine, self._context, is_patient=True)
-        patient._allowance, patient._priority = self._allowance, self._priority
+        patient._allowance = self._allowance
+        patient._priority = self._priority
         patient._is_worker = self._is_worker
         return patient
 

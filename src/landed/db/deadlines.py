@@ -261,7 +261,9 @@ class Deadline:
 
     def _may_wait_for_pool(self, pings: set[object]) -> bool:
         """Return whether the pool is fully used, with no ping that has lasted since the last call."""
-        pool, suspects, self._suspects = self._engine.pool, self._suspects, pings
+        pool = self._engine.pool
+        suspects = self._suspects
+        self._suspects = pings
         if not isinstance(pool, QueuePool) or pool.overflow() < 0 or suspects & pings:
             return False
         if pings and not suspects:
@@ -290,10 +292,8 @@ def limit_idle_time(conn: Connection) -> str:
     It makes PostgreSQL end that transaction if its machine disappears. The application's own
     ``idle_in_transaction_session_timeout`` takes precedence.
     """
-    name, idle_ms = (
-        "'idle_in_transaction_session_timeout'",
-        round(server_of(conn.engine).idle_s * 1000),
-    )
+    name = "'idle_in_transaction_session_timeout'"
+    idle_ms = round(server_of(conn.engine).idle_s * 1000)
     return (
         f"CASE pg_catalog.current_setting({name}) WHEN '0'"
         f" THEN pg_catalog.set_config({name}, '{idle_ms}', true) END"

@@ -105,7 +105,8 @@ def _rewrite(
         *(bindparam(f"its_{id.name}", type_=id.type) for id in ids),
         *(bindparam(f"new_{column.name}", type_=column.type) for column in columns),
     ]
-    its, new = given[: len(ids)], given[len(ids) :]
+    its = given[: len(ids)]
+    new = given[len(ids) :]
     change = update(table).where(*(id == value for id, value in zip(ids, its, strict=True)))
     change = change.values(dict(zip((column.name for column in columns), new, strict=True)))
     names = [value.key for value in given]

@@ -110,7 +110,8 @@ def configured_arguments(engine: Engine) -> Arguments | None:
     if getattr(creator, "__module__", None) != create_engine.__module__:
         return None
     variables = inspect.getclosurevars(creator).nonlocals
-    args, kwargs = variables.get("cargs_tup", variables.get("cargs")), variables.get("cparams")
+    args = variables.get("cargs_tup", variables.get("cargs"))
+    kwargs = variables.get("cparams")
     return None if args is None or kwargs is None else (list(args), dict(kwargs))
 
 
@@ -142,7 +143,8 @@ def use_running_loop(engine: Engine | AsyncEngine) -> None:
 
     Does nothing if the engine is already associated with a loop that is still running.
     """
-    source, loop = sync_engine_of(engine), running_loop()
+    source = sync_engine_of(engine)
+    loop = running_loop()
     recorded = _APPLICATION_LOOPS.get(source)
     if threading.current_thread().name == _LOOP_THREAD:
         return
@@ -357,7 +359,8 @@ class _PoolDesign(NamedTuple):
 
 
 def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
-    pool, is_async = source.pool, source.dialect.is_async
+    pool = source.pool
+    is_async = source.dialect.is_async
     options: dict[str, Any] = {"recycle": pool._recycle, "pre_ping": pool._pre_ping}
     if is_dedicated and not isinstance(pool, QueuePool):
         return _PoolDesign(type(pool), options)
@@ -367,9 +370,13 @@ def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
     kind: type[Pool] = AsyncAdaptedQueuePool if is_async else QueuePool
     size, overflow = _SQLITE_CONNECTIONS
     if is_dedicated and isinstance(pool, QueuePool):
-        kind, size, overflow = type(pool), pool.size(), pool._max_overflow
+        kind = type(pool)
+        size = pool.size()
+        overflow = pool._max_overflow
     elif is_postgres(source.dialect):
-        kind, size, overflow = AsyncClosingPool if is_async else ClosingPool, NO_LIMIT, 0
+        kind = AsyncClosingPool if is_async else ClosingPool
+        size = NO_LIMIT
+        overflow = 0
     return _PoolDesign(kind, {**options, "pool_size": size, "max_overflow": overflow})
 
 
@@ -484,7 +491,8 @@ def _engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any
 
 def _connect(source: Engine, record: ConnectionPoolEntry) -> Any:
     """Open a connection as ``source`` would, converting other errors to the driver's own."""
-    connect, dialect = partial(source.pool._invoke_creator, record), source.dialect
+    connect = partial(source.pool._invoke_creator, record)
+    dialect = source.dialect
     try:
         if not is_postgres(dialect):
             return connect()
@@ -653,7 +661,8 @@ async def run_async(engine: Engine, function: Callable[[Engine], R], group: Hash
     """
     notice_fork()
     if not isinstance(engine, _LoopEngine):
-        threads, context = _start_threads(os.getpid(), group), contextvars.copy_context()
+        threads = _start_threads(os.getpid(), group)
+        context = contextvars.copy_context()
         if blocking.is_blocking():
             return threads.submit(context.run, function, engine).result()
         loop = asyncio.get_running_loop()

@@ -93,7 +93,8 @@ def read_identity(conn: Connection, stored: Identity) -> Identity:
     server, objects = conn.execute(select(*columns).select_from(lineage)).one()
     if (server, objects) == (stored.server, stored.objects):
         return stored
-    cluster, timeline = _read_optional(conn, _CLUSTER), _read_optional(conn, _TIMELINE)
+    cluster = _read_optional(conn, _CLUSTER)
+    timeline = _read_optional(conn, _TIMELINE)
     return Identity(server=server, objects=objects, cluster=cluster, timeline=timeline)
 
 

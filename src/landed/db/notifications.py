@@ -80,7 +80,8 @@ class Notifier:
         if self._pid != os.getpid():
             return
         with self._changed:
-            thread, self._is_closing = self._thread, self._thread is not None
+            thread = self._thread
+            self._is_closing = self._thread is not None
             self._changed.notify()
         if thread is not None:
             thread.join(_JOIN_S)
@@ -96,7 +97,8 @@ class Notifier:
         with self._changed:
             self._changed.wait_for(lambda: self._is_pending or self._is_closing, _SENDER_IDLE_S)
             if not self._is_pending:
-                self._thread, self._is_closing = None, False
+                self._thread = None
+                self._is_closing = False
                 return False
             self._is_pending = False
             return True
@@ -121,7 +123,8 @@ def _execute(connection: Any, statement: str, *, autocommit: bool = False) -> An
     Pass ``autocommit`` only for a direct connection. See ``NEEDS_TRANSACTION``.
     """
     connection.commit()  # a checkout listener may have begun a transaction
-    was_autocommit, connection.autocommit = connection.autocommit, autocommit
+    was_autocommit = connection.autocommit
+    connection.autocommit = autocommit
     with closing(connection.cursor()) as cursor:
         cursor.execute(statement)
         value = cursor.fetchone()[0] if cursor.description else None
@@ -176,7 +179,8 @@ class _Listener:
         Return ``True`` if the caller should reconnect. Return ``False`` if the connection goes
         through a pooler such as PgBouncer, where ``LISTEN`` cannot work.
         """
-        server, started_s = server_of(self._engine), time.monotonic()
+        server = server_of(self._engine)
+        started_s = time.monotonic()
         if (subscribed := run_sync(self._engine, self._subscribe)) is None:
             return False
         (driver, close), is_asyncpg = subscribed, self._engine.dialect.driver == "asyncpg"

@@ -44,7 +44,8 @@ def read_pool_size(argument: int | None) -> int:
     Raises:
         ConfigurationError: The value is not a whole number from 1 to 50.
     """
-    name, value = "pool_size", argument
+    name = "pool_size"
+    value = argument
     if argument is None:
         text = read_setting(SETTING).strip() or str(POOL_SIZE)
         name, value = SETTING, int(text) if text.isdecimal() else text  # type: ignore[assignment]

@@ -84,7 +84,8 @@ class Uncommitted:
             event.listen(session, "after_commit", self._on_commit)
             event.listen(session, "after_rollback", self._on_rollback)
             event.listen(session, "after_transaction_end", self._on_end)
-        frame, call = inspect.currentframe(), object()
+        frame = inspect.currentframe()
+        call = object()
         assert frame is not None
         while frame.f_back and frame.f_globals.get("__name__", "").startswith("landed."):
             frame = frame.f_back
@@ -116,7 +117,8 @@ class Uncommitted:
             self._report()
 
     def _report(self) -> None:
-        lines, self.calls = dict.fromkeys(line for _, line in self.calls.values()), {}
+        lines = dict.fromkeys(line for _, line in self.calls.values())
+        self.calls = {}
         if lines and sys.exception() is None:
             _LOGGER.warning(
                 "The job, effect or message from %s was discarded, because its session ended without "
@@ -163,7 +165,8 @@ class DeferredEnqueue(Awaitable[T]):
 
     def __init__(self, db: AsyncSession, work: Callable[[Session], T]) -> None:
         session = db.sync_session
-        self._db, self._work = db, work
+        self._db = db
+        self._work = work
         self._within = _innermost(session)
         self._done_within: SessionTransaction | None = None
         if _DEFERRED not in session.info:

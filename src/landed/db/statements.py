@@ -114,7 +114,8 @@ def distinct_pairs(table: Table, first: str, second: str, *not_null: str) -> Sel
     ``not_null`` names the columns that a partial index requires.
     """
     row = table.alias("entry")
-    outer, inner = row.c[first], row.c[second]
+    outer = row.c[first]
+    inner = row.c[second]
 
     def lowest(of: Any, *conditions: ColumnElement[bool]) -> Any:
         is_indexed = (row.c[name].is_not(None) for name in not_null)

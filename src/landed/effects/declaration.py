@@ -167,7 +167,9 @@ class Declaration:
         )
 
     def _check(self, function: FunctionSpec, api: Api, *, is_ordered: bool) -> None:
-        name, client, contract = self._name, function.parameters[0].name, api.contract
+        name = self._name
+        client = function.parameters[0].name
+        contract = api.contract
         uses_api = uses_parameter(function.function, client)
         if api.public_only and (self.via or not uses_api):
             raise ConfigurationError(

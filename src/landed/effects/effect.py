@@ -374,7 +374,8 @@ class Effect(Task[Result], Generic[P]):
             )
         key, document = self._arguments.encode(args, kwargs)
         tenant = self._tenant("now")
-        runtime, order = self._runtime, self._order_of(document, tenant)
+        runtime = self._runtime
+        order = self._order_of(document, tenant)
 
         def enqueue(db: AppConnection) -> tuple[str, str]:
             tx = runtime.begin(db, state_changes.CALL)
@@ -409,7 +410,8 @@ class Effect(Task[Result], Generic[P]):
             Problem: The database stayed unavailable until the timeout. A route sends this as a 503.
         """
         check_no_transaction(f"{self.name}.wait")
-        stored, tenant = self._stored_key(key), self._tenant("wait")
+        stored = self._stored_key(key)
+        tenant = self._tenant("wait")
         timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
         return await self._wait(stored, tenant, timeout_s)
 
@@ -655,7 +657,8 @@ class Effect(Task[Result], Generic[P]):
         return contract
 
     def _check_options(self, contract: Contract, shared: Contract) -> None:
-        api, problem = self._api.name, ""
+        api = self._api.name
+        problem = ""
         concurrency = self.limits.concurrency or 0
         if any(getattr(contract, name) != getattr(shared, name) for name in _SHARED_FIELDS):
             problem = (
@@ -703,7 +706,8 @@ class Effect(Task[Result], Generic[P]):
 
         :meta private:
         """
-        limits, fields = self.limits, dict[str, Any]()
+        limits = self.limits
+        fields = dict[str, Any]()
         if limits.timeout_s is not None:
             fields["timeout"] = limits.timeout_s
         if limits.retries is not None:

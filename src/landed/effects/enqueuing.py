@@ -44,7 +44,8 @@ def require_key(
 
 def add_with_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueued:
     """Find or create the effect with the request's key. ``replaces`` is the key of one to cancel."""
-    name, key = request.function, request.effect_key
+    name = request.function
+    key = request.effect_key
     if not key or len(key) > EFFECT_KEY_CHARS_MAX:
         raise ConfigurationError(
             f"effect {name}: its key has {len(key)} characters. Use 1 to "
@@ -68,7 +69,9 @@ def add_with_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueu
 
 def add_without_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueued:
     """Create an effect that has ``key=None``, unless an earlier run of the same handler has created it."""
-    db, ids, name = tx.db, tx.cause.ids, request.function
+    db = tx.db
+    ids = tx.cause.ids
+    name = request.function
     if is_repeatable():
         raise MisuseError(
             f"{name} has key=None, so it cannot be enqueued from a function with atomic=False or from an "

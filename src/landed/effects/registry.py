@@ -62,7 +62,8 @@ def effects_of(registry: Registry) -> EffectRegistry:
 
 def add_definition(registry: Registry, effect: Definition, warnings: tuple[str, ...]) -> None:
     """Add an effect definition to the registry, along with any startup warnings about its API."""
-    section, name = effects_of(registry), (effect.api_name, effect.name)
+    section = effects_of(registry)
+    name = (effect.api_name, effect.name)
     if name in section.definitions:
         raise ConfigurationError(f"Effect {'.'.join(name)} is declared twice. Rename one of them.")
     if not section.definitions:

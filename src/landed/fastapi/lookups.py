@@ -45,7 +45,8 @@ def key_router(
         caller: Overrides the application's ``caller``. Use the same one as the idempotent
             routes.
     """
-    router, who = APIRouter(), depend_on(landed._resources.choose_caller(caller))
+    router = APIRouter()
+    who = depend_on(landed._resources.choose_caller(caller))
     _ = landed.runtime  # its pool commits the tombstones
     store = landed._resources.keys
 
@@ -64,7 +65,8 @@ def key_router(
         stored = result.response
         if stored is not None and stored.status in capabilities.rejections:
             state = KeyState.REJECTED
-        headers, status = {"Landed-Key-State": state.value}, statuses.get(state, 200)
+        headers = {"Landed-Key-State": state.value}
+        status = statuses.get(state, 200)
         if stored is None:
             return JSONResponse({"state": state.value}, status, headers)
         headers["Landed-Response-Status"] = str(stored.status)

@@ -67,7 +67,9 @@ def install(
 
     configure_worker()
     landed._resources.web_apps.add(app)
-    router, own_lifespan, own_openapi = app.router, app.router.lifespan_context, app.openapi
+    router = app.router
+    own_lifespan = app.router.lifespan_context
+    own_openapi = app.openapi
     is_checked = False
 
     def check(scope: Scope) -> None:
@@ -127,7 +129,8 @@ class _LazyMount(Mount):
 
     def __init__(self, router: Router, build_asgi: Callable[[], ASGIApp | None]) -> None:
         super().__init__(_PATH, self._serve, name="landed")
-        self._router, self._build_asgi = router, build_asgi
+        self._router = router
+        self._build_asgi = build_asgi
         self._asgi: ASGIApp | None = None
 
     def matches(self, scope: Scope) -> tuple[Match, Scope]:

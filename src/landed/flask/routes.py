@@ -58,8 +58,10 @@ class _Extension:
     """The hooks, routes and command that one ``Landed`` object adds to a Flask application."""
 
     def __init__(self, landed: Landed, auth: Callable[[], object] | None) -> None:
-        self.landed, self._auth = landed, auth
-        self._store, self._database = landed._resources.keys, landed._resources.flask_database
+        self.landed = landed
+        self._auth = auth
+        self._store = landed._resources.keys
+        self._database = landed._resources.flask_database
 
     def _intake(self) -> Intake | None:
         """Return the receiver of webhooks, or ``None`` if the application needs neither it nor a dashboard."""
@@ -108,7 +110,8 @@ class _Extension:
 
         Return ``None`` for other requests, so that Flask handles them as usual.
         """
-        request, intake = flask.request, self._intake()
+        request = flask.request
+        intake = self._intake()
         if intake is None:
             return None
         if self._database is not None:

@@ -176,7 +176,8 @@ class KeyStore:
         self, request: KeyedRequest, db: object = None, *, is_repeatable: bool = False
     ) -> Claim:
         """Return the claim of a request's key. The application may read the tenant from ``db``."""
-        identity, tenant = request.identity, self.find_tenant("An idempotency key", db)
+        identity = request.identity
+        tenant = self.find_tenant("An idempotency key", db)
         operation = Operation(
             scope_of(self.name, identity.caller, tenant),
             identity.key,
@@ -353,7 +354,8 @@ class KeyStore:
             ensure_tables(conn, auto_migrate=self.auto_migrate, is_inline=True)
             return records.erase_expired(conn, ttl_us, rows_max=_ERASED_MAX)
 
-        erased, found = 0, _ERASED_MAX
+        erased = 0
+        found = _ERASED_MAX
         while found == _ERASED_MAX:
             found = await self._on_application_engine(erase) or 0
             erased += found

@@ -74,8 +74,11 @@ class Key:
 
 def _create(value: str, caller: str | None, request: KeyedRequest | None) -> Key:
     key = object.__new__(Key)
-    key.value, key.caller, key._request = value, caller, request
-    key._call, key._is_decided = None, False
+    key.value = value
+    key.caller = caller
+    key._request = request
+    key._call = None
+    key._is_decided = False
     return key
 
 
@@ -156,7 +159,8 @@ def identify(
     """
     if is_anonymous(caller):
         raise key_problem(Code.UNAUTHENTICATED)
-    name, lines = name_of(caller), [(header.lower(), value) for header, value in headers]
+    name = name_of(caller)
+    lines = [(header.lower(), value) for header, value in headers]
     key = read_key(lines, form)
     return Identity(
         name, name_of(caller, is_label=True), key, read_fence(lines), read_expiry(lines)

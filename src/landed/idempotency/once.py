@@ -156,7 +156,8 @@ class Attempt:
         with self._lock:
             if self._stage is not _Stage.IDLE:
                 raise key_problem(Code.KEY_IN_USE)
-            self._stage, self._claimed = _Stage.CLAIMED, (route, claim)
+            self._stage = _Stage.CLAIMED
+            self._claimed = (route, claim)
         return route.store
 
     def _take(self, conn: Connection) -> float:

@@ -261,8 +261,10 @@ class Claim:
         """Another request has committed the key, and has not ended yet."""
         self.has_standby = False
         """``found`` must not be reported before its transaction has committed. See ``await_standby``."""
-        self._until_s, self._pause_s = time.monotonic() + timing.wait_s, 0.005
-        scope, key = operation.scope.encode(), operation.key.encode(errors="surrogatepass")
+        self._until_s = time.monotonic() + timing.wait_s
+        self._pause_s = 0.005
+        scope = operation.scope.encode()
+        key = operation.key.encode(errors="surrogatepass")
         self.digest = digest_parts(scope, key)
         self._token = secrets.randbits(63)
         self._values: dict[str, Any] = {

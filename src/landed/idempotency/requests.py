@@ -77,7 +77,8 @@ def hash_request(
     Only the first ``PREFIX_BYTES`` of ``body`` count, and then ``length``, its ``Content-Length``. A retry may
     choose another multipart boundary, and another layout for JSON of up to 64 KiB.
     """
-    kind, body = content_type.partition(";")[0].strip().lower(), body[:PREFIX_BYTES]
+    kind = content_type.partition(";")[0].strip().lower()
+    body = body[:PREFIX_BYTES]
     length = length if len(body) == PREFIX_BYTES else ""
     if kind.startswith("multipart/") and (found := _BOUNDARY.search(content_type)):
         body = digest_parts(*body.split(b"--" + found[1].encode("latin-1", "replace"), _PARTS_MAX))

@@ -99,7 +99,8 @@ class Call:
             KeyProblem: The function must not run, and there is no outcome to report.
             Rejected: The request's ``Landed-Fence`` header has an old version.
         """
-        claim, fence = self.claim, self._request and self._request.identity.fence
+        claim = self.claim
+        fence = self._request and self._request.identity.fence
         try:
             while True:
                 with reporting_outages(), self.store.using(conn):
@@ -318,7 +319,8 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
 
     With ``is_async``, this runs within ``AsyncSession.run_sync``, and the function is awaited.
     """
-    bind, store = write_bind(session), call.store
+    bind = write_bind(session)
+    store = call.store
     # On SQLite, a second session would wait for the write lock that the caller holds.
     is_inner = is_guarded(session) or (is_open() and bind.dialect.name == "sqlite")
     if is_inner or session.in_nested_transaction():

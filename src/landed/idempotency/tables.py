@@ -113,7 +113,8 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
         auto_migrate: Create missing tables instead of raising.
         is_inline: Create them in the transaction of ``conn``, as is always done on SQLite.
     """
-    engine, prepare = conn.engine, create_tables if auto_migrate else check_tables
+    engine = conn.engine
+    prepare = create_tables if auto_migrate else check_tables
     if are_tables_known(engine):
         return
     if is_inline or conn.dialect.name != "postgresql":

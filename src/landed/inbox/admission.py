@@ -247,7 +247,8 @@ def headers_to_store(headers: Headers, source_config: SourceConfig) -> dict[str,
     """
     allowed = STORED_HEADERS | source_config.stored_headers
     if source_config.secret_parameter and headers.get(QUERY):
-        pairs, secret = headers[QUERY][0].split("&"), f"{source_config.secret_parameter}="
+        pairs = headers[QUERY][0].split("&")
+        secret = f"{source_config.secret_parameter}="
         query = "&".join(pair for pair in pairs if not pair.startswith(secret))
         headers = {**headers, QUERY: [query] if query else []}
     return {

@@ -395,7 +395,8 @@ def acknowledged(
     status, headers, body = _json(202, {"events": events})
     if provider is not None:
         kind, body = provider.reply
-        status, headers = 200, [(b"content-type", kind.encode())]
+        status = 200
+        headers = [(b"content-type", kind.encode())]
     if len(events) == 1:
         headers.append((DISPOSITION_HEADER, events[0]["disposition"].encode()))
         headers.append((RECEIPT_HEADER, events[0].get("receipt", "").encode()))

@@ -53,7 +53,10 @@ from landed.worker.store.broker_status import inbox_queue
 FromMessage = str | Callable[[Message], str | int | UUID | None]
 """A template over the message's JSON, such as ``"{event_id}"``, or a function of the message."""
 
-_ID, _TYPE, _KEY, _POSITION = ":id", ":type", ":key", ":position"
+_ID = ":id"
+_TYPE = ":type"
+_KEY = ":key"
+_POSITION = ":position"
 _OUTAGES: Final = (ConnectionError, TimeoutError, socket.gaierror, httpx.TransportError)
 _DECODE_OUTAGES: Final[ContextVar[list[Invalid]]] = ContextVar("landed_decode_outages")
 """The outages that ``decode=`` has met for the current message. Its callers hide their errors."""
@@ -164,7 +167,8 @@ class Inbox(Source):
         for option, value in (("id", id), ("type", type)):
             if not isinstance(value, str | None):
                 check_sync_function(name, option, value)
-        self._id, self._type = id, type
+        self._id = id
+        self._type = type
         self._has_key = key is not ...
         self._has_warned = False
         self._connect = partial(connect, f"Inbox {name}", options)
@@ -277,7 +281,8 @@ class Inbox(Source):
             if event.parse_error is not None:
                 with suppress(Exception):  # an unreadable message holds its key, if it has one
                     salvaged = _salvage(message, event)
-                    key, tenant = self._key_of(salvaged), config.tenant and config.tenant(salvaged)
+                    key = self._key_of(salvaged)
+                    tenant = config.tenant and config.tenant(salvaged)
                     receipt = replace(receipt, order_key=key, tenant=tenant)
             position = message.position and storable(message.position)
             receipts.append(replace(receipt, transport="broker", transport_ref=position))
@@ -526,7 +531,8 @@ def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
     The attributes may be in the headers (binary mode) or in the JSON body (structured and batch
     mode). Raises ``Invalid`` for a malformed CloudEvent.
     """
-    content_type, attributes = message.headers.get("content-type"), _attributes(message)
+    content_type = message.headers.get("content-type")
+    attributes = _attributes(message)
     media_type = cloudevents.media_type({"content-type": [content_type or ""]})
     if media_type not in (cloudevents.STRUCTURED, cloudevents.BATCH):
         if "specversion" in attributes:

@@ -112,7 +112,8 @@ class Schedule:
     """The ``catch_up_every`` option of one source."""
 
     def __init__(self, provider: Provider, every: object, runtime: Runtime) -> None:
-        self.source, self.events = provider.name, provider.create_event_list()
+        self.source = provider.name
+        self.events = provider.create_event_list()
         interval = parse_duration(
             self.source,
             "catch_up_every",
@@ -160,7 +161,9 @@ class CatchUpLoop:
         self, schedule: Schedule, database: Database, registry: Registry, *, is_off: bool
     ) -> None:
         self.name = f"catch-up:{schedule.source}"
-        self._schedule, self._database, self._registry = schedule, database, registry
+        self._schedule = schedule
+        self._database = database
+        self._registry = registry
         self._check_at_s = math.inf if is_off else 0.0
         self._state = _State(0, 0)
         self._until_s = 0
@@ -182,11 +185,13 @@ class CatchUpLoop:
         state = await self._database.transact(partial(self._store, page))
         if state is None or page is None:
             return 0
-        self._state, self._pages = state, pages
+        self._state = state
+        self._pages = pages
         return 1
 
     async def _begin(self) -> Iterator[list[NewReceipt]] | None:
-        now_s, schedule = self._database.context.wall_us() // 1_000_000, self._schedule
+        now_s = self._database.context.wall_us() // 1_000_000
+        schedule = self._schedule
         if now_s < self._check_at_s:
             return None
         claimed = await self._database.transact(self._claim)

@@ -162,7 +162,8 @@ class Provider:
         self._mode = mode
         extra = [headers] if isinstance(headers, str) else headers
         self.stored_headers = (*self.stored_headers, *map(str.lower, extra))
-        secret, url = unwrap_setting(secret), unwrap_setting(url)
+        secret = unwrap_setting(secret)
+        url = unwrap_setting(url)
         self._given = (secret,) if isinstance(secret, str) else secret
         self.url = url or ""
         self._subjects = (

@@ -95,7 +95,8 @@ def release(
     events = [stored_event(row, bytes(check_row(receipts.c.body, receipt_id, row["body"])))]
     was_unparseable = row["reason"] == QuarantineReason.UNPARSEABLE
     if was_unparseable and source_config.parse is not None:
-        headers, body = events[0].headers, events[0].data
+        headers = events[0].headers
+        body = events[0].data
         parsed = source_config.parse({name: [value] for name, value in headers.items()}, body)
         events = [replace(event, headers={**headers, **event.headers}) for event in parsed]
     arrivals = route(db.conn, [reclassify(row, event, source_config, routes) for event in events])

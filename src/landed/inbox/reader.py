@@ -151,9 +151,9 @@ class ReaderLoop:
         if self._reader is None:
             return 0
         if self._supervisor is None or self._supervisor.done():
-            failed, self._supervisor = (
-                self._supervisor,
-                asyncio.create_task(self._supervise(self._reader), name=f"landed {self.name}"),
+            failed = self._supervisor
+            self._supervisor = asyncio.create_task(
+                self._supervise(self._reader), name=f"landed {self.name}"
             )
             if failed is not None and not failed.cancelled():
                 failed.result()
@@ -162,7 +162,8 @@ class ReaderLoop:
                 while not self._stored and not self._is_idle:
                     self._progress.clear()
                     await self._progress.wait()
-        count, self._stored = self._stored, 0
+        count = self._stored
+        self._stored = 0
         return count
 
     async def close(self) -> None:
@@ -170,7 +171,8 @@ class ReaderLoop:
 
         Another worker can then take over at once.
         """
-        supervisor, self._supervisor = self._supervisor, None
+        supervisor = self._supervisor
+        self._supervisor = None
         if supervisor is not None:
             await _cancel(supervisor)
             with suppress(StorageError):  # the lease then expires
@@ -294,7 +296,8 @@ class ReaderLoop:
         )
 
     def _report(self, status: broker_status.Status | None, *, is_idle: bool) -> None:
-        self._status, self._is_idle = status, is_idle
+        self._status = status
+        self._is_idle = is_idle
         self._progress.set()
 
 
@@ -307,7 +310,8 @@ def _split(receipts: Sequence[NewReceipt]) -> Iterator[list[NewReceipt]]:
         size += len(receipt.event.data)
         if len(chunk) == _CHUNK_RECEIPTS or size >= _CHUNK_BYTES:
             yield chunk
-            chunk, size = [], 0
+            chunk = []
+            size = 0
     if chunk:
         yield chunk
 

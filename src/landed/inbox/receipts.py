@@ -537,7 +537,8 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
     # Later events with the same order key wait until this one is released or rejected.
     claims.put(db, [claims.placeholder(id, *held) for id, _, _, held in quarantined if held])
     for receipt_id, a, disposition, _ in quarantined:
-        kind, source = disposition.reason.value, a.verified.source
+        kind = disposition.reason.value
+        source = a.verified.source
         incidents.open_incident(
             db,
             incidents.NewIncident(
@@ -772,7 +773,8 @@ def _classify_deleted(
 
     If the delivery needs a handler or an incident, the receipt is first restored without its payload.
     """
-    stored_form, is_unhandled = marker.details.get("form", JCS), marker.state == compacted.UNHANDLED
+    stored_form = marker.details.get("form", JCS)
+    is_unhandled = marker.state == compacted.UNHANDLED
     disposition = "ignored" if is_unhandled else marker.state
     form, fingerprint = _fingerprint_in(db, arrival, stored_form)
     is_same = form == stored_form and fingerprint.startswith(marker.fingerprint)
@@ -814,7 +816,8 @@ def _conflict_incident(
     arrival: NewReceipt, known: _Known, fields: Sequence[str]
 ) -> incidents.NewIncident:
     """Describe a conflict. Those of one source share a cause if the same fields differ."""
-    source, causes = arrival.verified.source, [storable(field) for field in fields if field]
+    source = arrival.verified.source
+    causes = [storable(field) for field in fields if field]
     description = f"{source} repeated an event with other content"
     # During an API upgrade the provider sends every event in two versions.
     if is_upgrade := arrival.event.schema_version != known.schema_version:

@@ -193,7 +193,8 @@ def conclude(
 
 def sign(scheme: Authentication, body: bytes, *, id: str, now_s: int) -> dict[str, str]:
     """Sign a webhook body with the first key of ``scheme``, and return the headers. For tests."""
-    key, time = scheme.keys[0], str(now_s)
+    key = scheme.keys[0]
+    time = str(now_s)
     if isinstance(scheme, StandardScheme):
         signed = f"{id}.{time}.".encode() + body
         value = base64.b64encode(hmac.digest(key.standard_secret, signed, hashlib.sha256)).decode()

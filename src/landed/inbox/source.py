@@ -486,7 +486,8 @@ class Source:
 
         :meta private:
         """
-        provider, types = self.provider, self.types
+        provider = self.provider
+        types = self.types
         source_config = SourceConfig(
             name=self.name,
             authentication=provider,
@@ -539,7 +540,8 @@ class Source:
         return self.provider.document(event.data)
 
     def _check_mode(self, event: DeliveredEvent) -> Disposition | None:
-        provider, runtime = self.provider, self._intake.runtime
+        provider = self.provider
+        runtime = self._intake.runtime
         mode = provider.read_mode() or (None if runtime.is_dev or runtime.is_in_harness else "live")
         document = provider.document(event.data)
         marked = provider.mode_of(document, event.headers) if isinstance(document, dict) else None

@@ -327,7 +327,8 @@ class Activity:
     ) -> Iterator[Position]:
         """Yield the newest unfinished and finished rows, up to ``each`` per function and state."""
         row = _alias(source.table)
-        id, finished_at = row.c[source.id.name], row.c.get("finished_at")
+        id = row.c[source.id.name]
+        finished_at = row.c.get("finished_at")
         is_unfinished = is_finished = filter.created_within(id)
         if finished_at is not None:
             is_unfinished &= finished_at.is_(None)
@@ -344,7 +345,8 @@ class Activity:
                 continue
             groups, kind, name, state = self._groups(functions, stored)
             if source is _EFFECTS:
-                first, is_function = row.c.function, self._leads(row.c.function, name)
+                first = row.c.function
+                is_function = self._leads(row.c.function, name)
             else:
                 first = row.c.kind
                 is_function = self._leads(first, kind) & (row.c.function == name)
@@ -482,15 +484,19 @@ class Activity:
             state = "running"
         elif state == "waiting" and row.last_error is not None:
             state = "retrying"
-        subject, detail = str(row.cause_id), row.type
+        subject = str(row.cause_id)
+        detail = row.type
         if row.kind == "message":
-            subject, detail = row.type, f"key {row.order_key}" if row.order_key else ""
+            subject = row.type
+            detail = f"key {row.order_key}" if row.order_key else ""
         elif row.kind == "job":
-            subject, detail = subscriptions.format_key(self._prefixes, row.function, row.key), ""
+            subject = subscriptions.format_key(self._prefixes, row.function, row.key)
+            detail = ""
         elif row.kind == "handler" and cause is not None:
             subject = cause.subject or cause.event_id or subject
         elif row.kind == "done" and cause is not None:
-            subject, detail = self._effect_subject(cause), "done callback"
+            subject = self._effect_subject(cause)
+            detail = "done callback"
         actions = _ACTIONS.get(state, ())
         position = _position(row.task_id, row.finished_at)
         is_unsent = (row.kind, state) == ("message", "waiting") and entry and not entry.claims

@@ -161,7 +161,8 @@ class Housekeeper(ConditionalLoop):
 
         The worker calls this again at once, until the sweep has reached its end.
         """
-        worker_context, deleted = self._worker_context, 0
+        worker_context = self._worker_context
+        deleted = 0
         while not deleted:
             batch = partial(retention.sweep, policy=self._policy, position=self._position)
             started_ms = self._now_ms()

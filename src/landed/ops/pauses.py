@@ -30,7 +30,8 @@ class Target(NamedTuple):
 
 def _declared(registry: Registry) -> Iterator[Target]:
     for handler in registry.all_handlers():
-        names, source = handler.function_names, handler.source
+        names = handler.function_names
+        source = handler.source
         parent = source and scope_of("source", source)
         scopes = tuple(scope_of("function", name) for name in names)
         yield Target("function", names[-1], scopes, parent)
@@ -45,7 +46,8 @@ def _declared(registry: Registry) -> Iterator[Target]:
 
 def list_targets(conn: Connection, registry: Registry) -> list[tuple[Target, Pause | None]]:
     """Return what this release can pause, and what another one has paused, each with its pause."""
-    current, targets = pauses.read_pauses(conn), set(_declared(registry))
+    current = pauses.read_pauses(conn)
+    targets = set(_declared(registry))
     others = current.keys() - {scope for target in targets for scope in target.scopes}
     targets |= {Target(*parse_scope(scope), (scope,)) for scope in others}
     return [

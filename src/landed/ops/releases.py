@@ -111,7 +111,8 @@ def record_release(runtime: Runtime, db: AppConnection, registry: Registry) -> N
     Raises:
         ConfigurationError: The release would repeat or strand work.
     """
-    conn, release = db.conn, release_of(runtime, registry)
+    conn = db.conn
+    release = release_of(runtime, registry)
     reject_unsafe_release(runtime, db, registry)
     if runtime.is_dev:  # no other release runs at the same time
         subscriptions.remove(conn)
@@ -147,7 +148,8 @@ def check_release(conn: Connection, runtime: Runtime, registry: Registry) -> lis
 
     A release that has started before has no problems, because a restart or a rollback must work.
     """
-    release, previous = release_of(runtime, registry), _previous(conn)
+    release = release_of(runtime, registry)
+    previous = _previous(conn)
     if key_values.read(conn, _started(release)) is not None:
         return []
     problems = []

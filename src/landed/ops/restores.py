@@ -61,7 +61,8 @@ def confirm(
     sighting = restores.check(db).sighting
 
     def work() -> tuple[Details, Details]:
-        row, now_us = restores.lock_row(db), db.now_us()
+        row = restores.lock_row(db)
+        now_us = db.now_us()
         history = list(lineage.decode_restores(row.restores))
         is_repeat = bool(history) and history[-1].at > max(row.marked_at, now_us - _REPEAT_US)
         if not row.is_paused and not is_repeat:
@@ -127,7 +128,8 @@ def mark(
 ) -> Counter[str]:
     """Mark the suspect effects among ``effect_ids`` as unknown, and count them by ``OUTCOMES``."""
     counts: Counter[str] = Counter()
-    contracts, now_us = records.load_all(db.conn), db.now_us()
+    contracts = records.load_all(db.conn)
+    now_us = db.now_us()
     for effect in records.views(db.conn, effect_ids):
         suspicion = suspicion_of(effect, history)
         if suspicion is None or effect.state not in _MARKED:

@@ -341,7 +341,8 @@ class _TimelineLoader:
     # --- Effects
 
     def _effect(self, effect: EffectView) -> Timeline:
-        id, digest = effect.effect_id, effect.contract_digest
+        id = effect.effect_id
+        digest = effect.contract_digest
         if digest not in self._contracts:
             self._contracts[digest] = records.load(self._conn, digest)
         causes = self._of(effect_causes.c.effect_id, id)
@@ -395,7 +396,8 @@ class _TimelineLoader:
 
     def _task(self, row: RowMapping) -> list[TimelineEntry]:
         """Return the failed attempts of a handler, job or message, and its end or why it waits."""
-        function, lines = subscriptions.display_name(row["function"]), []
+        function = subscriptions.display_name(row["function"])
+        lines = []
         failed = sorted(self._of(attempts.c.task_id, row["task_id"]), key=itemgetter("attempt_no"))
         for one in failed:
             name = f"attempt {one['attempt_no']} of {function}"
@@ -403,7 +405,8 @@ class _TimelineLoader:
                 text = "An attempt was found to be interrupted"
                 lines.append(TimelineEntry(one["ended_at"], text, name, BAD))
                 continue
-            error, trace = one["error"] or "", one["traceback"] or ""
+            error = one["error"] or ""
+            trace = one["traceback"] or ""
             lines += [
                 TimelineEntry(one["started_at"], "An attempt began", f"{name}, by {one['worker']}"),
                 TimelineEntry(one["ended_at"], "The attempt failed", error, BAD, trace),
@@ -510,7 +513,8 @@ def _attempt(row: RowMapping, api: str) -> list[TimelineEntry]:
     lines = [TimelineEntry(row["started_at"], "An attempt began", detail)]
     if row["ended_at"] is not None:
         response = " ".join(str(row[name]) for name in ("response_code", "error") if row[name])
-        text, tone = _OUTCOME_TEXT[row["outcome"]], GOOD if row["outcome"] == "success" else BAD
+        text = _OUTCOME_TEXT[row["outcome"]]
+        tone = GOOD if row["outcome"] == "success" else BAD
         lines.append(TimelineEntry(row["ended_at"], text, response, tone, row["traceback"] or ""))
     if row["late_outcome"] is not None:
         late = _OUTCOME_TEXT[row["late_outcome"]]

@@ -170,7 +170,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
         # Results that arrive during one transaction are stored together by the next.
         async with self._recording:
             if any(one is sent for one in self._unrecorded):
-                group, self._unrecorded = self._unrecorded, []
+                group = self._unrecorded
+                self._unrecorded = []
                 await self._record(group)
 
     async def close(self) -> None:
@@ -203,7 +204,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
         self._check_dedup_window(claim, row)
         started_ms = self.database.monotonic_ms()
         result, trace = await self._attempt(row)
-        ended_ms, failure = self.database.monotonic_ms(), None
+        ended_ms = self.database.monotonic_ms()
+        failure = None
         if isinstance(result, NotDelivered) and result.kind != "unavailable":
             failure = failed_attempts.FailedAttempt(
                 result.error, started_ms, ended_ms, self.owner, trace

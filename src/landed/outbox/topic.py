@@ -93,7 +93,8 @@ class Topic:
         options: Mapping[str, Any] | None = None,
         **limits: Unpack[LimitOptions],
     ) -> None:
-        url_or_sink, secret = unwrap_setting(url_or_sink), unwrap_setting(secret)
+        url_or_sink = unwrap_setting(url_or_sink)
+        secret = unwrap_setting(secret)
         if not re.fullmatch(r"[A-Za-z][\w.-]*", name, re.ASCII):
             raise ConfigurationError(
                 f"Outbox name {name!r} is invalid. Start with a letter, and use letters, digits, "
@@ -227,7 +228,9 @@ class Topic:
 
     def _store(self, message: _Message, pending: list[tasks.NewTask] | None, tx: Tx) -> UUID:
         """Store a message, or append it to ``pending`` for the caller to store, and return its id."""
-        db, ids, key = tx.db, tx.cause.ids, message.key
+        db = tx.db
+        ids = tx.cause.ids
+        key = message.key
         digest = None if ids is None else db.context.content_digest(message.body)
         domain = None if key is None else f"outbox:{self.name}"
 

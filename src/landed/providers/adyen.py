@@ -102,7 +102,8 @@ class Adyen(Provider):
         if _HEADER not in headers:
             try:
                 item = _parse_item(body)
-                headers, body = {_HEADER: [item.additional_data.hmac_signature]}, item.signed()
+                headers = {_HEADER: [item.additional_data.hmac_signature]}
+                body = item.signed()
             except (ValueError, RecursionError):
                 return unauthenticated()
         return super().verify(headers, body, now, is_stale_approved=is_stale_approved)
@@ -170,7 +171,8 @@ class Adyen(Provider):
         document = self.document(data)
         if _ITEMS in document:
             item = self.object_of(document)
-            code, time = text(item["eventCode"]), item.get("eventDate")
+            code = text(item["eventCode"])
+            time = item.get("eventDate")
             # Adyen's duplicates share the code and the reference. Another `success` is news.
             id = f"{code}:{text(item['pspReference'])}:{item['success']}"
             event = ProviderEvent(id, code, f"{self.name}/{item['merchantAccountCode']}")

@@ -114,7 +114,8 @@ def _parse_form(body: bytes) -> tuple[str, bytes]:
 
 def _from_element(element: ET.Element) -> Any:
     """Convert Braintree's XML to JSON values, by its ``type`` and ``nil`` attributes."""
-    kind, content = element.get("type"), element.text or ""
+    kind = element.get("type")
+    content = element.text or ""
     if kind == "array":
         return [_from_element(child) for child in element]
     if len(element):

@@ -250,7 +250,8 @@ class BrokerSink(ABC, Generic[C]):
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Publish an outbox message to the broker, encoded as a CloudEvents JSON document."""
-        task, client = asyncio.current_task(), None
+        task = asyncio.current_task()
+        client = None
         assert task is not None
         try:
             async with asyncio.timeout(self._timeout_s):

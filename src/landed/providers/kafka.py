@@ -50,8 +50,10 @@ class KafkaReader:
                 "Landed controls 'auto_offset_reset'. Add ?start=earliest or ?start=latest to the URL instead."
             )
         address.check_options(AIOKafkaConsumer, _RESERVED)
-        self._address, self._start = address, address.read_start()
-        self._topic, self._group = address.name, address.query.get("group")
+        self._address = address
+        self._start = address.read_start()
+        self._topic = address.name
+        self._group = address.query.get("group")
         self._options = {
             "auto_offset_reset": "earliest",  # the default skips the first messages of a new partition
             "fetch_max_bytes": 8 * 1024 * 1024,
@@ -73,7 +75,8 @@ class KafkaReader:
             # aiokafka retries joins and commits without a limit, which would hide an outage.
             async with asyncio.timeout(_JOIN_S):
                 await consumer.start()
-            lag, measured_at = None, -math.inf
+            lag = None
+            measured_at = -math.inf
             while True:
                 async with asyncio.timeout(_JOIN_S):
                     found = await consumer.getmany(timeout_ms=IDLE_S * 1000, max_records=BATCH_SIZE)
@@ -196,7 +199,8 @@ class KafkaSink(BrokerSink[AIOKafkaProducer]):
         return Delivered({"position": f"{stored.topic}/{stored.partition}@{stored.offset}"})
 
 
-create_reader, create_sink = KafkaReader, KafkaSink
+create_reader = KafkaReader
+create_sink = KafkaSink
 
 
 def _client_options(address: Address) -> dict[str, Any]:

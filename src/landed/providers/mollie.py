@@ -55,7 +55,8 @@ class Mollie(Provider):
     ) -> Verified | RejectedDelivery:
         """Verify the signature, or the URL's token if the body is only an object's id."""
         if _HEADER not in headers and _NOTICE.fullmatch(body):
-            headers, body = {_HEADER: [parameter(headers, _TOKEN)]}, _TOKEN_MESSAGE
+            headers = {_HEADER: [parameter(headers, _TOKEN)]}
+            body = _TOKEN_MESSAGE
         elif body == _TOKEN_MESSAGE:  # the token is this body's signature
             return unauthenticated()
         return super().verify(headers, body, now, is_stale_approved=is_stale_approved)

@@ -48,8 +48,10 @@ class NatsReader:
 
     def __init__(self, address: Address) -> None:
         address.check_query("group", "start", "cafile")
-        self._address, self._start = address, address.read_start()
-        self._subject, self._group = address.name, address.query.get("group")
+        self._address = address
+        self._start = address.read_start()
+        self._subject = address.name
+        self._group = address.query.get("group")
         if self._group is not None and not re.fullmatch(r"[^\s.*>/\\]+", self._group):
             raise address.error(
                 f"group={self._group} is not a NATS consumer name. Use letters, digits, '-' and '_'."
@@ -76,7 +78,8 @@ class NatsReader:
                 held |= {one.metadata.sequence.stream: one for one in found}
                 # If two inboxes create the same consumer at once, the later filter replaces the earlier.
                 state = self._checked(await js.consumer_info(stream, durable))
-                lag, missing = state.num_pending or 0, (state.num_ack_pending or 0) - len(held)
+                lag = state.num_pending or 0
+                missing = (state.num_ack_pending or 0) - len(held)
                 if missing > 0 and subscription.pending_msgs:
                     # On a busy event loop, a fetch times out with messages left in the client's buffer.
                     size = min(missing, subscription.pending_msgs)
@@ -90,7 +93,9 @@ class NatsReader:
                     size = BATCH_SIZE if is_due else 1
                     await asyncio.sleep(IDLE_S if found and not is_due else 0)
                     continue
-                batch, held, size = [held[seq] for seq in sorted(held)], {}, BATCH_SIZE
+                batch = [held[seq] for seq in sorted(held)]
+                held = {}
+                size = BATCH_SIZE
                 yield MessageBatch([_to_message(one) for one in batch], lag)
                 if batch:
                     for one in () if state.config.ack_policy == api.AckPolicy.ALL else batch[:-1]:
@@ -156,7 +161,8 @@ class NatsSink(BrokerSink[Client]):
             raise address.error(
                 f"Landed cannot publish to the pattern {address.name}. Name one subject."
             )
-        self._subject, self._open = address.name, _connector(address)
+        self._subject = address.name
+        self._open = _connector(address)
 
     async def _connect(self) -> Client:
         return await self._open()
@@ -185,7 +191,8 @@ class NatsSink(BrokerSink[Client]):
         return Delivered({"position": f"{stored.stream}@{stored.seq}"})
 
 
-create_reader, create_sink = NatsReader, NatsSink
+create_reader = NatsReader
+create_sink = NatsSink
 
 
 class _TlsClient(Client):

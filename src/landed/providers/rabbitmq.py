@@ -46,7 +46,8 @@ class RabbitMqReader:
 
     def __init__(self, address: Address) -> None:
         address.check_query("cafile", *_CLIENT_PARAMETERS)
-        self._queue, self._connect = address.name, _connector(address)
+        self._queue = address.name
+        self._connect = _connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[MessageBatch, None]:
         """Yield batches of messages from the RabbitMQ queue.
@@ -118,7 +119,8 @@ class RabbitMqSink(BrokerSink[_Connected]):
                 "decides what happens to a message that matches no queue."
             )
         self._is_mandatory = unroutable == "retry"
-        self._exchange, self._open = address.name, _connector(address)
+        self._exchange = address.name
+        self._open = _connector(address)
 
     async def _connect(self) -> _Connected:
         connection = await self._open()
@@ -164,7 +166,8 @@ class RabbitMqSink(BrokerSink[_Connected]):
         return Delivered({"exchange": self._exchange})
 
 
-create_reader, create_sink = RabbitMqReader, RabbitMqSink
+create_reader = RabbitMqReader
+create_sink = RabbitMqSink
 
 
 def _connector(address: Address) -> Callable[[], Awaitable[AbstractConnection]]:

@@ -60,7 +60,8 @@ class StripeApi(Api):
     ) -> None:
         super().__init__("stripe", url or _URL, http=http)
         self.contract = apply_limits(self.name, _CONTRACT, rate_limit, concurrency)
-        self._key, self._has_url = key, bool(url)
+        self._key = key
+        self._has_url = bool(url)
 
     def load(self, environ: Mapping[str, str]) -> None:
         """Read the API key and the URL at startup.
@@ -123,7 +124,8 @@ class StripeEvents:
     kept_s = 30 * 86_400.0
 
     def __init__(self, name: str, key: str | None) -> None:
-        self._name, self._key = name, key
+        self._name = name
+        self._key = key
         self._url = _URL
         self._transport = BufferingTransport(
             ConnectionPools(name), reuse=False, max_response_bytes=64 * 1024 * 1024

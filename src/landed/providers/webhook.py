@@ -52,7 +52,8 @@ class Webhook(Provider):
     ) -> None:
         super().__init__(name=name, headers=headers)
         self.sends_notices = change_notices
-        self._verify, self._read = verify, read
+        self._verify = verify
+        self._read = read
         self.has_configured_secret = True
 
     def load(self, environ: Mapping[str, str]) -> None:

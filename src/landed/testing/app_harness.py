@@ -304,7 +304,8 @@ class Harness:
                         continue
                     count += await loop.run_once()
                     if self._errors:
-                        error, self._errors = self._errors[0], []
+                        error = self._errors[0]
+                        self._errors = []
                         raise error
                 if not count:
                     return rounds > 0
@@ -483,7 +484,8 @@ class _SavepointDatabase(Database):
         self._has_roles = has_tenants
         self._conn = conn
         self._lock = asyncio.Lock()
-        self._loop, self._thread = asyncio.get_running_loop(), threading.current_thread()
+        self._loop = asyncio.get_running_loop()
+        self._thread = threading.current_thread()
 
     def for_worker(self, task_connections: int = 0) -> Database:
         del task_connections
@@ -514,7 +516,8 @@ class _SavepointDatabase(Database):
         with around():
             return self.transact_sync(work)
 
-    read, read_sync = transact, transact_sync
+    read = transact
+    read_sync = transact_sync
 
 
 class _Schemas(NamedTuple):

@@ -402,7 +402,9 @@ class _Steps:
     """
 
     def __init__(self, awaited: Awaitable[Any], run: _AppRun, name: str) -> None:
-        self._awaited, self._run, self._name = awaited, run, name
+        self._awaited = awaited
+        self._run = run
+        self._name = name
 
     def __await__(self) -> Generator[Any, Any, Any]:
         steps = self._awaited.__await__()
@@ -420,9 +422,11 @@ class _Steps:
                 if line and line != previous and not self._run.has_crashed:
                     previous = line
                     self._run.passes(f"awaiting in {self._name}", line)
-                value, send = (yield waits_for), steps.send
+                value = yield waits_for
+                send = steps.send
             except BaseException as thrown:  # noqa: BLE001  # rethrown into the awaitable
-                value, send = thrown, steps.throw
+                value = thrown
+                send = steps.throw
 
     def _line(self) -> str:
         """Return the application's source line at which a coroutine is suspended, or an empty string."""
@@ -449,7 +453,8 @@ def _watched() -> Iterator[None]:
         if run is None or set(tables) <= _BOOKKEEPING or not run.has_changed(raw, self.name):
             commit(self, dbapi_connection)
             return
-        what, where = f"the commit of {', '.join(tables)}", _users_line()
+        what = f"the commit of {', '.join(tables)}"
+        where = _users_line()
         run.passes(f"before {what}", where)
         commit(self, dbapi_connection)
         run.passes(f"after {what}", where)
@@ -492,7 +497,8 @@ def _watched() -> Iterator[None]:
 
 
 def _check_network(host: str, port: int, is_open: bool) -> None:
-    run, handler = _current_run.get(), _handler.get()
+    run = _current_run.get()
+    handler = _handler.get()
     if run is None or is_database_port(run.url, port):
         return
     if run.has_crashed and not is_open:

@@ -40,7 +40,8 @@ async def check_broker(
     if is_down:
         await _check_outage(reader, sink, timeout_s)
         return
-    sender, numbers = CustomSink(sink, threads=1), count(1)
+    sender = CustomSink(sink, threads=1)
+    numbers = count(1)
 
     async def send(amount: int) -> list[OutgoingMessage]:
         sent = [_example(next(numbers)) for _ in range(amount)]
@@ -120,7 +121,8 @@ async def _read(
     ``AssertionError(problem)`` is raised.
     """
     received: list[Message] = []
-    missing, non_empty = {message.cloudevent() for message in expected}, 0
+    missing = {message.cloudevent() for message in expected}
+    non_empty = 0
     try:
         async with asyncio.timeout(timeout_s):
             while missing and non_empty != batches_max:

@@ -328,7 +328,8 @@ class _Handler(BaseHTTPRequestHandler):
         return key_in_path(unquote(self.path.removeprefix("/effects/").removesuffix("/tombstone")))
 
     def _effect(self, body: bytes) -> None:
-        api, fence = self.api, self.headers.get("landed-fence", "")
+        api = self.api
+        fence = self.headers.get("landed-fence", "")
         queued = api._take(RecordedRequest(self.headers.get("idempotency-key", ""), fence, body))
         fault = None if queued is None else queued.fault
         if fault == "drop":

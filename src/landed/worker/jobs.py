@@ -166,7 +166,8 @@ class Task(ABC, Generic[S]):
         late execution. In both cases, the ``done`` callback receives the final result.
         """
         db, args = self._runtime.split_session(f"{self.name}.cancel", args)
-        stored, tenant = self._stored_key(*args), self._tenant("cancel", db)
+        stored = self._stored_key(*args)
+        tenant = self._tenant("cancel", db)
 
         def cancel(tx: Tx) -> bool:
             if is_cancelled := self._cancel(tx, stored, tenant):
@@ -348,7 +349,8 @@ class Job(Task[JobStatus], Generic[P]):
                     f"`{spec.format_signature()}` or `{spec.format_signature('tick: datetime')}`, "
                     "without key=."
                 )
-            parameters, key = _TICK, "{tick}"
+            parameters = _TICK
+            key = "{tick}"
         self._has_key = key is not None
         super().__init__(runtime, spec, Arguments(spec.name, parameters, key))
 
@@ -473,7 +475,8 @@ class Job(Task[JobStatus], Generic[P]):
     def _encode(self, args: Sequence[Any], kwargs: dict[str, Any]) -> tuple[str, bytes]:
         """Return a call's key, which is empty without ``key=``, and its stored arguments."""
         if self.schedule is not None:
-            args, kwargs = _tick_in_utc(self.name, [*args, *kwargs.values()]), {}
+            args = _tick_in_utc(self.name, [*args, *kwargs.values()])
+            kwargs = {}
         key, document = self._arguments.encode(args, kwargs)
         return key, canonical_json(document)
 
@@ -523,7 +526,8 @@ class Job(Task[JobStatus], Generic[P]):
 
     def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
         _reject_running_job(tx, self.name, key, tenant)
-        stored, after_us = scoped(key, tenant), after // _MICROSECOND
+        stored = scoped(key, tenant)
+        after_us = after // _MICROSECOND
 
         def move() -> bool:
             is_moved = tasks.reschedule(tx.db, self.name, stored, after_us=after_us)
@@ -635,7 +639,8 @@ class _NewJob:
 
     def add(self) -> Enqueued:
         """Create a job without a key, unless an earlier run of the same handler has created it."""
-        db, ids = self.tx.db, self.tx.cause.ids
+        db = self.tx.db
+        ids = self.tx.cause.ids
         if ids is not None:
             digest = self.digest()
             id, found = ids.enqueue(

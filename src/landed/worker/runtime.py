@@ -440,7 +440,8 @@ class Runtime:
         The registry is rebuilt on entry and discarded on exit, so the test may patch it.
         """
         self._reset()
-        self._borrowed, self.app_context = database, database.context
+        self._borrowed = database
+        self.app_context = database.context
         try:
             self.registry.freeze()
             yield
@@ -481,7 +482,8 @@ class Runtime:
             ConfigurationError: An option or the function's signature is invalid.
         """
         limits = dict(options)
-        atomic, batch = limits.pop("atomic", None), limits.pop("batch", None)
+        atomic = limits.pop("atomic", None)
+        batch = limits.pop("batch", None)
         spec = inspect_function(function, name=name, limits=limits, receives=receives)
         spec = check_atomic(spec, atomic, has_implicit_session=self.has_implicit_session)
         return check_batch(spec, batch)

@@ -236,7 +236,8 @@ class Gateway:
 
     async def _check_plan(self, caller: Any, name: str, plan: Plan) -> Plan:
         """Return the part of a plan that the application's check accepts in the current state."""
-        destination, events = plan.destination, plan.events
+        destination = plan.destination
+        events = plan.events
         if self._check is None or destination is None or not events:
             return plan
 

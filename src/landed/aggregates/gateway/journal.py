@@ -105,7 +105,8 @@ class Journal:
     async def _read(self, executor: Executor, first: int) -> list[Batch]:
         read = Read(self._key, ReadFilters(first, first + LOOKUP_ENTRIES_MAX))
         batches = batches_of(read, partial(executor.log.read, timeout_s=TIMEOUT_S))
-        entries, count = [], 0
+        entries = []
+        count = 0
         with suppress(AggregateMissingError):
             async with aclosing(cast("Any", batches)):
                 async for entry in batches:
@@ -142,15 +143,18 @@ class Journal:
     async def _write_events(
         self, executor: Executor, destination: Destination, plan: Plan
     ) -> UploadResult:
-        events, verdict = plan.events, plan.verdict
-        key, entry_id = destination.address.key, uuid4()
+        events = plan.events
+        verdict = plan.verdict
+        key = destination.address.key
+        entry_id = uuid4()
         try:
             latest = await executor.read_latest(key)
         except Rejected as rejection:  # the aggregate was erased
             return await self._record_verdict(executor, to_verdict(events[0].id, rejection))
         if plan.checked_version not in (None, latest.version):
             raise StaleCheckError
-        state, appended = latest.state, []
+        state = latest.state
+        appended = []
         for one in events:
             # Not the client's id, which it could choose to equal that of another caller's command.
             event = build_event(one, entry_id)

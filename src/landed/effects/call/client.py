@@ -247,7 +247,8 @@ class Recorder:
             self._check_endpoint(request)
             self._write = write
             self.writes.append(exchange)
-            self.last_read, self.other_host = None, ""
+            self.last_read = None
+            self.other_host = ""
         key = self.contract.key
         added = {"Idempotency-Key": self.key} if key is None else {}
         added.update(self._headers)
@@ -283,7 +284,9 @@ class Recorder:
                 # The attempt counts as not sent, so its thread must not go on to write with any client.
                 self.blocked = "a response was discarded, because the attempt has ended"
                 raise BlockedWriteError(self.blocked)
-            exchange.outcome, exchange.is_open, exchange.status = outcome, False, status
+            exchange.outcome = outcome
+            exchange.is_open = False
+            exchange.status = status
             exchange.is_replay = headers.get("idempotent-replayed", "").lower() == "true"
             self._has_executed_write |= exchange in self.writes and isinstance(outcome, EXECUTED)
 
@@ -294,7 +297,9 @@ class Recorder:
             detail = "TimeoutError: the request was cut off before its response arrived"
         outcome = (NotSent if is_unsent else Ambiguous)(detail)
         with self._lock:
-            exchange.outcome, exchange.is_open, exchange.error = outcome, False, error
+            exchange.outcome = outcome
+            exchange.is_open = False
+            exchange.error = error
 
     def _check_open(self, request: httpx.Request) -> None:
         if self._is_closed:
@@ -382,7 +387,8 @@ class Recorder:
                 if isinstance(previous.outcome, RejectedByApi):
                     previous.outcome = NotExecuted(code="blocked_write")
         elif self._postponed:  # a success would hide the write that was blocked
-            reason, is_mistake = self._postponed, False
+            reason = self._postponed
+            is_mistake = False
         elif is_tolerant or contract.is_same_key_safe:
             return
         elif isinstance(previous.outcome, UNKNOWN):
@@ -390,7 +396,8 @@ class Recorder:
             is_mistake = False  # SDKs retry by themselves
         elif is_sdk and getattr(previous.outcome, "code", "") == "429":
             # An SDK may retry until the timeout, which would leave its last request unknown.
-            reason, is_mistake = "the API is busy, and the next attempt repeats it", False
+            reason = "the API is busy, and the next attempt repeats it"
+            is_mistake = False
         else:
             return
         message = f"{request.method} to {request.url.host} was not sent: {reason}"
@@ -455,7 +462,8 @@ class _RecordingTransport(BufferingTransport):
     """An httpx transport that records every request, including those of auth flows and redirects."""
 
     def __init__(self, recorder: Recorder) -> None:
-        self._recorder, api = recorder, recorder.api
+        self._recorder = recorder
+        api = recorder.api
         super().__init__(
             api.pools,
             # A stale connection looks like a lost response, which only a deduplicating API resolves.
@@ -497,7 +505,8 @@ class _RecordingTransport(BufferingTransport):
 
 
 def _client_options(recorder: Recorder) -> dict[str, Any]:
-    timeout_s, transport = max(recorder.deadline.left_s, 0.001), _RecordingTransport(recorder)
+    timeout_s = max(recorder.deadline.left_s, 0.001)
+    transport = _RecordingTransport(recorder)
     return {
         "base_url": parse_url(recorder.api.url),
         "headers": {"accept-encoding": ACCEPT_ENCODING, **transport.headers},
@@ -616,8 +625,10 @@ def conclude_attempt(
         returned: The function's return value.
         error: The exception that the function raised, or the timeout error.
     """
-    sends, contract = recorder.close(), recorder.contract
-    first_unknown, is_found = effect.first_unknown_attempt, isinstance(returned, Found)
+    sends = recorder.close()
+    contract = recorder.contract
+    first_unknown = effect.first_unknown_attempt
+    is_found = isinstance(returned, Found)
     returned = returned.value if is_found else returned
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None
     # At most once with a client that is not recorded: the write may have come before the read.

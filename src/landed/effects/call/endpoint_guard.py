@@ -72,9 +72,11 @@ class EndpointGuard:
     def _digest_of(self, request: httpx.Request, base_url: str) -> bytes:
         # The query is left out, because it often has a timestamp or a signature. So is the base URL,
         # because an operator may correct it during an outage.
-        host, path = request.url.netloc.decode(), request.url.path
+        host = request.url.netloc.decode()
+        path = request.url.path
         if base_url:
-            host, path = "", _below(request, base_url)
+            host = ""
+            path = _below(request, base_url)
         return self._digest(f"{self._effect.effect_id} {request.method} {host}{path}".encode())
 
 

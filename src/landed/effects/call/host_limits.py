@@ -150,7 +150,8 @@ class HostLimiter:
         failed for a reason of its own, and says nothing about the API. ``is_costly`` means that
         the failure needs an operator, so the pause grows to the length of the outage so far.
         """
-        host, settings = host or self._own, self._worker_settings
+        host = host or self._own
+        settings = self._worker_settings
         if outcome is None:
             self._vacate(host, 1)
             return

@@ -133,7 +133,8 @@ def log_error(effect: EffectView, error: BaseException, *, is_expected: bool = F
     """Log an exception, with a traceback unless it is a network or API error."""
     if isinstance(error, Rejected):
         return
-    name, key = effect.function, effect.effect_key
+    name = effect.function
+    key = effect.effect_key
     if is_expected or isinstance(error, NotSentError | httpx.HTTPError) or is_network_error(error):
         _LOG.warning("%s %s: %s", name, key, format_error(error))
     else:

@@ -298,7 +298,8 @@ class Attempts:
                 the attempt was recorded. A worker later marks a recorded attempt with no outcome as
                 unknown.
         """
-        started_ms, is_permitted = self._worker_context.database.monotonic_ms(), False
+        started_ms = self._worker_context.database.monotonic_ms()
+        is_permitted = False
         try:
             is_readable = not isinstance(effect.payload, UnreadablePayload)
             begun = await self._begin(effect, contract, lease) if is_readable else None
@@ -340,7 +341,8 @@ class Attempts:
             is_resend: Whether this is a retry after an unknown outcome. If the outcome stays
                 unknown, the attempt is also recorded as an inconclusive status check.
         """
-        effect, is_stored = begun.effect, asyncio.Event()
+        effect = begun.effect
+        is_stored = asyncio.Event()
 
         def on_late(outcome: AttemptOutcome) -> None:
             if isinstance(outcome, Success):
@@ -390,7 +392,8 @@ class Attempts:
         task.add_done_callback(self._late.discard)
 
     async def _withdraw(self, begun: BegunAttempt, contract: Contract) -> None:
-        database, effect = self._worker_context.database, begun.effect
+        database = self._worker_context.database
+        effect = begun.effect
         while True:
             try:
                 # Otherwise another worker may have started an attempt with the same number.
@@ -401,7 +404,8 @@ class Attempts:
                 if not is_outage(e):
                     return
                 await asyncio.sleep(_END_PAUSE_MAX_S)
-        delays, outcome = delays_of(self._worker_context, effect), NotExecuted(code=DEFERRED)
+        delays = delays_of(self._worker_context, effect)
+        outcome = NotExecuted(code=DEFERRED)
         finished = FinishedAttempt(effect, contract, outcome, delays, begun.attempt_no)
         with suppress(StorageError):  # it is then recovered as unknown
             await self._ends.end(finished, is_resend=False)
@@ -430,7 +434,8 @@ class Attempts:
         started_ms: float,
         is_resend: bool,
     ) -> AttemptEnd:
-        worker_context, effect = self._worker_context, begun.effect
+        worker_context = self._worker_context
+        effect = begun.effect
         errors: list[BaseException] = []
         endpoint = EndpointGuard(effect, contract, worker_context.database.context.content_digest)
         scope = AttemptScope(describe_attempt(begun), worker_context.registry.around_hooks)
@@ -558,7 +563,8 @@ class Attempts:
         Raises:
             StorageError: The outcome was not stored. The attempt is later recovered as unknown.
         """
-        worker_context, finished = self._worker_context, waiting.finished
+        worker_context = self._worker_context
+        finished = waiting.finished
         effect_id = finished.effect.effect_id
 
         def _work(db: AppConnection) -> AttemptEnd:
@@ -606,7 +612,8 @@ class Attempts:
         assert fresh is not None, (
             "an effect outlives its attempts and lookups by the retention period"
         )
-        outcome, delays = finished.outcome, finished.delays
+        outcome = finished.outcome
+        delays = finished.delays
         if (wait_s := getattr(outcome, "retry_after_s", None)) is not None:
             checked_us = int(wait_s * 1_000_000)
             delays = replace(delays, lookup_us=max(delays.lookup_us, checked_us))
@@ -637,7 +644,8 @@ def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
 
     They carry its idempotency key, version and deadline, each only if the API supports it.
     """
-    effect, headers = begun.effect, {}
+    effect = begun.effect
+    headers = {}
     if contract.key is not None:
         headers[contract.key.header] = contract.key.format.replace("{key}", str(effect.sent_key))
     if contract.fence is not None and effect.order_key is not None and effect.version is not None:

@@ -12,7 +12,8 @@ from landed.worker.dispatch.context import WorkerContext
 def delays_of(context: WorkerContext, effect: EffectView) -> Delays:
     """Return the backoff delays before an effect's next retry and status lookup."""
     definition = effects_of(context.registry).definitions.get((effect.api, effect.function))
-    settings, previous = context.worker_settings, max(0, effect.attempt_no - 1)
+    settings = context.worker_settings
+    previous = max(0, effect.attempt_no - 1)
     retry_us = (
         None if definition is None else definition.limits.retry_delay_us(previous, context.rng)
     )

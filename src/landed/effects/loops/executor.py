@@ -120,7 +120,8 @@ class ApiLoop(QueueRunner[W]):
             scope_of("function", name): one.limits.concurrency
             for name, one in self._definitions.items()
         }
-        scope, rate = scope_of("api", api), declared.rate_limit
+        scope = scope_of("api", api)
+        rate = declared.rate_limit
         if any(definition.api is not None for definition in self._definitions.values()):
             limits[scope] = declared.concurrency
         self._attempt_limits = self.create_limits(limits)
@@ -284,7 +285,8 @@ class Executor(ApiLoop[AttemptToSend]):
 
         If no attempt could be started, reschedule it instead.
         """
-        worker_context, effect = self._worker_context, attempt.effect
+        worker_context = self._worker_context
+        effect = attempt.effect
         if effect is None:
             await worker_context.database.transact(
                 lambda db: queue.finish(db.conn, [attempt.claim])
@@ -397,8 +399,10 @@ class Executor(ApiLoop[AttemptToSend]):
 
         If the effect has finished or has run out of retries, remove it from the queue instead.
         """
-        worker_context, claim = self._worker_context, attempt.claim
-        effect, contract = view(db.conn, seen.effect_id), attempt.contract
+        worker_context = self._worker_context
+        claim = attempt.claim
+        effect = view(db.conn, seen.effect_id)
+        contract = attempt.contract
         assert contract is not None, "an effect without a contract is postponed"
         if effect is None or effect.state in TERMINAL or effect.state is EffectState.PARKED:
             queue.finish(db.conn, [claim])

@@ -127,7 +127,9 @@ class Reconciler(ApiLoop[queue.Claim]):
         )
         if unresolved is None:
             return
-        effect, contract, context = unresolved.effect, unresolved.contract, self._worker_context
+        effect = unresolved.effect
+        contract = unresolved.contract
+        context = self._worker_context
         if claim.expired_leases >= queue.EXPIRED_LEASES_MAX:
             await context.database.transact(lambda db: self._suspend(db, claim, unresolved))
             return
@@ -409,7 +411,8 @@ class AttemptRecovery(ConditionalLoop):
 
     async def run_once(self) -> int:
         """Mark attempts that passed their deadline as unknown, and return their number."""
-        worker_context, server = self._worker_context, self._worker_context.database.server
+        worker_context = self._worker_context
+        server = self._worker_context.database.server
         if server.has_failed_within(1.25 * server.timeout_s):
             return 0  # after an outage, live workers first store the outcomes that they have kept
         overdue = await worker_context.database.read(lambda db: attempts.overdue(db, limit=BATCH))

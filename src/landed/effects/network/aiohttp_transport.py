@@ -143,7 +143,8 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
             await anext(self._closer)
         if not _can_send(request):
             return await self._fallback.handle_async_request(request)
-        url, limits = request.url, request.extensions.get("timeout", {})
+        url = request.url
+        limits = request.extensions.get("timeout", {})
         token = _SENDING.set(sending := _Sending(request))
         try:
             response = await self._session.request(

@@ -329,7 +329,8 @@ class _AwsHandlers:
         recorder = self._observer.route(request.method, request.url, operation=operation)
         if recorder is None:
             return None
-        body, deadline = request.body, recorder.deadline
+        body = request.body
+        deadline = recorder.deadline
         exchange = _begin(recorder, request, body, operation=operation)
         _AWS_CALL.set((self, recorder, exchange, request, body))
         if (fake := _fake_for(recorder, exchange)) is not None:
@@ -359,7 +360,8 @@ class _AwsHandlers:
             recorder.fail(exchange, exception, is_unsent=is_unsent)
             return
         # S3 reports some errors inside a 200, and the parsed status has that corrected.
-        metadata, body = parsed_response.get("ResponseMetadata", {}), response_dict["body"]
+        metadata = parsed_response.get("ResponseMetadata", {})
+        body = response_dict["body"]
         status = metadata.get("HTTPStatusCode", response_dict["status_code"])
         code = str(parsed_response.get("Error", {}).get("Code")) if status >= 300 else ""
         exchange.is_ambiguous_4xx = True  # AWS reports even an invalid credential with 400
@@ -394,14 +396,16 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
     """A transport for httpx or httpx2. It returns the types of the library that calls it."""
 
     def __init__(self, observer: Observer, own: Any) -> None:
-        self._observer, self._own = observer, own
+        self._observer = observer
+        self._own = own
 
     def handle_request(self, request: Any) -> Any:
         if (recorder := self._route(request)) is None:
             return self._own.handle_request(request)
         request.read()
         exchange = self._begin(recorder, request, is_async=False)
-        fake, response = _fake_for(recorder, exchange), None
+        fake = _fake_for(recorder, exchange)
+        response = None
         try:
             recorder.deadline.check()
             if fake is not None:
@@ -427,7 +431,8 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
             return await self._own.handle_async_request(request)
         await request.aread()
         exchange = self._begin(recorder, request, is_async=True)
-        fake, response = _fake_for(recorder, exchange), None
+        fake = _fake_for(recorder, exchange)
+        response = None
         try:
             recorder.deadline.check()
             if fake is not None:
@@ -480,7 +485,8 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
                 stream=library.ByteStream(raw),
                 extensions=response.extensions,
             )
-            body, response = create().read(), create()
+            body = create().read()
+            response = create()
         recorder.finish(exchange, response.status_code, response.headers, body)
         return response
 

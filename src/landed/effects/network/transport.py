@@ -206,7 +206,9 @@ class ConnectionPools:
             raise ConfigurationError(
                 f'{owner}: proxy= takes a URL such as "http://proxy.internal:3128".'
             ) from None
-        self._verify, self._proxy, self.transport = verify, proxy, transport
+        self._verify = verify
+        self._proxy = proxy
+        self.transport = transport
         self.uses_aiohttp = http == "aiohttp"
         self._trust_env = trust_env and transport is None
         self._variables: dict[str, str] | None = None
@@ -284,7 +286,8 @@ class ConnectionPools:
         self, proxy: str | httpx.Proxy | None, *, is_async: bool, is_aiohttp: bool, reuse: bool
     ) -> Any:
         kind = httpx.AsyncHTTPTransport if is_async else httpx.HTTPTransport
-        verify, limits = self._verify or trusted(), _REUSED if reuse else _NOT_REUSED
+        verify = self._verify or trusted()
+        limits = _REUSED if reuse else _NOT_REUSED
         pool: Any = kind(verify=verify, proxy=proxy, limits=limits)
         if not is_aiohttp:
             return pool

@@ -51,7 +51,8 @@ Ambiguity = Literal["manual", "duplicates_tolerated"]
 def _check_words(part: object, **literals: object) -> None:
     """Reject a misspelled option, which would otherwise count as a guarantee."""
     for name, literal in literals.items():
-        value, words = getattr(part, name), get_args(literal)
+        value = getattr(part, name)
+        words = get_args(literal)
         is_optional = literal in (PayloadEquality, StoredErrors)
         if value not in words and not (value is None and is_optional):
             raise ConfigurationError(f"{name} must be one of {words}, not {value!r}.")
@@ -308,7 +309,9 @@ class Contract:
                 "is supported."
             )
         statuses = document["statuses"]
-        expiry, fence, lookup = document["expiry"], document["fence"], document["lookup"]
+        expiry = document["expiry"]
+        fence = document["fence"]
+        lookup = document["lookup"]
         return cls(
             source=source,
             key=KeySupport(
@@ -369,7 +372,8 @@ class Contract:
 
         A guarantee that the contract omits is shown as ``not recorded``.
         """
-        key, lookup = self.key, self.lookup
+        key = self.key
+        lookup = self.lookup
         values = {
             "source": self.source,
             "key scope": key and key.scope,
@@ -600,7 +604,9 @@ def _faults(contract: Contract) -> list[str]:
 
 def _unusable_fields(contract: Contract) -> Iterator[str]:
     """Yield an error message for each contract field that is out of range or inconsistent."""
-    key, lookup, statuses = contract.key, contract.lookup, contract.statuses
+    key = contract.key
+    lookup = contract.lookup
+    statuses = contract.statuses
     for name, value in (
         ("concurrency", contract.concurrency),
         ("rate_limit", contract.rate_limit),

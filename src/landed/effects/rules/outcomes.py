@@ -230,7 +230,8 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
     if not (stays_unknown or isinstance(outcome, UNKNOWN)) or getattr(outcome, "halt", None):
         return outcome
     contract = attempt.contract
-    detail, code = getattr(outcome, "detail", ""), getattr(outcome, "code", "")
+    detail = getattr(outcome, "detail", "")
+    code = getattr(outcome, "code", "")
     if isinstance(outcome, Ambiguous) and len(code) == 3 and code.startswith("3"):  # row 5
         return Ambiguous(f"the write was redirected ({code})", code, halt=EffectReason.REDIRECTED)
     if attempt.is_keyed or (stays_unknown and contract.is_same_key_safe):

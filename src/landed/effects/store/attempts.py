@@ -689,7 +689,9 @@ class _Target(Struct, frozen=True, gc=False):
 
 def _target(one: FinishedAttempt) -> _Target:
     """Return the effect's next state and column values, given the outcome of its current attempt."""
-    effect, contract, outcome = one.effect, one.contract, one.outcome
+    effect = one.effect
+    contract = one.contract
+    outcome = one.outcome
     first_unknown_attempt = first_unknown_after(effect.history, contract, outcome, one.attempt_no)
     transition = decide(
         trigger_of(outcome), situation_of(effect.history, contract, attempt_no=one.attempt_no)

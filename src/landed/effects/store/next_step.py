@@ -128,7 +128,8 @@ def can_look_up(effect: EffectView, contract: Contract) -> bool:
 
 def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
     """Return the operator actions that can be applied to an effect now, such as ``"retry"``."""
-    step, may_send = next_step(effect, None, now_us=now_us), not is_stopped(effect, now_us)
+    step = next_step(effect, None, now_us=now_us)
+    may_send = not is_stopped(effect, now_us)
     if effect.is_contradicted:
         return ("acknowledge",) if step is Step.NOTHING else ("mark-succeeded",)
     if effect.state in UNRESOLVED:

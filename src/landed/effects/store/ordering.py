@@ -71,7 +71,8 @@ def done_domain(effect: EffectView) -> str:
 def hold_done_tasks(db: AppConnection, effect: EffectView) -> None:
     """Make the ``done`` tasks of a finished effect wait until the older effects have finished."""
     if effect.order_key is not None:
-        domain, older = done_domain(effect), lock_older(db.conn, effect).items()
+        domain = done_domain(effect)
+        older = lock_older(db.conn, effect).items()
         claims.put(db, [claims.placeholder(id, domain, effect.order_key, seq) for id, seq in older])
 
 

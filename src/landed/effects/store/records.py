@@ -363,7 +363,8 @@ def _take_version(conn: Connection, order: OrderedEffect) -> int | None:
     Raises:
         OrderConflictError: Another effect has the requested version. Nothing was written.
     """
-    version, key = order.version, {"order_domain": order.domain, "order_key": order.key}
+    version = order.version
+    key = {"order_domain": order.domain, "order_key": order.key}
     if not order.is_numbered_at_commit:
         head = insert_into(conn, order_heads).values(**key, last_seq=0)
         locked = head.on_conflict_do_update(index_elements=list(key), set_={"last_seq": 0})

@@ -320,7 +320,8 @@ def _may_have_incident(effect: EffectView) -> bool:
 
 def step_of(db: AppConnection, effect: EffectView, contract: Contract, now_us: int) -> Step:
     """Read the facts that ``next_step`` needs for an effect, and return its next step."""
-    is_retry, has_tombstone = effect.state is EffectState.RETRY, contract.tombstone is not None
+    is_retry = effect.state is EffectState.RETRY
+    has_tombstone = contract.tombstone is not None
     return next_step(
         effect,
         contract,
@@ -692,7 +693,8 @@ def replace_effect(
         NotReplaceableError: The old effect is in progress, missing, executed or already replaced.
         PayloadMismatchError: The new key is in use with other arguments.
     """
-    api, name = request.api, request.function
+    api = request.api
+    name = request.function
     old = _locked(db, api, name, old_key, request.tenant)
     existing = view_by_key(db, api, name, request.effect_key, request.tenant)
     prefix = f"{name} {old_key!r} cannot be replaced:"

@@ -330,7 +330,8 @@ class _Owned(_Proxy):
 
     def commit(self) -> None:
         wrapper = self.wrapper
-        hooks, wrapper.run_on_commit = wrapper.run_on_commit, []
+        hooks = wrapper.run_on_commit
+        wrapper.run_on_commit = []
         self.real.commit()
         if hooks:
             _set_autocommit(wrapper, True)

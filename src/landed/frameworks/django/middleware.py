@@ -105,7 +105,8 @@ def _finish(attempt: Attempt, response: Any) -> Any:
 
 def problem_response(request: Any, problem: Problem) -> Any:
     """Return a problem as an HTML page for a browser, and as a problem document otherwise."""
-    status, headers = problem.status, problem.headers
+    status = problem.status
+    headers = problem.headers
     # A page that a replay replaces would use up the user's messages.
     is_replaced = hasattr(request, "landed_attempt") and request.landed_attempt.replay is not None
     if is_replaced or "text/html" not in request.headers.get("Accept", ""):

@@ -24,7 +24,8 @@ from landed.idempotency.requests import (
     hash_request,
 )
 
-_URLENCODED, _MULTIPART = "application/x-www-form-urlencoded", "multipart/form-data"
+_URLENCODED = "application/x-www-form-urlencoded"
+_MULTIPART = "multipart/form-data"
 _FINGERPRINT: Final = "_landed_fingerprint"
 _KEYS: Final = "_landed_keys"
 
@@ -91,7 +92,8 @@ def _attempt_of(raw: Any) -> Attempt:
 
 
 def _read_request(request: Any, caller: Caller) -> KeyedRequest:
-    raw, user = unwrap_request(request), caller(request) if callable(caller) else caller
+    raw = unwrap_request(request)
+    user = caller(request) if callable(caller) else caller
     identity = identify(user, raw.headers.items(), find_form(request))
     return KeyedRequest(identity, fingerprint_request(raw, request), _name_route(raw), raw.path)
 
@@ -126,7 +128,8 @@ def fingerprint_request(raw: Any, request: Any) -> bytes:
         ConfigurationError: Other code has consumed the body without keeping it.
     """
     if _FINGERPRINT not in vars(raw):
-        query, host = raw.META.get("QUERY_STRING", ""), raw.headers.get("Host", "")
+        query = raw.META.get("QUERY_STRING", "")
+        host = raw.headers.get("Host", "")
         kind, body = _read_body(raw, request)
         length = str(raw.META.get("CONTENT_LENGTH"))
         vars(raw)[_FINGERPRINT] = hash_request(
@@ -138,7 +141,8 @@ def fingerprint_request(raw: Any, request: Any) -> bytes:
 
 def _read_body(raw: Any, request: Any) -> tuple[str, bytes]:
     """Return the content type and the beginning of the body, or else a digest of its parsed form."""
-    state, kind = vars(raw), _media_type(raw)
+    state = vars(raw)
+    kind = _media_type(raw)
     content_type = raw.headers.get("Content-Type", "")
     has_stream = "_stream" in state  # django-ninja's test client has none
     is_readable = "_body" in state or not has_stream or not raw._read_started

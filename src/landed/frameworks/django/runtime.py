@@ -262,7 +262,8 @@ class DjangoRuntime(_ProjectRuntime):
                 "With Django, Landed uses the current transaction. Omit the session argument "
                 "from this call."
             )
-        wrapper, running = connections[self.alias], _RUNNING.get()
+        wrapper = connections[self.alias]
+        running = _RUNNING.get()
         if running is not None:
             if wrapper is not running[0]:
                 raise ConfigurationError(

@@ -47,7 +47,8 @@ def key_dependency(caller: Caller, *, is_required: bool) -> Any:
         attempt = _attempt_of(request)
         if is_required or attempt.has_key:
             return attempt.key_of(await _read(request, attempt, user))
-        route, path = f"{request.method} {_name_route(request)}", request.scope["path"]
+        route = f"{request.method} {_name_route(request)}"
+        path = request.scope["path"]
         return attempt.key_of(mint_request(user, request.headers.items(), route, path))
 
     return Depends(idempotency_key)
@@ -124,8 +125,11 @@ def missing_install() -> ConfigurationError:
 
 
 async def _read(request: Request, attempt: AsgiAttempt, user: object) -> KeyedRequest:
-    identity, scope, method = identify(user, request.headers.items()), request.scope, request.method
-    path, query = scope["path"], scope["query_string"].decode("latin-1")
+    identity = identify(user, request.headers.items())
+    scope = request.scope
+    method = request.method
+    path = scope["path"]
+    query = scope["query_string"].decode("latin-1")
     host, kind, length = (request.headers.get(name, "") for name in _HASHED)
     fingerprint = hash_request(method, host, path, query, kind, await attempt.read_prefix(), length)
     return KeyedRequest(identity, fingerprint, f"{method} {_name_route(request)}", path)
@@ -134,7 +138,8 @@ async def _read(request: Request, attempt: AsgiAttempt, user: object) -> KeyedRe
 def _name_route(request: Request) -> str:
     """Return the path of the request's route, such as ``/shops/{shop}/orders``."""
     # In newer FastAPI versions, it lacks the prefixes of including routers. The URL has them.
-    scope, own = request.scope, getattr(request.scope.get("route"), "path", "")
+    scope = request.scope
+    own = getattr(request.scope.get("route"), "path", "")
     names = {str(value): f"{{{name}}}" for name, value in request.path_params.items()}
     segments = scope["path"].removeprefix(scope.get("root_path", "")).split("/")
     own_count = own.count("/") + sum(value.count("/") for value in names)

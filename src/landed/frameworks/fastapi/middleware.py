@@ -29,7 +29,8 @@ class Middleware:
     """
 
     def __init__(self, app: ASGIApp, check: Callable[[Scope], None]) -> None:
-        self._app, self._check = app, check
+        self._app = app
+        self._check = check
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Serve one connection. With mounted applications, the outermost middleware applies."""
@@ -54,7 +55,8 @@ class AsgiAttempt(Attempt):
 
     def __init__(self, scope: Scope, receive: Receive, send: Send) -> None:
         super().__init__()
-        self._receive, self._send = receive, send
+        self._receive = receive
+        self._send = send
         self.has_key = any(name.lower() == _HEADER for name, _ in scope["headers"])
         self._prefix = bytearray()
         self._has_prefix = False

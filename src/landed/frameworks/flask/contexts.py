@@ -47,7 +47,8 @@ def sharing(session: Session) -> Iterator[None]:
     if not isinstance(registry.createfunc, _Factory):
         registry.createfunc = _Factory(registry, registry.createfunc)
     shared = _Shared(session, registry, _current_context(), threading.get_ident())
-    close, patched = session.close, vars(session).get("close")
+    close = session.close
+    patched = vars(session).get("close")
 
     def close_unless_nested() -> None:
         if _current_context() is shared.context:  # the teardown of a nested context also closes it

@@ -154,7 +154,8 @@ class FlaskDatabase:
         return app if app is not None and app in self._apps else None
 
     def _follow(self, _sender: flask.Flask, **_: object) -> None:
-        app, previous = self._current_app(), self._app
+        app = self._current_app()
+        previous = self._app
         if app is not None and isinstance(self.sessions.kw["bind"], Connection):
             registry = (
                 self.db.session.registry
@@ -211,7 +212,8 @@ def _with_app_context(base: Any, database: FlaskDatabase) -> Any:
             return self
 
         def __exit__(self, *error: object) -> None:
-            block, self._blocks = self._blocks[-1], self._blocks[:-1]
+            block = self._blocks[-1]
+            self._blocks = self._blocks[:-1]
             block.__exit__(*error)  # type: ignore[arg-type]
 
     return AppSession

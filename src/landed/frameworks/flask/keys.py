@@ -59,10 +59,12 @@ def has_key() -> bool:
 
 def current_key(caller: Caller, *, is_required: bool) -> Key:
     """Return the key of the current request. Unless one is required, it may be a random one."""
-    attempt, request = current_attempt(), flask.request
+    attempt = current_attempt()
+    request = flask.request
     if is_required or has_key():
         return attempt.key_of(read_request(caller))
-    user, route = resolve_caller(caller), f"{request.method} {request.url_rule}"
+    user = resolve_caller(caller)
+    route = f"{request.method} {request.url_rule}"
     return attempt.key_of(mint_request(user, request.headers.items(), route, request.path))
 
 
@@ -76,8 +78,10 @@ def read_request(caller: Caller) -> KeyedRequest:
         token = flask.current_app.config.get("WTF_CSRF_FIELD_NAME", "csrf_token")
         filler = b"-" if len(body) >= PREFIX_BYTES else b""  # a full prefix must stay full
         body = _find_field(token).sub(lambda found: filler * len(found[0]), body)
-    path, query = request.script_root + request.path, request.query_string.decode("latin-1")
-    kind, length = request.content_type or "", str(request.content_length)
+    path = request.script_root + request.path
+    query = request.query_string.decode("latin-1")
+    kind = request.content_type or ""
+    length = str(request.content_length)
     fingerprint = hash_request(request.method, request.host, path, query, kind, body, length)
     return KeyedRequest(identity, fingerprint, f"{request.method} {request.url_rule}", request.path)
 

@@ -50,7 +50,9 @@ def begin(route: Route) -> Attempt | None:
 
 def problem_response(problem: Problem) -> Any:
     """Return a problem as an HTML page for a browser, and as a problem document otherwise."""
-    respond, status, headers = flask.current_app.response_class, problem.status, problem.headers
+    respond = flask.current_app.response_class
+    status = problem.status
+    headers = problem.headers
     # A page that a replay replaces would use up the user's flashed messages.
     is_replaced = ATTEMPT in flask.request.environ and current_attempt().replay is not None
     if is_replaced or "text/html" not in flask.request.headers.get("Accept", ""):

@@ -76,7 +76,8 @@ def keygen(
     secret = secrets.token_bytes(KEY_BYTES)
     if public_key is not None:
         pair = KeyPair(public_key.read_bytes())
-        secret, writes_as = pair.public, str(pair.client_id)
+        secret = pair.public
+        writes_as = str(pair.client_id)
     lines = [f'key = "{hashed(secret)}"', f'client_id = "{writes_as}"']
     if organisation is not None:
         lines.append(f'organisation = "{organisation}"')

@@ -311,7 +311,9 @@ def _check_security(options: ServeOptions, *, insecure: bool) -> None:
     Raises:
         ConfigurationError: The options are unsafe or incomplete. The message names the fix.
     """
-    security, listen, admin = options.security, options.listen, options.admin
+    security = options.security
+    listen = options.listen
+    admin = options.admin
     if (security.certificate is None) != (security.key is None):
         raise ConfigurationError("--tls-cert and --tls-key must be used together.")
     if security.client_ca is not None and security.certificate is None:

@@ -220,7 +220,8 @@ class PoolConnection(asyncio.BufferedProtocol):
     def flush(self) -> None:
         """Write all queued requests to the transport in one call."""
         assert self._transport is not None
-        frames, self._outgoing = self._outgoing, []
+        frames = self._outgoing
+        self._outgoing = []
         self._transport.write(frames[0] if len(frames) == 1 else b"".join(frames))
 
     # --- Closing ---
@@ -317,7 +318,8 @@ class PoolConnection(asyncio.BufferedProtocol):
     # --- Receiving ---
 
     def _take_responses(self) -> None:
-        queue, next_response = self._queue, self._wire.next_response
+        queue = self._queue
+        next_response = self._wire.next_response
         while queue:
             exchange = queue[0]
             decoded = next_response(exchange.operation)
@@ -353,7 +355,8 @@ class PoolConnection(asyncio.BufferedProtocol):
         if self.state is PoolConnectionState.CLOSED:
             return
         self._leave_open(PoolConnectionState.CLOSED, reason)
-        broken, self._queue = self._queue, deque()
+        broken = self._queue
+        self._queue = deque()
         for exchange in broken:
             exchange.end(ResponseLost(reason, detail, is_malformed=malformed))
             malformed = False

@@ -144,7 +144,8 @@ class LeaderSearch:
             self._visits = {self.first: 1}
         visits = self._visits
         known = self._book.known
-        address, self._named = self._named, None
+        address = self._named
+        self._named = None
         if self._count > VISITS_MAX * len(known):
             return None
         if address is None or visits.get(address, 0) == VISITS_MAX:
@@ -732,9 +733,11 @@ class Pool(Log):
         if isinstance(request, Mutation):
             response = await send_mutation(self._cluster, request, call)
         else:
-            kind, wait_s = Sharing.READ, 0.0
+            kind = Sharing.READ
+            wait_s = 0.0
             if isinstance(request, FeedRead):
-                kind, wait_s = Sharing.ALONE, request.wait_ms / 1000
+                kind = Sharing.ALONE
+                wait_s = request.wait_ms / 1000
             response = await send_read(self._cluster, request, kind, call, wait_s=wait_s)
         assert isinstance(response, expected)
         return response

@@ -65,7 +65,8 @@ class Reader:
 
         Return ``None`` if the buffer is incomplete, for example because it overflowed.
         """
-        taken, self._entries = self._entries, []
+        taken = self._entries
+        self._entries = []
         self.arrived.clear()
         return taken
 
@@ -178,7 +179,8 @@ class Watch:
                 entries = reader.take()
                 try:
                     async for batch in self._new_batches(entries):
-                        self._after, self._last = batch.version, batch
+                        self._after = batch.version
+                        self._last = batch
                         yield batch
                         self._last_success_at = self._now()  # do not count the consumer's time
                 except _PASSING as error:
@@ -241,7 +243,8 @@ class Watch:
             AggregateMissingError: The aggregate was deleted, or its history was replaced.
         """
         last_version = self._after
-        is_there, is_another = not last_version, False
+        is_there = not last_version
+        is_another = False
         try:
             async for batch in self._read_all(Read(self._key, ReadFilters(max(last_version, 1)))):
                 if batch.version <= last_version:

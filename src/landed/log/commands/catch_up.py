@@ -129,7 +129,8 @@ class CatchUpReader(Generic[S]):
             epoch = info.log_id, info.restore_epoch
         if epoch != known.epoch:
             # Set before the projection changes, so that running calls store nothing in the new one.
-            known.epoch, known.is_known = epoch, False
+            known.epoch = epoch
+            known.is_known = False
         if not known.is_known:
             log_id, restore_epoch = epoch or (UNIDENTIFIED_LOG, 0)
             await self.projection.bind_log(log_id=log_id, restore_epoch=restore_epoch)

@@ -196,7 +196,8 @@ class SafeLoop(Generic[S]):
         The command keeps its aggregates locked while it sleeps, because other commands on those
         aggregates would hit the same failure or cause another version conflict.
         """
-        policy, reader = self.policy, call.reader
+        policy = self.policy
+        reader = call.reader
         left_s = reader.deadline_at - reader.now()
         is_over = call.attempts >= policy.attempts_max
         needs_final_check = call.may_commit and back_to is Step.CATCH_UP and not call.is_final_check

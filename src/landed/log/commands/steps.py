@@ -173,7 +173,8 @@ class Execution(Generic[S, R]):
     def done(self, source: ResponseSource) -> Done[R]:
         """Build the successful outcome (``Done``) from the results for all of the command's aggregates."""
         respond = self.command.respond
-        results, versions = [], []
+        results = []
+        versions = []
         for key, recorded in zip(self.command.targets, self.recorded_results, strict=True):
             assert recorded is not None
             results.append(respond(key, recorded.state, recorded.version))
@@ -298,7 +299,8 @@ async def catch_up_all(call: Execution[S, R]) -> StepResult:
 
     Stop early if the command turns out to be a retry of one that is already committed.
     """
-    reader, targets = call.reader, call.command.targets
+    reader = call.reader
+    targets = call.command.targets
     call.broken = None
     try:
         call.views = await reader.load(targets, call.event_id)
@@ -404,7 +406,8 @@ async def _check_log(call: Execution[S, R]) -> StepResult | None:
 
 
 def _decide(call: Execution[S, R]) -> StepResult:
-    command, views = call.command, call.views
+    command = call.command
+    views = call.views
     decision = command.decide(tuple([view.state for view in views]))
     if isinstance(decision, Reject):
         if not call.is_fresh:
@@ -417,8 +420,12 @@ def _decide(call: Execution[S, R]) -> StepResult:
         call.is_deriving = False
     else:
         client_seqs = call.attempt.client_seqs
-    fold, event_id = call.reader.domain.fold, call.event_id
-    guards, parts, states, skipped = [], [], [], []
+    fold = call.reader.domain.fold
+    event_id = call.event_id
+    guards = []
+    parts = []
+    states = []
+    skipped = []
     for view, first_seq, proposed in zip(views, client_seqs, decision.events, strict=True):
         key, state, version = view[:3]
         events = []
@@ -495,7 +502,8 @@ async def record(call: Execution[S, R]) -> StepResult:
         if not part.events:
             continue
         entry = _tuple_new(ResultEntry, (call.event_id, recorded, life_ms))
-        base, newest_ms = call.attempt.guards[index], call.views[index].newest_ms
+        base = call.attempt.guards[index]
+        newest_ms = call.views[index].newest_ms
         client_seq = part.events[-1].client_seq
         step = (part.key, base, state, version, client_seq, newest_ms, (entry,))
         steps.append(_tuple_new(Advance, step))
@@ -540,7 +548,8 @@ async def resolve(call: Execution[S, R]) -> StepResult:
         # A cached result may be that of a write that a restore has lost.
         with suppress(LandedError):
             if await call.reader.was_restored():
-                call.is_committed, call.committed_at = False, {}
+                call.is_committed = False
+                call.committed_at = {}
                 return StepResult.STALE
     return result
 
@@ -776,7 +785,8 @@ def _check_fingerprint(call: Execution[S, R], events: Seq[Event], key: Aggregate
     Other instances of the service recompute this hash (the fingerprint) from the log to recognize a
     retry. With a mismatch, they would reject the retry as a different command.
     """
-    domain, expected = call.reader.domain, call.command.fingerprint
+    domain = call.reader.domain
+    expected = call.command.fingerprint
     derived = fingerprint_in(events, call.event_id, key, domain)
     if derived is not None and derived != expected:
         raise ValueError(

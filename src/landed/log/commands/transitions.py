@@ -135,7 +135,9 @@ def _back_off(
     return Transition(sequence, Step.BACK_OFF, back_to, otherwise)
 
 
-_KEEP, _HOLD, _DERIVE = NextSequence.KEEP, NextSequence.HOLD, NextSequence.DERIVE
+_KEEP = NextSequence.KEEP
+_HOLD = NextSequence.HOLD
+_DERIVE = NextSequence.DERIVE
 
 TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
     (Step.ENTER, StepResult.WELL_FORMED): Transition(_DERIVE, Step.CATCH_UP),

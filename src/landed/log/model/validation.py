@@ -96,7 +96,9 @@ def validate_write(
         lowest, highest = _sequences(part.events)
         rejection = _check_existence(part, head)
         if rejection is None:
-            key, taken, in_flight = part.key, None, None
+            key = part.key
+            taken = None
+            in_flight = None
             if part.enforce_sequence:
                 taken = state.highest_seq(key, write.client_id)
                 in_flight = state.in_flight(key, write.client_id)
@@ -280,8 +282,10 @@ def _appended(head: Head, part: Part, write: Write, now_ms: int) -> Head:
 
     See rule W10 in docs/development/rules.
     """
-    version, event_seq = head.version + 1, head.event_seq + len(part.events)
-    generation, first_version = head.generation, head.first_version
+    version = head.version + 1
+    event_seq = head.event_seq + len(part.events)
+    generation = head.generation
+    first_version = head.first_version
     if head.lifecycle is not Lifecycle.LIVE:
         generation += 1
         if not head.allow_continuation:

@@ -390,7 +390,8 @@ class Sender:
             confirmed = await self._send(run)
 
     async def _take(self, confirmed: ConfirmedRun | None, after: int) -> Run[AggregateKey] | None:
-        store, most = self._store, self._store.limits.run_events_max
+        store = self._store
+        most = self._store.limits.run_events_max
         # If one aggregate is sent event by event, all are. This is rare and brief.
         events_max = 1 if self._singly else most
         return await self._in_thread(
@@ -437,7 +438,8 @@ class Sender:
         """
         is_hung_up = isinstance(error, OutcomeUnknownError) and error.reason in _HUNG_UP
         sent = (run.aggregate, run.first) if is_hung_up else None
-        before, self._hung_up = self._hung_up, sent
+        before = self._hung_up
+        self._hung_up = sent
         if sent is None or sent != before:
             return ""
         self._singly.setdefault(run.aggregate, run.last)
@@ -480,7 +482,8 @@ class Sender:
         Events that the log already has are marked as sent. Events whose sequence numbers were
         already used get new numbers.
         """
-        store, key = self._store, run.key
+        store = self._store
+        key = run.key
         fields = {"key": str(key), "sent": run.attempted_seq, "seen": found.highest_seq}
         self._on_event("offline.regressed", fields)
         await self._in_thread(lambda: store.record_rejection(run))
@@ -491,9 +494,11 @@ class Sender:
         )
         try:
             try:
-                owners, is_whole = await read(is_all_needed=True), True
+                owners = await read(is_all_needed=True)
+                is_whole = True
             except TrimmedError:
-                owners, is_whole = await read(), False
+                owners = await read()
+                is_whole = False
         except LandedError as failed:
             await self._pause(failed)
             return

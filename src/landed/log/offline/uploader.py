@@ -149,7 +149,8 @@ class Uploader:
         return True
 
     async def _send(self, aggregate: int) -> _Step:
-        store, most = self._store, self._store.limits.upload_events_max
+        store = self._store
+        most = self._store.limits.upload_events_max
         size = self._sizes.get(aggregate, most)
         if (taken := await self._in_thread(lambda: store.take_upload(aggregate, size))) is None:
             return _Step.CONTINUE
@@ -243,7 +244,8 @@ class Uploader:
 
 def _classify(response: httpx.Response) -> _Failure:
     """Return the meaning of a response that is not the gateway's result."""
-    status, problem = response.status_code, _ProblemDocument()
+    status = response.status_code
+    problem = _ProblemDocument()
     with suppress(ValueError, RecursionError):
         problem = msgspec.json.decode(response.content, type=_ProblemDocument)
     reason = f"{problem.detail or 'The response is not from the gateway.'} (status {status})"

@@ -285,7 +285,9 @@ def fold_page(
     Raises:
         UndecodableEventError: The domain cannot decode an event.
     """
-    state, version, client_seq = view.state, view.version, view.client_seq
+    state = view.state
+    version = view.version
+    client_seq = view.client_seq
     newest_ms = max([view.newest_ms, *(batch.server_ms for batch in batches)])
     entries: dict[EventId, ResultEntry[S]] = {}
     found: RecordedResult[S] | None = None

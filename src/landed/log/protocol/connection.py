@@ -288,11 +288,13 @@ class ServerConnection:
         number = version.number
         if self._state is not _OPEN or number not in CLIENT_VERSIONS:  # the MessagePack versions
             return found
-        data, start = self._buffer.rest(), 0
+        data = self._buffer.rest()
+        start = 0
         received = len(data)
         while count_max > 0 and (body_at := start + HEADER_SIZE) <= received:
             its_number, type, length, plain_length, compression = _header_at(data, start)
-            size, end = HEADER_SIZE + length, body_at + length
+            size = HEADER_SIZE + length
+            end = body_at + length
             if (
                 type != _WRITE_TYPE
                 or its_number != number
@@ -358,7 +360,9 @@ class ServerConnection:
         self, received: Received | ReceivedPlain, response: WireResponse | Failure
     ) -> bytes:
         """Encode a response as the bytes to send. Responses must be sent in request order."""
-        correlation, operation, version = received.correlation, received.operation, received.version
+        correlation = received.correlation
+        operation = received.operation
+        version = received.version
         if type(received) is ReceivedPlain and type(response) is Appended:
             encoded = codec.encode_appended((correlation, response.versions[0]))
             return (

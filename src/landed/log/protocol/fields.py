@@ -78,7 +78,8 @@ class Cursor:
         if byte in _UNSIGNED:
             return self._number(_UNSIGNED[byte])
         if byte in _SIGNED:
-            start, size = self._pos, _SIGNED[byte]
+            start = self._pos
+            size = _SIGNED[byte]
             value = self._number(size)
             if value >> (8 * size - 1) == 0:
                 return value
@@ -273,7 +274,8 @@ def list_of(shape: FieldType) -> FieldType:
 
     msgspec decodes it as a list, because it would preallocate a tuple of the untrusted length.
     """
-    item_type, read_item = shape.fast, shape.read
+    item_type = shape.fast
+    read_item = shape.read
     return FieldType(
         "list of " + shape.name,
         list[item_type],  # type: ignore[valid-type]  # built at run time
@@ -283,7 +285,8 @@ def list_of(shape: FieldType) -> FieldType:
 
 def map_of(key: FieldType, value: FieldType) -> FieldType:
     """Return the field type of a map with at most ``AGGREGATES_MAX`` entries and no duplicate keys."""
-    key_type, value_type = key.fast, value.fast
+    key_type = key.fast
+    value_type = value.fast
 
     def read(cursor: Cursor) -> dict[Any, Any]:
         entries: dict[Any, Any] = {}
@@ -312,7 +315,8 @@ def struct(name: str, *fields: tuple[str, FieldType], optional_last: int = 0) ->
     The last ``optional_last`` fields may be missing, and then decode to ``None``.
     """
     shapes = [shape for _, shape in fields]
-    at_least, at_most = len(shapes) - optional_last, len(shapes)
+    at_least = len(shapes) - optional_last
+    at_most = len(shapes)
 
     def read(cursor: Cursor) -> tuple[Any, ...]:
         count = cursor.array()

@@ -30,14 +30,17 @@ class Body:
     __slots__ = ("_at", "_data", "_elements")
 
     def __init__(self, data: bytes) -> None:
-        self._data, self._at, self._elements = data, 0, 0
+        self._data = data
+        self._at = 0
+        self._elements = 0
 
     def take(self, size: int) -> bytes:
         """Consume and return ``size`` bytes."""
         end = self._at + size
         if end > len(self._data):
             raise MalformedBodyError("The message body ends too early, in the middle of a value.")
-        data, self._at = self._data[self._at : end], end
+        data = self._data[self._at : end]
+        self._at = end
         return data
 
     def count(self) -> int:
@@ -102,7 +105,8 @@ def _read_text(body: Body) -> str:
         raise MalformedBodyError("A string in the message is not UTF-8.") from None
 
 
-U32, U64 = _number("<I"), _number("<Q")
+U32 = _number("<I")
+U64 = _number("<Q")
 FLAG = Form(_read_flag, lambda out, value: out.append(value))
 ID = Form(
     lambda body: UUID(bytes=body.take(16)[::-1]), lambda out, value: out.extend(value.bytes[::-1])
@@ -178,7 +182,8 @@ FILTERS = struct(U64, maybe(U64), maybe(list_of(U64)), *[maybe(ID)] * 4, *[maybe
 WRITE_PART = struct(list_of(EVENT), FLAG, maybe(U64), FLAG)
 DELETE_PART = struct(FLAG, FLAG, maybe(U64))
 
-PAGE_OF, CURSOR = (CORRELATION, U64), maybe(U64)
+PAGE_OF = (CORRELATION, U64)
+CURSOR = maybe(U64)
 
 _REQUESTS: Final = {
     Operation.DETAILS: (struct(CORRELATION, KEY), packing.details_request),

@@ -375,7 +375,8 @@ class FrameBuffer:
 
     def header(self) -> Header | None:
         """Return the next header without consuming it, or ``None`` if it is incomplete."""
-        data, start = self._data, self._start
+        data = self._data
+        start = self._start
         if len(data) - start < HEADER_SIZE:
             if start:
                 self._compact()
@@ -384,7 +385,8 @@ class FrameBuffer:
 
     def take(self, length: int) -> bytes | None:
         """Consume the next frame and return its body, or ``None`` if it is incomplete."""
-        data, start = self._data, self._start + HEADER_SIZE
+        data = self._data
+        start = self._start + HEADER_SIZE
         end = start + length
         if len(data) < end:
             return None

@@ -142,7 +142,8 @@ class Server:
         engine still executes their requests. The engine stays open. Idempotent.
         """
         self._shared.is_closing = True
-        listening, self._listening = self._listening, None
+        listening = self._listening
+        self._listening = None
         if listening is not None:
             listening.close()
         for session in list(self._shared.sessions):

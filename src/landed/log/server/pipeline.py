@@ -274,7 +274,8 @@ class RequestPipeline:
             if self._held is not None:
                 if self.running:
                     break
-                held, self._held = self._held, None
+                held = self._held
+                self._held = None
                 self._start(held)
                 continue
             room = self._requests_max - len(self.exchanges)
@@ -288,7 +289,8 @@ class RequestPipeline:
 
     def _take_plain_writes(self, room: int) -> int:
         """Start the consecutive single-event write requests in the input buffer, and return their number."""
-        shared, caller = self._shared, self.caller
+        shared = self._shared
+        caller = self.caller
         if caller is not None:
             room = min(room, ceil((TURN_S - self.owed_s) / REQUEST_S))
         elif shared.access is not None or self._proven_id is not None:
@@ -313,7 +315,8 @@ class RequestPipeline:
 
         A request that must not run concurrently with others waits until they finish.
         """
-        shared, received = self._shared, self._wire.next_request()
+        shared = self._shared
+        received = self._wire.next_request()
         if received is NEED_DATA:
             return 0
         if isinstance(received, ProtocolViolation):
@@ -356,7 +359,9 @@ class RequestPipeline:
 
     def take_responses(self) -> list[bytes]:
         """Return the response frames that are ready to send, in order."""
-        exchanges, is_detached, frame_of = self.exchanges, self.is_detached, self._wire.response
+        exchanges = self.exchanges
+        is_detached = self.is_detached
+        frame_of = self._wire.response
         frames: list[bytes] = []
         size = 0
         while exchanges and (response := exchanges[0].response) is not None:
@@ -390,7 +395,8 @@ class RequestPipeline:
             self.watcher = None
             self.is_alone = False
         self._wire.discard()  # free the memory now instead of waiting for the garbage collector
-        undecoded, self.undecoded = self.undecoded, 0
+        undecoded = self.undecoded
+        self.undecoded = 0
         if undecoded:
             self._shared.admission.dropped(undecoded)
 
@@ -543,7 +549,8 @@ class RequestPipeline:
 
 def _cost_s(received: Received) -> float:
     """Estimate a request's processing time in seconds from its size and its event and aggregate counts."""
-    request, size = received.request, received.size
+    request = received.request
+    size = received.size
     parts = request.parts if isinstance(request, Write) else ()
     events = sum(len(part.events) for part in parts)
     return events * EVENT_S + len(parts) * PART_S + size * BYTE_S

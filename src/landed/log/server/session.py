@@ -89,7 +89,8 @@ class Handshakes:
             self._of_network[network][task] = None
             task.add_done_callback(self._forget)
             # Pause for as long as the handshakes took, to leave time for open connections.
-            rest_s, self._owed_s = self._owed_s, 0.0
+            rest_s = self._owed_s
+            self._owed_s = 0.0
             await asyncio.sleep(rest_s)
 
     def _make_room(self, network: str) -> None:
@@ -233,7 +234,8 @@ class Session(asyncio.BufferedProtocol):
 
     def buffer_updated(self, nbytes: int) -> None:
         """Copy the bytes out of the shared buffer and start any complete requests."""
-        shared, line = self._shared, self._pipeline
+        shared = self._shared
+        line = self._pipeline
         if self._phase is not _OPEN:
             return  # discard the input until the drain timeout
         shared.counters.received_bytes += nbytes
@@ -326,7 +328,8 @@ class Session(asyncio.BufferedProtocol):
 
     def sweep(self, now: float) -> None:
         """Close the connection if it has been idle, blocked on sending or shutting down for too long."""
-        transport, limits = self._transport, self._shared.limits
+        transport = self._transport
+        limits = self._shared.limits
         if transport is None:
             return
         if (watcher := self._pipeline.watcher) is not None and watcher.is_overrun:
@@ -336,12 +339,14 @@ class Session(asyncio.BufferedProtocol):
         if unsent:
             taken = self._written - unsent
             if taken > self._taken:
-                self._taken, self._taken_at = taken, now
+                self._taken = taken
+                self._taken_at = now
             elif now - self._taken_at > limits.send_timeout_s:
                 self.drop_slow("the client did not read its responses in time")
             self._since = now
             return
-        self._taken, self._taken_at = self._written, now
+        self._taken = self._written
+        self._taken_at = now
         if self._phase is SessionPhase.DRAINING:
             if now - self._since > limits.drain_timeout_s:
                 transport.abort()
@@ -409,7 +414,8 @@ class Session(asyncio.BufferedProtocol):
             self._schedule_flush()
 
     def _send(self, frames: list[bytes]) -> None:
-        transport, shared = self._transport, self._shared
+        transport = self._transport
+        shared = self._shared
         if transport is None:
             return
         data = frames[0] if len(frames) == 1 else b"".join(frames)
@@ -443,7 +449,8 @@ class Session(asyncio.BufferedProtocol):
         clients are served first.
         """
         line = self._pipeline
-        cost_s, line.owed_s = line.owed_s, 0.0
+        cost_s = line.owed_s
+        line.owed_s = 0.0
         share = line.share
         if share is None:
             share = line.share = Share(asyncio.get_running_loop())
@@ -460,7 +467,8 @@ class Session(asyncio.BufferedProtocol):
 
         ``resume`` is called when it may continue.
         """
-        share, transport = self._pipeline.share, self._transport
+        share = self._pipeline.share
+        transport = self._transport
         if self._is_resting or share is None or transport is None:
             return
         self._is_resting = True
@@ -515,7 +523,8 @@ class Session(asyncio.BufferedProtocol):
         self._phase = SessionPhase.DRAINING
         self._since = self._shared.now
         self._release()
-        transport, violation = self._transport, self._pipeline.violation
+        transport = self._transport
+        violation = self._pipeline.violation
         if transport is None:
             return
         if violation is not None and violation.farewell:

@@ -138,7 +138,8 @@ class Admission:
         if not self._waiting:
             return
         if self.held <= self._bytes_max:
-            waiting, self._waiting = self._waiting, {}
+            waiting = self._waiting
+            self._waiting = {}
             for reader in waiting:
                 reader.make_room()
         elif self._favoured is None and not self._running:
@@ -197,7 +198,8 @@ class Shares:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
-        self._callers, self._organisations = _Contention(), _Contention()
+        self._callers = _Contention()
+        self._organisations = _Contention()
         self._shares: dict[object, Share] = {}
 
     def of(self, caller: Caller) -> Share:
@@ -366,7 +368,9 @@ class Watcher:
 
     def add(self, entry: _Entry) -> None:
         """Queue a notification of a change to an aggregate, if it matches the client's filters."""
-        key, version, wanted = entry.key, entry.version, self.wanted
+        key = entry.key
+        version = entry.version
+        wanted = self.wanted
         if (
             entry.position <= self._after
             or wanted.shard not in (None, entry.shard)
@@ -731,6 +735,7 @@ class Shared:
             )
 
     def _flush(self) -> None:
-        scheduled, self._scheduled = self._scheduled, []
+        scheduled = self._scheduled
+        self._scheduled = []
         for session in scheduled:
             session.flush()

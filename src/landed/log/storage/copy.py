@@ -94,13 +94,15 @@ def _copy_rows(db: sqlite3.Connection, loader: LogLoader, path: object) -> Itera
 
 def _chunks(db: sqlite3.Connection, query: str) -> Iterator[list[Any]]:
     """Yield the rows of a query in lists of bounded size. Only the last column can be large."""
-    rows, size = [], 0
+    rows = []
+    size = 0
     for row in db.execute(query):
         rows.append(row)
         size += len(row[-1] or b"")
         if len(rows) >= ROWS_MAX or size >= BYTES_MAX:
             yield rows
-            rows, size = [], 0
+            rows = []
+            size = 0
     if rows:
         yield rows
 
@@ -116,7 +118,8 @@ def _decode_entry(row: Any) -> Staged:
     Every stored batch belongs to its aggregate's current generation. A trim or delete gets that
     generation and the current event number too, because no reader uses them.
     """
-    key, head = AggregateKey.from_packed(row[1]), decode_head(row[:_HEAD_WIDTH])
+    key = AggregateKey.from_packed(row[1])
+    head = decode_head(row[:_HEAD_WIDTH])
     position, kind, version, client, user, server_ms, _, body = row[_HEAD_WIDTH:]
     events = None if body is None else decode_events(body)
     client_id, user_id = decode_ids(client, user)

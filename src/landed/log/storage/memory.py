@@ -123,7 +123,8 @@ class MemoryStore:
                 self._take(staged)
 
     def _take(self, staged: Staged) -> None:
-        key, head = staged.key, staged.head
+        key = staged.key
+        head = staged.head
         version = head.version
         batch = staged.batch
         if batch is not None:
@@ -259,7 +260,8 @@ def _may_select(filters: ReadFilters, batch: Batch) -> bool:
     if not selects_batch(filters, batch):
         return False
     seqs = [event.client_seq for event in batch.events]
-    low, high = filters.min_client_seq, filters.max_client_seq
+    low = filters.min_client_seq
+    high = filters.max_client_seq
     return (low is None or max(seqs) >= low) and (high is None or min(seqs) <= high)
 
 

@@ -84,7 +84,9 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
         reference: An event's subject or id, a key such as ``order/77``, or one of Landed's ids.
         tenant: Find only this tenant's rows. By default, those of all tenants are found.
     """
-    conn, matches, postponed = db.conn, Matches(), _find_postponed(db, reference)
+    conn = db.conn
+    matches = Matches()
+    postponed = _find_postponed(db, reference)
     # An unfinished event that matches by itself still has its names. The others were only a cause.
     origins = _among(conn, receipts.c.receipt_id, postponed)
     found = (postponed - origins).union(
@@ -92,7 +94,8 @@ def find_matches(db: AppConnection, reference: str, tenant: str | None = None) -
     )
     if tenant is not None:
         own = {id for id, owner in tenants_of(conn, found | origins).items() if owner == tenant}
-        found, origins = found & own, origins & own
+        found = found & own
+        origins = origins & own
     matches.effects = _among(conn, effects.c.effect_id, found)
     matches.receipts = _among(conn, receipts.c.receipt_id, found)
     matches.messages = _among(conn, all_tasks.c.task_id, found)
@@ -145,7 +148,8 @@ def _add_consequences(conn: Connection, matches: Matches) -> None:
     query = select(*all_tasks.c["task_id", "cause_digest"])
     for id, digest in conn.execute(query.where(all_tasks.c.cause_digest.is_not(None))):
         tasks_by_cause.setdefault(digest, []).append(id)
-    others, tasks = matches.receipts | matches.effects, set(matches.messages)
+    others = matches.receipts | matches.effects
+    tasks = set(matches.messages)
     while others or tasks:
         jobs = [row for row in _rows(conn, all_tasks.c.task_id, tasks) if row.kind == "job"]
         causes = {*map(str, others), *(f"{row.function}/{row.key}" for row in jobs)}

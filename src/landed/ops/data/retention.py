@@ -249,7 +249,8 @@ def _delete_tasks(batch: _Batch) -> int:
 
 
 def _delete_effects(batch: _Batch) -> int:
-    db, id = batch.db, effects.c.effect_id
+    db = batch.db
+    id = effects.c.effect_id
     is_given_up = effects.c.reason.is_not_distinct_from(EffectReason.GIVEN_UP.value)
     rows = batch.lock(
         batch.oldest(effects.c.finished_at, effects.c.finished_at.is_not(None)),
@@ -275,7 +276,8 @@ def _delete_effects(batch: _Batch) -> int:
 
 
 def _delete_events(batch: _Batch) -> int:
-    db, id = batch.db, receipts.c.receipt_id
+    db = batch.db
+    id = receipts.c.receipt_id
     old = batch.oldest(receipts.c.finished_at, receipts.c.finished_at.is_not(None))
     if not old:
         return 0
@@ -305,7 +307,8 @@ def _delete_events(batch: _Batch) -> int:
 
 def _delete_incidents(batch: _Batch) -> int:
     """Delete expired incidents, unless they belong to the timeline of a subject that still exists."""
-    id, is_closed = incidents.c.incident_id, text("state = 'closed'")
+    id = incidents.c.incident_id
+    is_closed = text("state = 'closed'")
     rows = batch.lock(batch.oldest(incidents.c.closed_at, is_closed), [id, incidents.c.subject_id])
     subjects = []
     for row in rows:

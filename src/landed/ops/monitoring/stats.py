@@ -174,7 +174,8 @@ def queues(db: AppConnection) -> list[QueueStats]:
 
 
 def _build_queues(parts: StatementParts) -> Select[*tuple[Any, ...]]:
-    names, entry = distinct_pairs(tables.tasks, "queue", "function").subquery(), tables.tasks.c
+    names = distinct_pairs(tables.tasks, "queue", "function").subquery()
+    entry = tables.tasks.c
     # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
     now = select(parts.at).scalar_subquery()
 

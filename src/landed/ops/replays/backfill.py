@@ -80,7 +80,9 @@ class Backfill:
     ) -> None:
         if path.exists() and not path.is_file():  # a pipe would be empty after it was counted
             raise ConfigurationError(f"{path} is not a regular file. Save the deliveries to one.")
-        self._database, self._source, self._path = database, source, path
+        self._database = database
+        self._source = source
+        self._path = path
         self._is_stale_approved = is_stale_approved
         self._verifier = DeliveryVerifier(
             registry=registry, now_us=database.context.wall_us, forms=remember(database, registry)

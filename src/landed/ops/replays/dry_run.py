@@ -58,7 +58,8 @@ class DryRun:
     """
 
     def __init__(self, database: Database, registry: Registry) -> None:
-        self._database, self._registry = database, registry
+        self._database = database
+        self._registry = registry
         self._fingerprints: dict[bytes, bytes] = {}
         self.effects: dict[str, None] = {}
         self.tasks: list[str] = []
@@ -78,7 +79,8 @@ class DryRun:
         def work(db: AppConnection, call: _CallHandler) -> None:
             for arrival, result in zip(admitted.arrivals, store(db, admitted), strict=True):
                 if isinstance(arrival, NewReceipt) and isinstance(result, StoredReceipt):
-                    identity, digest = identity_of(db, arrival), arrival.fingerprint.digest
+                    identity = identity_of(db, arrival)
+                    digest = arrival.fingerprint.digest
                     if (first := self._fingerprints.get(identity)) is not None:
                         # A real run would have stored the earlier delivery of this event in the file.
                         backfill.report.counts["duplicate" if first == digest else "conflict"] += 1
@@ -129,7 +131,8 @@ class DryRun:
         """
         for handler in self._registry.handlers.values():
             if isinstance(handler.function, AsyncHandler):
-                sessions, bind = handler.function.sessions, self._database.context.on
+                sessions = handler.function.sessions
+                bind = self._database.context.on
                 await run_discarded(sessions, lambda conn, call: work(bind(conn), call))  # noqa: B023  # awaited at once
                 return
 
@@ -149,7 +152,8 @@ class DryRun:
         handlers: Iterable[str],
         kind: str,
     ) -> None:
-        registry, receipt_id = self._registry, str(row.receipt_id)
+        registry = self._registry
+        receipt_id = str(row.receipt_id)
         existing = _effects_caused_only_by(db.conn, receipt_id)
         begun = db.conn.get_transaction()
         for name in handlers:

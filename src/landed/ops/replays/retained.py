@@ -61,7 +61,9 @@ class Replay:
     def __init__(
         self, database: Database, registry: Registry, source: str, selection: Selection
     ) -> None:
-        self._database, self._registry, self.selection = database, registry, selection
+        self._database = database
+        self._registry = registry
+        self.selection = selection
         # UUIDv7 ids are ordered by time, so the primary key serves as a time index.
         first, last = (
             UUID(int=max(at_us, 0) // 1000 << 80)

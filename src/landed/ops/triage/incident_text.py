@@ -819,7 +819,8 @@ def _effect_kind(stored: str, effect: EffectView, *, is_retrying: bool) -> str:
 
 def _describe_next(effect: EffectView, now_us: int) -> str:
     """Return the sentence that ends an incident's description: what Landed does with the effect."""
-    step, may_send = next_step(effect, None, now_us=now_us), not is_stopped(effect, now_us)
+    step = next_step(effect, None, now_us=now_us)
+    may_send = not is_stopped(effect, now_us)
     if effect.is_contradicted or (step is Step.SEND and may_send):
         return ""
     if step is Step.AWAIT_ATTEMPT:

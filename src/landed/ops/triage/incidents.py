@@ -618,7 +618,8 @@ class IncidentList:
         entries = {}
         for row in groups:
             sample = samples[row.cause]
-            subject, size = subjects.describe(sample), sizes[row.cause]
+            subject = subjects.describe(sample)
+            size = sizes[row.cause]
             if size > 1 and sample["subject_kind"] == EFFECT and not _may_be_sent(subject):
                 subject = self._representative(row.cause) or subject
             formatted = format_incident(row.cause, row.since, size, subject, now_us=self.now_us)
@@ -638,9 +639,11 @@ class IncidentList:
 
     def _format_items(self, rows: Sequence[RowMapping]) -> list[Json]:
         """Format each row of an incident as an incident of its own."""
-        subjects, found = Subjects(self.db.conn, rows, self.now_us), []
+        subjects = Subjects(self.db.conn, rows, self.now_us)
+        found = []
         for row in rows:
-            id, subject = f"{ITEM}{row['incident_id']}", subjects.describe(row)
+            id = f"{ITEM}{row['incident_id']}"
+            subject = subjects.describe(row)
             found.append(format_incident(id, row["opened_at"], 1, subject, now_us=self.now_us))
         return found
 

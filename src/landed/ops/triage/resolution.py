@@ -282,11 +282,13 @@ def _allowing(
     db: AppConnection, rows: Sequence[RowMapping], request: ResolutionRequest
 ) -> Sequence[RowMapping]:
     """Leave out the subjects that do not allow the action, such as a request that has since responded."""
-    ids, kind = [row["subject_id"] for row in rows], rows[0]["subject_kind"] if rows else None
+    ids = [row["subject_id"] for row in rows]
+    kind = rows[0]["subject_kind"] if rows else None
     if kind == unknown_requests.REQUEST:
         allowed = set(unknown_requests.load(db.conn, ids, is_locking=True))
     elif kind == records.EFFECT:
-        do, now_us = request.action.removesuffix("-first"), db.now_us()
+        do = request.action.removesuffix("-first")
+        now_us = db.now_us()
         effects = records.views(db.conn, list(map(UUID, ids)))
         allowed = {str(one.effect_id) for one in effects if do in actions_of(one, now_us)}
     else:
@@ -515,7 +517,8 @@ class _Resolver:
             raise errors[0]
 
     def _event(self, id: UUID, do: str, source: tuple[SourceConfig, Routes] | None) -> None:
-        db, part = self._db, self._part(str(id))
+        db = self._db
+        part = self._part(str(id))
         if do == "reject":
             reject_quarantine(db, part, id)
         elif source is not None and do == "release":

@@ -298,7 +298,8 @@ class QueueRunner(ABC, Generic[T]):
 
     def _set_paused(self, paused: frozenset[str]) -> bool:
         """Store the paused scopes, and return whether one was resumed."""
-        before, self._paused = self._paused, paused
+        before = self._paused
+        self._paused = paused
         return bool(before - paused)
 
     def _remember_backlog(self, request: ClaimRequest | None, claims: Sequence[Claim]) -> None:

@@ -110,7 +110,8 @@ class Signal:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        woken, self.next = self.next, asyncio.Event()
+        woken = self.next
+        self.next = asyncio.Event()
         woken.set()
 
     def wake_later(self) -> None:

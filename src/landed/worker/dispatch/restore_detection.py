@@ -80,7 +80,8 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
         is_marking: Whether to advance the counter, which shows that effects may follow.
     """
     in_memory = lineage.last_sighting(db.context)
-    row, now_us = lock_row(db), db.now_us()
+    row = lock_row(db)
+    now_us = db.now_us()
     stored = msgspec.json.decode(row.identity, type=Identity)
     identity = lineage.read_identity(db.conn, stored)
     sidecar = lineage.sidecar_of(db.conn)

@@ -343,7 +343,8 @@ class RateLimit:
         Raises:
             NoPermitError: The permit would come after the deadline, or ``is_stopping`` was set.
         """
-        id, now_ms = self._database.context.new_id(), self._database.monotonic_ms
+        id = self._database.context.new_id()
+        now_ms = self._database.monotonic_ms
         until_ms = now_ms() + patience * max(_WAIT_MAX_S, 2 * self._window_us / _US) * 1000
         while (permit := await self._request(id, 1, is_queuing=True)).wait_s:
             due_ms = now_ms() + permit.wait_s * 1000
@@ -374,7 +375,8 @@ class RateLimit:
 
         Connecting, or a busy process, can delay one call more than the next. It then counts for longer.
         """
-        loop, written = asyncio.get_running_loop(), asyncio.Event()
+        loop = asyncio.get_running_loop()
+        written = asyncio.Event()
 
         def on_write() -> None:
             with suppress(RuntimeError):  # an abandoned thread has outlived the loop
@@ -394,7 +396,8 @@ class RateLimit:
             return
         self._late.append((permit.id, written_ms))
         async with self._extending:  # calls that are written meanwhile share the next statement
-            late, self._late = self._late, []
+            late = self._late
+            self._late = []
             if late:
                 with suppress(StorageError):  # no worker gets a permit during an outage
                     await _GRANTS.change(self._database, self._scope, partial(self._extend, late))
@@ -403,7 +406,8 @@ class RateLimit:
         self, late: list[tuple[UUID, float]], _: AppConnection, now_us: int, stored: list[_Grant]
     ) -> tuple[list[_Grant], None]:
         """Move late calls from their grants to new ones that end later."""
-        now_ms, grants = self._database.monotonic_ms(), []
+        now_ms = self._database.monotonic_ms()
+        grants = []
         for one in stored:
             times = [ms for id, ms in late if id == one.id][: one.calls]
             grants.append(msgspec.structs.replace(one, calls=one.calls - len(times)))
@@ -423,7 +427,8 @@ class RateLimit:
             calls = max(0, min(wanted, self._calls - sum(calls for _, calls in ahead)))
             wait_us = 0
             if is_queuing and not calls:
-                calls, wait_us = wanted, int(_free_at(ahead, self._calls - wanted)) - now_us
+                calls = wanted
+                wait_us = int(_free_at(ahead, self._calls - wanted)) - now_us
             grant = _Grant(id, calls, now_us + wait_us + self._window_us)
             grants[place : place + 1] = [grant] if calls else []
             seen = [(at_ms + (one.until_us - now_us) / 1000, one.calls) for one in grants]

@@ -65,7 +65,8 @@ class Progress:
 
     def find_stalled(self, seconds: float) -> set[str]:
         """Return the names of the loops whose current round began more than ``seconds`` ago."""
-        now_s, rounds = time.monotonic(), self._rounds.copy()
+        now_s = time.monotonic()
+        rounds = self._rounds.copy()
         for one in rounds:
             if one.is_excused():
                 one.started_s = max(one.started_s, now_s)

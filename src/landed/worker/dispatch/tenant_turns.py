@@ -97,7 +97,8 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
 
     Each takes two index probes. Each row also says whether the oldest due task has no tenant.
     """
-    one, row = literal_column("1", NUMBER), tasks.alias("next")
+    one = literal_column("1", NUMBER)
+    row = tasks.alias("next")
 
     def after(tenant: Any) -> Any:
         is_next = (

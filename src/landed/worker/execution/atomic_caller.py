@@ -128,7 +128,8 @@ class CallTransaction(ABC):
 
     def _build_settings(self, timeout_s: float) -> str:
         # In a test's transaction, timeouts would outlast the function.
-        is_test, ms = self._db.conn.in_nested_transaction(), max(1, int(timeout_s * 1000))
+        is_test = self._db.conn.in_nested_transaction()
+        ms = max(1, int(timeout_s * 1000))
         timeouts = () if is_test else ("statement_timeout", "idle_in_transaction_session_timeout")
         return f"SELECT {_REMEMBER}" + "".join(
             f", pg_catalog.set_config('{name}', '{ms}', true)" for name in timeouts
@@ -178,7 +179,8 @@ class Invocation:
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
-        is_repeated, self.is_committing = self.has_started, False
+        is_repeated = self.has_started
+        self.is_committing = False
         transaction = self.create_transaction(db)
         self.due_s = time.monotonic() + self.timeout_s
         self.has_started = transaction.begin(self.timeout_s)
@@ -240,7 +242,9 @@ class HandlerTransaction(CallTransaction):
         Return ``False`` if they have finished before or this worker has lost their leases, so that the
         handler must not run. The tasks stay locked, so that no other worker can claim them.
         """
-        db, token, ids = self._db, self._batch[0].claim.token, self._ids()
+        db = self._db
+        token = self._batch[0].claim.token
+        ids = self._ids()
         if not is_postgres(db.conn.dialect):
             return tasks.mark_done(db, ids[0], token)
         is_test = db.conn.in_nested_transaction()  # such a transaction never commits
@@ -325,7 +329,8 @@ async def run_in_session(
 
     def run(sync: Session) -> None:
         if is_new:
-            db, call = database.context.on(begun.conn), task.call
+            db = database.context.on(begun.conn)
+            call = task.call
             tx = Tx(db, cause=call.cause, event=call.event, session=sync, finish=finish)
             _call(task, partial(handler, session, tx))
         else:

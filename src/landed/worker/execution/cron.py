@@ -82,7 +82,8 @@ class Scheduler:
             self._restores = restores
             self._positions.clear()  # the restored database lacks the ticks since its backup
         for name, cron in self._registry.schedules.items():
-            now, position = self.now(), self._positions.get(name)
+            now = self.now()
+            position = self._positions.get(name)
             if position is None or not position.done_until <= now < position.next_check:
                 advance = partial(self._advance, name, cron, position, now)
                 self._positions[name], enqueued = await self._database.transact(advance)

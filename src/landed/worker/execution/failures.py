@@ -113,7 +113,8 @@ def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | 
 
     pairs = zip(calls, traces, strict=True)
     times = [one.cause.since_us for one in calls if one.cause.since_us is not None]
-    tenant, earliest_us = calls[0].cause.tenant, min(times, default=None)
+    tenant = calls[0].cause.tenant
+    earliest_us = min(times, default=None)
     return Call(
         argument=create_batch([(one.argument, partial(enter_cause, one, at)) for one, at in pairs]),
         cause=Cause(kind=BATCH, id=handler.name, tenant=tenant, since_us=earliest_us),
@@ -394,7 +395,8 @@ class FailureRecorder:
         return self._settings.tries_max if retries is None else retries + 1
 
     async def _retry(self, task: LoadedTask, failure: Failure) -> str:
-        attempts, settings = task.row.attempts, self._settings
+        attempts = task.row.attempts
+        settings = self._settings
         is_reported = attempts + 1 >= self._attempts_max(task)
         if is_reported and task.handler.limits.retries is not None:
             return await self._park(task, _POISON, failure)
@@ -404,7 +406,8 @@ class FailureRecorder:
         if is_reported:  # even with backoff=0
             most_us = settings.backoff_max_us
             delay_us = max(delay_us, self._rng.randint(most_us // 2, most_us))
-        id, outcome = task.row.task_id, "failed"
+        id = task.row.task_id
+        outcome = "failed"
 
         def write(db: AppConnection) -> None:
             nonlocal outcome

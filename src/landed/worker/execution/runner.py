@@ -246,7 +246,8 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         for claim in claims:
             if not claim.expired_leases:
                 by_tenant.setdefault(claim.row.tenant, []).append(claim)
-        new, size = list(chain(*by_tenant.values())), self._slots.batches[name]
+        new = list(chain(*by_tenant.values()))
+        size = self._slots.batches[name]
         batched = [replace(one, slot=new[at - at % size].task_id) for at, one in enumerate(new)]
         return [*lost[: 2 * self._settings.concurrency], *batched]
 
@@ -478,7 +479,8 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         return handler.limits.timeout_s or self._settings.limit_s
 
     def _create_attempt(self, batch: list[LoadedTask], scope: AttemptScope) -> Invocation:
-        first, handler = batch[0], batch[0].handler
+        first = batch[0]
+        handler = batch[0].handler
         # A batch gets its items once they are marked.
         call = (
             first.call

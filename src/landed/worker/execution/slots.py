@@ -101,7 +101,8 @@ class Slots:
     def set_batching(self, name: str, *, is_batching: bool) -> bool:
         """Set whether a function with ``batch=`` claims whole batches, and return the previous setting."""
         function = self._by_name[name]
-        before, function.batch = function.batch, self.batches[name] if is_batching else 1
+        before = function.batch
+        function.batch = self.batches[name] if is_batching else 1
         return before > 1
 
     def request(self, held: Mapping[str, int]) -> ClaimRequest:

@@ -270,7 +270,8 @@ def _rank_due(
     db: AppConnection, queue: str, function: str, request: ClaimRequest
 ) -> list[tuple[int, int, UUID]]:
     """Return the rank, the due time and the id of each task of a function that a claim may take."""
-    limit, tenants = request.limit_of(function), request.tenants.get(function, ())
+    limit = request.limit_of(function)
+    tenants = request.tenants.get(function, ())
     held = request.held.get(function, 0)
     ranks: dict[Any, int] = {}
     for turn, tenant in enumerate(tenants):
@@ -533,7 +534,8 @@ def requeue(
         ends_any_lease: Also end another worker's lease. The caller must have locked the row, which
             proves that no worker is running the task.
     """
-    at, token = db.now, tasks.c.lease_token
+    at = db.now
+    token = tasks.c.lease_token
     is_leased = token.is_not(None) if ends_any_lease else token == claim.token
     result = db.conn.execute(
         update(tasks)

@@ -155,7 +155,8 @@ class Counters:
 
     def _flush(self, *, may_retry: bool) -> None:
         with self._lock:
-            counts, self._counts = self._counts, {}
+            counts = self._counts
+            self._counts = {}
         if not counts:
             return
         minute = max(key.minute for key in counts)

@@ -89,7 +89,8 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
     Return ``True`` if the incident is new, or if it was reopened because a retry failed.
     """
     if incident.subject_kind == tasks.TASK:  # a task waits for one reason at a time
-        id, why = incident.subject_id, f"now: {prepare_error(incident.description)}"[:2000]
+        id = incident.subject_id
+        why = f"now: {prepare_error(incident.description)}"[:2000]
         close_subjects(db, [id], note=why, but=incident.kind)
     at = db.now
     new_id = db.new_id()

@@ -201,7 +201,8 @@ def _update(db: AppConnection, cursor: Cursor, values: Mapping[str, object]) -> 
 
 def load_versions(db: AppConnection, name: str, keys: Collection[bytes]) -> dict[bytes, Applied]:
     """Return what a projection has applied of the aggregates with these packed keys."""
-    found, wanted = {}, list(keys)
+    found = {}
+    wanted = list(keys)
     columns = versions.c.key, versions.c.version, versions.c.aggregate_id, versions.c.tenant
     for at in range(0, len(wanted), _KEYS_MAX):
         is_wanted = versions.c.projection == name, versions.c.key.in_(wanted[at : at + _KEYS_MAX])

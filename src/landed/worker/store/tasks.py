@@ -270,7 +270,8 @@ def markers_of(db: AppConnection, row: Row[Any]) -> list[markers.Marker]:
     if row.arguments_digest is None:
         return []
     identity = _marker_digest(db, row.kind, row.function, row.key)
-    due_us, details = row.not_before or row.created_at, {"attempts": row.attempts or None}
+    due_us = row.not_before or row.created_at
+    details = {"attempts": row.attempts or None}
     found = [markers.Marker(identity, row.state, row.arguments_digest, due_us, details)]
     if row.state == "cancelled" and row.cause_digest is not None:
         found.append(markers.of_call(identity, row.cause_digest))
@@ -521,7 +522,8 @@ def cancel(db: AppConnection, task_ids: Collection[UUID], *, why: str) -> int:
     This waits for a task's open transaction, and leaves out a running function with ``atomic=False``.
     Later tasks with the same order key no longer wait for the cancelled ones.
     """
-    count, why = 0, storable(why[:1000])
+    count = 0
+    why = storable(why[:1000])
     for page in _pages(task_ids):
         count += _MARK_CANCELLED.run(db, [{"task_id": id, "last_error": why} for id in page])
         delete_finished(db.conn, page)

@@ -190,7 +190,8 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
 
     def caused(tx: Tx) -> R:
         tx = copy.copy(tx)
-        tx.cause, tx.event = cause, running.event
+        tx.cause = cause
+        tx.event = running.event
         return work(tx)
 
     return caused
@@ -353,7 +354,9 @@ def call_in_session(
     tx: Tx, session: Session, handler: SessionHandler, call: Callable[[], object]
 ) -> None:
     """Call a function in a session that joins ``tx``, and commit that session unless it is a dry run."""
-    conn, finish, own = tx.conn, tx.finish, handler.own_bind()
+    conn = tx.conn
+    finish = tx.finish
+    own = handler.own_bind()
     session.bind = conn
     session.join_transaction_mode = "rollback_only" if finish is None else "control_fully"
     pin_connection(session, conn, own)
@@ -457,7 +460,8 @@ def pin_connection(session: Session, conn: Connection, own: Engine | Connection)
     ``own`` is the engine for the session's writes. The session may read from another engine. A write
     to one raises ``ConfigurationError``.
     """
-    chosen, engines = session.get_bind, (conn.engine, own.engine)
+    chosen = session.get_bind
+    engines = (conn.engine, own.engine)
     # Applications expect an engine from get_bind(), as in `db.get_bind().name == "sqlite"`.
     vars(conn).update(name=conn.engine.name, driver=conn.engine.driver, url=conn.engine.url)
 
@@ -466,7 +470,8 @@ def pin_connection(session: Session, conn: Connection, own: Engine | Connection)
             return conn
         if (bind := chosen(*given, **named)).engine in engines:
             return conn
-        mapper, clause = given[0] if given else named.get("mapper"), named.get("clause")
+        mapper = given[0] if given else named.get("mapper")
+        clause = named.get("clause")
         is_dml = getattr(clause, "is_dml", False) or WRITES.match(getattr(clause, "text", ""))
         if is_dml or is_flushing(session):
             raise ConfigurationError(

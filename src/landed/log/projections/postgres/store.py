@@ -431,7 +431,8 @@ class PostgresProjection(Generic[S]):
         restored from a backup has a new ``restore_epoch`` and counts as another log.
         """
         if self._log != (log_id, restore_epoch):
-            self._log, self._fold = (log_id, restore_epoch), None
+            self._log = (log_id, restore_epoch)
+            self._fold = None
         await self._find_fold()
 
     async def ping(self) -> None:

@@ -116,8 +116,10 @@ class CacheLoader:
             self._loop.call_soon(self._begin)
 
     def _begin(self) -> None:
-        self._busy_keys, self._keys = self._keys, {}
-        self._busy_pairs, self._pairs = self._pairs, {}
+        self._busy_keys = self._keys
+        self._keys = {}
+        self._busy_pairs = self._pairs
+        self._pairs = {}
         self._uncommitted.begin_lookup()
         wanted = list(self._busy_keys.values()), list(self._busy_pairs.values())
         if self._pace.is_fast:
@@ -139,8 +141,10 @@ class CacheLoader:
             pass  # the loop below identifies the corrupt aggregates
         finally:
             self._pace.record(self._clock.monotonic_ms() - began_ms)
-        found, damaged = Stored({}, {}), {}
-        wanted, pairs_of = set(keys), defaultdict(list)
+        found = Stored({}, {})
+        damaged = {}
+        wanted = set(keys)
+        pairs_of = defaultdict(list)
         for pair in pairs:
             pairs_of[pair[0]].append(pair)
         for key in dict.fromkeys([*keys, *pairs_of]):
@@ -154,8 +158,10 @@ class CacheLoader:
         return found, damaged
 
     def _finish(self, future: asyncio.Future[tuple[Stored, Damaged]]) -> None:
-        keys, self._busy_keys = list(self._busy_keys.values()), {}
-        pairs, self._busy_pairs = list(self._busy_pairs.values()), {}
+        keys = list(self._busy_keys.values())
+        self._busy_keys = {}
+        pairs = list(self._busy_pairs.values())
+        self._busy_pairs = {}
         error = future.exception()
         damaged: Damaged = {}
         if error is None:
@@ -343,7 +349,8 @@ class LogReader:
 
     def loaded(self, error: BaseException | None, damaged: Damaged) -> None:
         """Resume the reads that were waiting for their aggregate to be loaded into the cache."""
-        cold, self._cold = self._cold, []
+        cold = self._cold
+        self._cold = []
         for request, done in cold:
             failure = error or damaged.get(request.key)
             if failure is None:
@@ -355,7 +362,8 @@ class LogReader:
 
     def _dispatch(self) -> None:
         """Distribute the queued reads among the reader threads, one job per thread."""
-        queued, self._queued = self._queued, []
+        queued = self._queued
+        self._queued = []
         share = -(-len(queued) // self._limits.readers_max)
         for at in range(0, len(queued), share):
             part = queued[at : at + share]
@@ -435,7 +443,8 @@ class LogReader:
         """
         self._recent.add(group)
         self.position = position = group.staged[-1].position
-        overtaken, self._overtaken = self._overtaken, []
+        overtaken = self._overtaken
+        self._overtaken = []
         for page_read, done, _ in overtaken:
             self.submit(page_read, done)
         together: dict[FeedRead, list[ResponseCallback]] = {}

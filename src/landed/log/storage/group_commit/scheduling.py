@@ -55,7 +55,8 @@ class FlushGate:
     def release(self) -> None:
         """Allow commits again after ``hold``, and start the one that was waiting, if any."""
         self._is_held = False
-        held, self._held = self._held, None
+        held = self._held
+        self._held = None
         if held is not None:
             held()
 
@@ -74,7 +75,8 @@ class FlushGate:
         Raises:
             StorageError: The injected failure. Nothing was stored.
         """
-        error, self.fails_next = self.fails_next, None
+        error = self.fails_next
+        self.fails_next = None
         if error is not None:
             raise error
         if self._fail_file is not None and self._fail_file.exists():

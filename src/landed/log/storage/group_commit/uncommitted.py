@@ -388,8 +388,10 @@ class UncommittedState:
         state = self._states.get(write.packed_key)
         if state is None:
             return None
-        before, client = state.accepted, write.client_id.int
-        version, last_client = before.version, before.last_client
+        before = state.accepted
+        client = write.client_id.int
+        version = before.version
+        last_client = before.last_client
         if before is NEVER and write.allow_create:
             last_client = write.client_id
         elif before.lifecycle is not _LIVE or state.client != client or last_client.int != client:
@@ -402,7 +404,8 @@ class UncommittedState:
         seq, _, event_id, event_ms, type_major, type_minor, value, iv = write.event
         if type_major == 0:
             return None
-        key, taken = state.key, state.highest_seq
+        key = state.key
+        taken = state.highest_seq
         rejection = check_version_and_sequence(
             key, write.expected_version, version, seq, seq, taken, in_flight, seq_jump_max
         )
@@ -462,7 +465,9 @@ class UncommittedState:
         if self._published is not None:
             self._published.append(group)
         for staged in group.staged:
-            state, head, highest_seq = staged.state, staged.head, staged.highest_seq
+            state = staged.state
+            head = staged.head
+            highest_seq = staged.highest_seq
             if staged.appended is not None:
                 client_id = head.last_client
                 if state.client != client_id.int:
@@ -516,7 +521,8 @@ class UncommittedState:
         client) pairs whose highest sequence number is missing.
         """
         if isinstance(request, PlainWrite):
-            state, client_id = self._states.get(request.packed_key), request.client_id
+            state = self._states.get(request.packed_key)
+            client_id = request.client_id
             key = request.key if state is None else state.key
             is_known = self._known_seq(request.packed_key, client_id.int) is not None
             return ([key] if state is None else []), ([] if is_known else [(key, client_id)])
@@ -524,7 +530,9 @@ class UncommittedState:
             return ([] if self._is_warm(request.key) else [request.key]), []
         if isinstance(request, Delete):
             return [part.key for part in request.parts if not self._is_warm(part.key)], []
-        keys, pairs, client = [], [], request.client_id.int
+        keys = []
+        pairs = []
+        client = request.client_id.int
         for part in request.parts:
             if not self._is_warm(part.key):
                 keys.append(part.key)
@@ -598,4 +606,5 @@ class UncommittedState:
                 states[pair[0]] = self._states[pair[0]]
             if pair in self._sequences:
                 sequences[pair] = self._sequences[pair]
-        self._states, self._sequences = states, sequences
+        self._states = states
+        self._sequences = sequences

@@ -180,8 +180,11 @@ class GroupCommitWriter:
         if type(request) is Write and len(parts := request.parts) == 1:
             part = parts[0]
             if len(events := part.events) == 1 and part.enforce_sequence:
-                key, version, may_create = part.key.packed, part.expected_version, part.allow_create
-                client_id, user_id = request.client_id, request.user_id
+                key = part.key.packed
+                version = part.expected_version
+                may_create = part.allow_create
+                client_id = request.client_id
+                user_id = request.user_id
                 plain = PlainWrite(key, client_id, user_id, version, may_create, events[0])
                 self.submit_plain(plain, done, request)
                 return
@@ -201,7 +204,8 @@ class GroupCommitWriter:
         This is faster than ``submit``. If you already have the same write as a ``Write`` object,
         pass it as ``whole`` to avoid building it again.
         """
-        arrivals, is_large = self._arrivals, len(write.event[VALUE]) > self._value_max
+        arrivals = self._arrivals
+        is_large = len(write.event[VALUE]) > self._value_max
         if self._stopped or self._closed or is_large or arrivals.is_full():
             self._submit_any(whole or write.as_write(), done)
         elif arrivals.waiting or not self._stage_plain(write, done):
@@ -384,7 +388,8 @@ class GroupCommitWriter:
             return False
         self._position = staged.position
         size = len(write.event[VALUE]) + EVENT_OVERHEAD
-        group, arrivals = self._open_group(), self._arrivals
+        group = self._open_group()
+        arrivals = self._arrivals
         group.staged.append(staged)
         group.responses.append(appended(staged.head.version))
         group.callbacks.append(done)
@@ -517,7 +522,9 @@ class GroupCommitWriter:
         self._respond([(done, self._stopped) for done in callbacks])
 
     def _take_groups(self) -> Iterable[Group]:
-        groups, self._groups, self._forming = self._groups, deque(), None
+        groups = self._groups
+        self._groups = deque()
+        self._forming = None
         for group in groups:
             self._on_finished(group)
         return groups

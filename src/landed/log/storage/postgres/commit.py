@@ -455,7 +455,9 @@ class Committer:
 
     def close(self) -> None:
         """Close the PostgreSQL connection used for commits. Safe to call twice."""
-        connection, self._connection, self._exchange = self._connection, None, None
+        connection = self._connection
+        self._connection = None
+        self._exchange = None
         if connection is not None:
             connection.close()
 
@@ -563,7 +565,8 @@ class Committer:
         xid, shift, is_here = rows[0][:3]
         if not is_here:
             raise _ServerChangedError
-        self._xid, transaction_number = xid, xid + shift
+        self._xid = xid
+        transaction_number = xid + shift
         if transaction_number > TRANSACTIONS_MAX:
             raise StorageError(
                 "This log cannot accept more writes, because it has exhausted its feed positions "
@@ -604,7 +607,8 @@ class Committer:
     # --- the second round trip
 
     def _encode_group(self, validated: ValidatedGroup) -> tuple[list[bytes], list[bytes]]:
-        group, numbers = validated.group, self._numbers
+        group = validated.group
+        numbers = self._numbers
         raised: dict[tuple[int, bytes], int] = {}
         dead: list[tuple[int, int, int, int]] = []
         for staged in group.staged:

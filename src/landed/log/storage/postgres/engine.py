@@ -300,7 +300,8 @@ class PostgresEngine:
 
     def _take(self) -> list[WaitingChange]:
         """Remove and return the oldest queued requests, as many as fit in one transaction."""
-        arrivals, limits = self._arrivals, self._limits
+        arrivals = self._arrivals
+        limits = self._limits
         group: list[WaitingChange] = []
         size = parts = 0
         keys: set[AggregateKey] = set()

@@ -49,7 +49,9 @@ class LogLoader:
     """
 
     def __init__(self, dsn: Dsn, identity: LogIdentity, sharding: Limits) -> None:
-        self._dsn, self._identity, self._sharding = dsn, identity, sharding
+        self._dsn = dsn
+        self._identity = identity
+        self._sharding = sharding
         self._phase = TransactionPhase.WORKING
 
     def __enter__(self) -> Self:

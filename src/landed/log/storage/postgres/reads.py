@@ -407,7 +407,8 @@ class Readers:
         self._queued.append((request, done))
 
     def _dispatch(self) -> None:
-        queued, self._queued = self._queued, []
+        queued = self._queued
+        self._queued = []
         share = -(-len(queued) // self._limits.readers_max)
         for at in range(0, len(queued), share):
             part = queued[at : at + share]
@@ -444,7 +445,8 @@ class Readers:
         The queries are retried once if the connection was lost, and once if a pooler has lost their
         prepared statements.
         """
-        budget, within_s = self._limits.max_response_size, 4 * self._limits.commit_wait_s
+        budget = self._limits.max_response_size
+        within_s = 4 * self._limits.commit_wait_s
         calls = [_call(each, budget) for each in request]
         if needs_epoch := any(map(_needs_epoch, request)):
             calls.append(BoundStatement(_HIGHEST))

@@ -235,7 +235,8 @@ def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[b
     users: list[bytes | None] = []
     bodies: list[bytes | None] = []
     for staged in group:
-        head, batch = staged.head, staged.batch
+        head = staged.head
+        batch = staged.batch
         client = head.last_client.bytes
         user = None if head.last_user is None else head.last_user.bytes
         body: bytes | None = None
@@ -245,7 +246,9 @@ def encode_entries(group: Sequence[Staged], numbers: dict[bytes, int]) -> list[b
         if batch is not None:
             body = encode_events(batch.events)
             seqs = [event.client_seq for event in batch.events]
-            low, high, count = min(seqs) - HALF, max(seqs) - HALF, len(seqs)
+            low = min(seqs) - HALF
+            high = max(seqs) - HALF
+            count = len(seqs)
         elif staged.kind is FeedKind.TRIMMED:
             version = head.first_version
         fields = (

@@ -161,7 +161,8 @@ class StatementPipeline:
     def _send(self, call: BoundStatement) -> int:
         """Queue a statement and return the number of results that it will produce."""
         statement, values = call[0], list(call[1])  # early psycopg 3.2 rejects a tuple
-        name, sql = statement.name, statement.sql
+        name = statement.name
+        sql = statement.sql
         formats = [Format.BINARY] * len(values)
         if not self._prepares:
             self._pgconn.send_query_params(
@@ -357,7 +358,8 @@ def _cluster(connection: psycopg.Connection[Any]) -> str:
 
 def _check_sharding(found: _Found, limits: Limits) -> None:
     for name in ("num_shards", "routing_rule"):
-        had, wanted = getattr(found, name), getattr(limits, name)
+        had = getattr(found, name)
+        wanted = getattr(limits, name)
         if had != wanted:
             raise IncompatibleStorageError(
                 f"This log was created with {name}={had}, not {wanted}, and this setting "

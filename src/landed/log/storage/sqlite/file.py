@@ -135,7 +135,8 @@ class LogFile(OwnedByProcess):
             StorageError: Nothing was written (``is_outcome_known``), or the outcome is unknown.
         """
         assert self._files is not None, "call open() first"
-        db, is_committing = self._writer, False
+        db = self._writer
+        is_committing = False
         try:
             if not (db.in_transaction or self.try_lock()):
                 self._execute_waiting("BEGIN IMMEDIATE", BUSY_TIMEOUT_MS)
@@ -193,7 +194,8 @@ class LogFile(OwnedByProcess):
         """Close the connections and unlock the file. Safe to call twice."""
         while self._idle:
             self._idle.pop().close()
-        files, self._files = self._files, None
+        files = self._files
+        self._files = None
         if files is not None:
             files.close(self._writer)
         self._lock.release()
@@ -275,14 +277,16 @@ class FileLock(OwnedByProcess):
 
         The lock file is not deleted, because another process may already have locked it.
         """
-        descriptor, self._descriptor = self._descriptor, None
+        descriptor = self._descriptor
+        self._descriptor = None
         if descriptor is not None:
             os.ftruncate(descriptor, 0)
             os.close(descriptor)
 
     def leave_to_parent(self) -> None:
         """Close a forked child's copy of the lock file descriptor. The parent keeps the lock."""
-        descriptor, self._descriptor = self._descriptor, None
+        descriptor = self._descriptor
+        self._descriptor = None
         if descriptor is not None:
             os.close(descriptor)
 

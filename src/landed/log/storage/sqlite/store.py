@@ -159,7 +159,8 @@ class SqliteStore:
                     _, _, found, client, user, server_ms, _, body = entry
                     if found != version:
                         break
-                    size, selected = ENTRY_BYTES + len(body), None
+                    size = ENTRY_BYTES + len(body)
+                    selected = None
                     batch = Batch(version, *decode_ids(client, user), server_ms, ())
                     if selects_batch(filters, batch):
                         selected = select(filters, Batch(*batch[:4], decode_events(body)))
@@ -189,7 +190,8 @@ class SqliteStore:
             StorageDamagedError: The first entry is corrupt.
         """
         entries: list[FeedEntry] = []
-        spent, after = 0, read.after
+        spent = 0
+        after = read.after
         with self._file.reading() as db, closing(db.execute(_FEED, (after,))) as rows:
             for packed, *entry in rows:
                 try:
@@ -251,8 +253,12 @@ def _write(db: sqlite3.Connection, group: Sequence[Staged], numbers: dict[bytes,
     heads: dict[int, tuple[Any, ...]] = {}
     sequences: list[tuple[Any, ...]] = []
     for staged in group:
-        key, head, body = staged.key.packed, staged.head, staged.body
-        number, version, last_ms = numbers[key], head.version, head.last_ms
+        key = staged.key.packed
+        head = staged.head
+        body = staged.body
+        number = numbers[key]
+        version = head.version
+        last_ms = head.last_ms
         # The driver binds a bytearray directly, but searches for an adapter for bytes.
         client = bytearray(head.last_client.int.to_bytes(16))
         user = None if head.last_user is None else head.last_user.bytes
@@ -278,7 +284,8 @@ def _write(db: sqlite3.Connection, group: Sequence[Staged], numbers: dict[bytes,
             db.execute(_REMOVE, (number, version if is_trim else version + 1))
         elif staged.highest_seq:
             sequences.append((number, client, bytearray(staged.highest_seq.to_bytes(8))))
-        position, kind = staged.position, int(staged.kind)
+        position = staged.position
+        kind = int(staged.kind)
         checksum = entry_checksum(key, position, kind, version, client, user, last_ms, body)
         entries.append((position, number, kind, version, client, user, last_ms, checksum, body))
     _insert(db, _ADD_ENTRIES, entries)
