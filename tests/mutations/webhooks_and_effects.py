@@ -13,7 +13,7 @@ from landed.db.commit_guard import CommitGuard
 from landed.effects import enqueuing
 from landed.effects.call import invocation
 from landed.effects.loops import attempt_runner
-from landed.effects.loops.attempt_runner import Attempts
+from landed.effects.loops.attempt_runner import AttemptRunner
 from landed.effects.loops.reconciler import Reconciler
 from landed.effects.rules import outcomes, transitions
 from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
@@ -203,13 +203,13 @@ def wrong_tenant(swap: Swap) -> None:
 
 @_rule("A timeout is unknown, never a failure", "it counts as not executed", _ONCE)
 def timeout_is_failure(swap: Swap) -> None:
-    sent = Attempts._sent
+    sent = AttemptRunner._send
 
     async def certain(self: Any, *args: Any, **rest: Any) -> Any:
         outcome = await sent(self, *args, **rest)
         return NotExecuted() if isinstance(outcome, Ambiguous) else outcome
 
-    swap(Attempts, "_sent", certain)
+    swap(AttemptRunner, "_send", certain)
 
 
 @_rule(

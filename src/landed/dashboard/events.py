@@ -147,7 +147,7 @@ class Events:
         lines = {name.lower(): [value] for name, value in headers.items()}
         # Under WSGI, there is no event loop for the receiver's tasks.
         response = await blocking.to_thread(
-            lambda: receiving.intake.receive_sync(name, lines, body)
+            lambda: receiving.receiver.receive_sync(name, lines, body)
         )
         if isinstance(response, RejectedDelivery):
             return response.status, {"title": response.detail}

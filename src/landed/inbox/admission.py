@@ -16,14 +16,20 @@ from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.database import Database
 from landed.db.types import is_storable, storable
-from landed.inbox import events as cloudevents
 from landed.inbox.classification import (
     Paths,
     SourceConfig,
     form_name,
     is_beyond_floor,
 )
-from landed.inbox.events import QUERY, DeliveredEvent, IdentityRule, RejectedDelivery, Verified
+from landed.inbox.events import (
+    QUERY,
+    TEXT_CHARS_MAX,
+    DeliveredEvent,
+    IdentityRule,
+    RejectedDelivery,
+    Verified,
+)
 from landed.inbox.provider import Provider, ProviderEvent, unparseable
 from landed.inbox.receipts import NewReceipt, new_receipt
 from landed.inbox.registry import routes_of, sources_of
@@ -38,8 +44,8 @@ Headers = Mapping[str, Sequence[str]]
 """All values of each request header, by lower-case name."""
 
 
-def _texts(event: DeliveredEvent) -> list[str]:
-    wanted = (
+def _text_attributes(event: DeliveredEvent) -> list[str]:
+    attributes = (
         event.event_source,
         event.id,
         event.type,
@@ -48,7 +54,7 @@ def _texts(event: DeliveredEvent) -> list[str]:
         event.sequence,
         event.content_type,
     )
-    return [text for text in wanted if text is not None]
+    return [text for text in attributes if text is not None]
 
 
 def read_provider_events(
@@ -61,9 +67,9 @@ def read_provider_events(
     """
     content_type = next(map(storable, headers.get("content-type", ())), None)
 
-    def delivered(event: ProviderEvent) -> DeliveredEvent:
+    def convert(event: ProviderEvent) -> DeliveredEvent:
         data = body if event.data is None else event.data
-        found = DeliveredEvent(
+        delivered_event = DeliveredEvent(
             event_source=event.event_source or provider.name,
             id=event.id,
             identity_rule=IdentityRule.FIELD if event.error is None else IdentityRule.DERIVED,
@@ -76,47 +82,51 @@ def read_provider_events(
             data=data,
             parse_error=event.error,
         )
-        if not all(map(is_storable, _texts(found))):
-            return delivered(
+        if not all(map(is_storable, _text_attributes(delivered_event))):
+            return convert(
                 unparseable(data, "An attribute contains a NUL or an unpaired surrogate.")
             )
-        limit = cloudevents.TEXT_CHARS_MAX  # in bytes, as the limit of PostgreSQL's indexes is
-        texts = found.id, found.schema_version or "", found.subject or ""
+        limit = TEXT_CHARS_MAX  # in bytes, as the limit of PostgreSQL's indexes is
+        texts = (
+            delivered_event.id,
+            delivered_event.schema_version or "",
+            delivered_event.subject or "",
+        )
         if max(len(text.encode()) for text in texts) > limit:
-            return delivered(
+            return convert(
                 unparseable(data, f"The id, version or subject has more than {limit} bytes.")
             )
-        return found
+        return delivered_event
 
-    return tuple(map(delivered, provider.read(headers, body)))
+    return tuple(map(convert, provider.read(headers, body)))
 
 
 # --- Fingerprint schemes
 
-_SCHEME: Final = "fingerprint_scheme/"
+_SCHEME_PREFIX: Final = "fingerprint_scheme/"
 WAIT_S: Final = 0.5
 """The lock timeout for storing the schemes. It is short because deliveries wait in the meantime."""
 
 
-def remember(database: Database, registry: Registry) -> dict[str, Paths]:
+def store_fingerprint_schemes(database: Database, registry: Registry) -> dict[str, Paths]:
     """Store which JSON fields each webhook source leaves out when it hashes an event's payload.
 
     Returns every set of excluded fields ever stored, keyed by the name that identifies the set.
     Older sets are needed to compare a redelivery with an event that was hashed before the settings
     changed.
     """
-    declared = {
+    current_schemes = {
         form_name(source_config.excluded_paths): source_config.excluded_paths
         for source_config in sources_of(registry).values()
         if source_config.excluded_paths
     }
 
     def _work(db: AppConnection) -> dict[str, Paths]:
-        for name, paths in sorted(declared.items()):
-            key_values.write_if_absent(db.conn, _SCHEME + name, json.dumps(paths))
+        for name, paths in sorted(current_schemes.items()):
+            key_values.write_if_absent(db.conn, _SCHEME_PREFIX + name, json.dumps(paths))
         return {
             name: tuple(tuple(path) for path in json.loads(paths))
-            for name, paths in key_values.read_all(db.conn, _SCHEME).items()
+            for name, paths in key_values.read_all(db.conn, _SCHEME_PREFIX).items()
         }
 
     return database.transact_sync(_work, lock_wait_s=WAIT_S)

@@ -47,7 +47,7 @@ STATUSES: Final = frozenset({400, 401, 403, 413, 415, 429, 503})
 """The statuses of rejected deliveries. 404 and 405 are for requests that are not deliveries."""
 
 
-def problem(rejected: RejectedDelivery) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+def problem(rejected: RejectedDelivery) -> HttpResponse:
     """Return the HTTP status, headers and ``application/problem+json`` body for a rejected request."""
     body = json.dumps(
         {
@@ -117,37 +117,37 @@ class WebhookApp:
     """The ASGI application that receives webhooks, with one path for each source.
 
     Args:
-        intake: Verifies and stores the events. The server's lifespan or the first delivery starts
+        receiver: Verifies and stores the events. The server's lifespan or the first delivery starts
             it.
         prefix: A path prefix to strip, if the server does not.
     """
 
-    def __init__(self, intake: Receiver, *, prefix: str = "") -> None:
-        self.intake = intake
+    def __init__(self, receiver: Receiver, *, prefix: str = "") -> None:
+        self.receiver = receiver
         self._prefix = prefix.rstrip("/")
 
     async def __call__(self, scope: AsgiMessage, receive: Receive, send: Send) -> None:
         """Handle an ASGI connection."""
         match scope["type"]:
             case "http":
-                await self._http(scope, receive, send)
+                await self._handle_http(scope, receive, send)
             case "lifespan":
-                await self._lifespan(receive, send)
+                await self._handle_lifespan(receive, send)
             case _:
                 # Closing a WebSocket before accepting it rejects the connection.
                 await send({"type": "websocket.close", "code": 1008})
 
-    async def _lifespan(self, receive: Receive, send: Send) -> None:
+    async def _handle_lifespan(self, receive: Receive, send: Send) -> None:
         while True:
             message = await receive()
             if message["type"] == "lifespan.startup":
                 await send({"type": "lifespan.startup.complete"})
             else:
-                await self.intake.close()
+                await self.receiver.close()
                 await send({"type": "lifespan.shutdown.complete"})
                 return
 
-    async def _http(self, scope: AsgiMessage, receive: Receive, send: Send) -> None:
+    async def _handle_http(self, scope: AsgiMessage, receive: Receive, send: Send) -> None:
         try:
             status, headers, body = await self._route(scope, receive)
         except _Disconnected:
@@ -163,48 +163,46 @@ class WebhookApp:
             {"type": "http.response.body", "body": b"" if scope["method"] == "HEAD" else body}
         )
         if status in (200, 202) and scope["method"] == "POST":
-            self.intake.on_event("crash_point", {"point": "after_acknowledgement"})
+            self.receiver.on_event("crash_point", {"point": "after_acknowledgement"})
 
-    async def _route(
-        self, scope: AsgiMessage, receive: Receive
-    ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-        path = self._path(scope)
+    async def _route(self, scope: AsgiMessage, receive: Receive) -> HttpResponse:
+        path = self._strip_prefix(scope)
         method = scope["method"]
         if path == ".well-known/landed" and method in ("GET", "HEAD"):
-            return self._described(scope.get("query_string", b""))
+            return self._respond_to_discovery(scope.get("query_string", b""))
         if path == "healthz" and method in ("GET", "HEAD"):
-            return _json(200, {"status": "ok"})
+            return _json_response(200, {"status": "ok"})
         if path == "readyz" and method in ("GET", "HEAD"):
             return await self._check_readiness()
         if method == "OPTIONS":
-            return self._handshake(path, scope)
+            return self._respond_to_handshake(path, scope)
         if method != "POST":
-            is_endpoint = path in sources_of(self.intake.registry)
+            is_endpoint = path in sources_of(self.receiver.registry)
             return problem(RejectedDelivery(status=405 if is_endpoint else 404, reason="no_route"))
         if not path or "/" in path:
             return problem(RejectedDelivery(status=404, reason="no_route"))
-        return await self._delivery(path, scope, receive)
+        return await self._handle_delivery(path, scope, receive)
 
-    async def _delivery(
+    async def _handle_delivery(
         self, endpoint: str, scope: AsgiMessage, receive: Receive
-    ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
-        headers = self._headers(scope)
+    ) -> HttpResponse:
+        headers = self._read_headers(scope)
         if isinstance(headers, RejectedDelivery):
-            return problem(self.intake.reject(headers))
-        if endpoint not in sources_of(self.intake.registry):
+            return problem(self.receiver.reject(headers))
+        if endpoint not in sources_of(self.receiver.registry):
             return problem(
-                self.intake.reject(
+                self.receiver.reject(
                     RejectedDelivery(
                         status=403, reason="no_endpoint", detail="No webhook source has this name."
                     )
                 )
             )
-        body = await self._body(endpoint, headers, receive)
+        body = await self._read_body(endpoint, headers, receive)
         if isinstance(body, RejectedDelivery):
-            return problem(self.intake.reject(body, endpoint))
-        lines = with_query(headers, scope.get("query_string", b""))
-        return respond_to_challenge(self.intake, endpoint, lines, body) or respond(
-            self.intake, endpoint, await self.intake.receive(endpoint, lines, body)
+            return problem(self.receiver.reject(body, endpoint))
+        headers_with_query = with_query(headers, scope.get("query_string", b""))
+        return respond_to_challenge(self.receiver, endpoint, headers_with_query, body) or respond(
+            self.receiver, endpoint, await self.receiver.receive(endpoint, headers_with_query, body)
         )
 
     def respond_sync(
@@ -222,52 +220,54 @@ class WebhookApp:
         to the source's size limit. If all checks pass, returns the result of ``store(headers,
         body)``, which verifies the signature and saves the events.
         """
-        scope = {"headers": [(n.encode("latin-1"), v.encode("latin-1")) for n, v in lines]}
+        scope = {
+            "headers": [(name.encode("latin-1"), value.encode("latin-1")) for name, value in lines]
+        }
         if method == "OPTIONS":
-            return self._handshake(endpoint, scope)
+            return self._respond_to_handshake(endpoint, scope)
         if method != "POST":
             return problem(RejectedDelivery(status=405, reason="no_route"))
-        headers = self._headers(scope)
+        headers = self._read_headers(scope)
         if isinstance(headers, RejectedDelivery):
-            return problem(self.intake.reject(headers))
-        limit = sources_of(self.intake.registry)[endpoint].body_bytes_max
+            return problem(self.receiver.reject(headers))
+        limit = sources_of(self.receiver.registry)[endpoint].body_bytes_max
         body = bytearray()
         while len(body) <= limit and (chunk := read(limit + 1 - len(body))):
             body += chunk
         if len(body) > limit:
-            return problem(self.intake.reject(too_large(limit), endpoint))
+            return problem(self.receiver.reject(too_large(limit), endpoint))
         return store(with_query(headers, query), bytes(body))
 
-    def _path(self, scope: AsgiMessage) -> str:
+    def _strip_prefix(self, scope: AsgiMessage) -> str:
         path: str = scope["path"]
         for prefix in (scope.get("root_path", ""), self._prefix):
             if prefix and path.startswith(prefix + "/"):
                 path = path[len(prefix) :]
         return path.removeprefix("/")
 
-    def _headers(self, scope: AsgiMessage) -> dict[str, list[str]] | RejectedDelivery:
-        bounds = self.intake.bounds
+    def _read_headers(self, scope: AsgiMessage) -> dict[str, list[str]] | RejectedDelivery:
+        limits = self.receiver.bounds
         lines = scope["headers"]
-        if len(lines) > bounds.headers:
-            return _bad(f"more than {bounds.headers} headers")
-        if sum(len(name) + len(value) for name, value in lines) > bounds.header_bytes:
-            return _bad(f"more than {bounds.header_bytes} bytes of headers")
+        if len(lines) > limits.headers:
+            return _bad_request(f"more than {limits.headers} headers")
+        if sum(len(name) + len(value) for name, value in lines) > limits.header_bytes:
+            return _bad_request(f"more than {limits.header_bytes} bytes of headers")
         headers: dict[str, list[str]] = {}
         for name, value in lines:
             headers.setdefault(name.decode("latin-1").lower(), []).append(value.decode("latin-1"))
         return headers
 
-    async def _body(
+    async def _read_body(
         self, endpoint: str, headers: dict[str, list[str]], receive: Receive
     ) -> bytes | RejectedDelivery:
         """Read the request body, and stop as soon as it exceeds the source's limit."""
-        limit = sources_of(self.intake.registry)[endpoint].body_bytes_max
-        stated = headers.get("content-length", [""])[0]
-        if stated.isdecimal() and (len(stated) > 18 or int(stated) > limit):
+        limit = sources_of(self.receiver.registry)[endpoint].body_bytes_max
+        content_length = headers.get("content-length", [""])[0]
+        if content_length.isdecimal() and (len(content_length) > 18 or int(content_length) > limit):
             return too_large(limit)
         body = bytearray()
         try:
-            async with asyncio.timeout(self.intake.bounds.body_s):
+            async with asyncio.timeout(self.receiver.bounds.body_s):
                 while True:
                     message = await receive()
                     if message["type"] == "http.disconnect":
@@ -278,57 +278,55 @@ class WebhookApp:
                     if not message.get("more_body", False):
                         return bytes(body)
         except TimeoutError:
-            return _bad("the body did not arrive in time")
+            return _bad_request("the body did not arrive in time")
 
-    def _handshake(
-        self, endpoint: str, scope: AsgiMessage
-    ) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+    def _respond_to_handshake(self, endpoint: str, scope: AsgiMessage) -> HttpResponse:
         """Respond to the ``OPTIONS`` request in which a CloudEvents sender asks for permission.
 
         The response is 200 if the sender's origin is configured for the source, and 403 if it is
         not.
         """
-        headers = self._headers(scope)
+        headers = self._read_headers(scope)
         if isinstance(headers, RejectedDelivery):
-            return problem(self.intake.reject(headers))
+            return problem(self.receiver.reject(headers))
         origins = headers.get("webhook-request-origin", ())
-        source_config = sources_of(self.intake.registry).get(endpoint)
+        source_config = sources_of(self.receiver.registry).get(endpoint)
         if (
             source_config is not None
             and len(origins) == 1
             and origins[0] in source_config.webhook_origins
         ):
             rate = source_config.rate_per_s
-            allowed = "*" if rate is None else str(max(1, int(rate * 60)))
+            allowed_per_minute = "*" if rate is None else str(max(1, int(rate * 60)))
             return (
                 200,
                 [
                     (b"webhook-allowed-origin", origins[0].encode("latin-1")),
-                    (b"webhook-allowed-rate", allowed.encode()),
+                    (b"webhook-allowed-rate", allowed_per_minute.encode()),
                     (b"allow", b"POST, OPTIONS"),
                 ],
                 b"",
             )
         return problem(
-            self.intake.reject(
+            self.receiver.reject(
                 RejectedDelivery(status=403, reason="origin", detail="This origin is not allowed.")
             )
         )
 
-    def _described(self, query: bytes) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+    def _respond_to_discovery(self, query: bytes) -> HttpResponse:
         name = parse_qs(query.decode("latin-1")).get("source", [""])[0]
-        described = describe(self.intake.registry, name, self.intake.now_us())
-        if described is None:
+        document = describe(self.receiver.registry, name, self.receiver.now_us())
+        if document is None:
             detail = "Pass the name of your source: ?source=NAME"
             return problem(RejectedDelivery(status=404, reason="no_route", detail=detail))
-        return _json(200, described)
+        return _json_response(200, document)
 
-    async def _check_readiness(self) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+    async def _check_readiness(self) -> HttpResponse:
         with suppress(LandedError, TimeoutError):
             async with asyncio.timeout(_READY_S):
-                await asyncio.to_thread(self.intake.database.ping)
-            if not self.intake.is_stalled:
-                return _json(200, {"status": "ok"})
+                await asyncio.to_thread(self.receiver.database.ping)
+            if not self.receiver.is_stalled:
+                return _json_response(200, {"status": "ok"})
         return problem(
             RejectedDelivery(status=503, reason="temporarily_unavailable", retry_after_s=1)
         )
@@ -340,46 +338,44 @@ HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
 
 def with_query(headers: Headers, query: str | bytes) -> Headers:
     """Return a copy of a request's headers, with its query string added under the ``QUERY`` key."""
-    found = {name: lines for name, lines in headers.items() if name != QUERY}
+    result = {name: lines for name, lines in headers.items() if name != QUERY}
     if query:
-        found[QUERY] = [query.decode("latin-1") if isinstance(query, bytes) else query]
-    return found
+        result[QUERY] = [query.decode("latin-1") if isinstance(query, bytes) else query]
+    return result
 
 
 def respond_to_challenge(
-    intake: Receiver, endpoint: str, headers: Headers, body: bytes
+    receiver: Receiver, endpoint: str, headers: Headers, body: bytes
 ) -> HttpResponse | None:
     """Echo the token that a provider such as Slack sends to verify the endpoint's URL.
 
     Returns an error response if the signature is invalid, and ``None`` for an ordinary webhook.
     """
-    provider = _provider_at(intake, endpoint)
+    provider = _provider_at(receiver, endpoint)
     if provider is None or not provider.may_be_challenge(body):
         return None
-    proof = provider.verify(headers, body, to_datetime(intake.now_us()))
-    if isinstance(proof, RejectedDelivery):
-        return problem(intake.reject(proof, provider.name))
+    verification = provider.verify(headers, body, to_datetime(receiver.now_us()))
+    if isinstance(verification, RejectedDelivery):
+        return problem(receiver.reject(verification, provider.name))
     challenge = provider.challenge(body)
     return (
         None if challenge is None else (200, [(b"content-type", b"text/plain")], challenge.encode())
     )
 
 
-def respond(intake: Receiver, endpoint: str, response: DeliveryResponse) -> HttpResponse:
+def respond(receiver: Receiver, endpoint: str, response: DeliveryResponse) -> HttpResponse:
     """Convert the result of receiving a webhook to an HTTP status, headers and body."""
     if isinstance(response, RejectedDelivery):
         return problem(response)
-    return acknowledged(response, _provider_at(intake, endpoint))
+    return build_acknowledgement(response, _provider_at(receiver, endpoint))
 
 
-def _provider_at(intake: Receiver, endpoint: str) -> Provider | None:
-    sender = sources_of(intake.registry)[endpoint].authentication
+def _provider_at(receiver: Receiver, endpoint: str) -> Provider | None:
+    sender = sources_of(receiver.registry)[endpoint].authentication
     return sender if isinstance(sender, Provider) else None
 
 
-def acknowledged(
-    response: Acknowledged, provider: Provider | None = None
-) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+def build_acknowledgement(response: Acknowledged, provider: Provider | None = None) -> HttpResponse:
     """Build the HTTP status, headers and body that acknowledge a stored webhook request.
 
     The status is 202, with a JSON list of the events. If ``provider`` is given, it is 200, with the
@@ -392,20 +388,20 @@ def acknowledged(
         else {"disposition": disposition_name(item), "receipt": str(item.receipt_id)}
         for item in response.items
     ]
-    status, headers, body = _json(202, {"events": events})
+    status, headers, body = _json_response(202, {"events": events})
     if provider is not None:
-        kind, body = provider.reply
+        content_type, body = provider.reply
         status = 200
-        headers = [(b"content-type", kind.encode())]
+        headers = [(b"content-type", content_type.encode())]
     if len(events) == 1:
         headers.append((DISPOSITION_HEADER, events[0]["disposition"].encode()))
         headers.append((RECEIPT_HEADER, events[0].get("receipt", "").encode()))
     return status, headers, body
 
 
-def _json(status: int, document: object) -> tuple[int, list[tuple[bytes, bytes]], bytes]:
+def _json_response(status: int, document: object) -> HttpResponse:
     return status, [(b"content-type", b"application/json")], json.dumps(document).encode()
 
 
-def _bad(detail: str) -> RejectedDelivery:
+def _bad_request(detail: str) -> RejectedDelivery:
     return RejectedDelivery(status=400, reason="bad_syntax", detail=detail)

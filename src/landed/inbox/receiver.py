@@ -81,12 +81,12 @@ class TokenBuckets:
             return None
         burst = max(1.0, rate)
         now_ms = float(self._clock.monotonic_ms())
-        held, at_ms = self._buckets.get(source_config.name, (burst, now_ms))
-        held = min(burst, held + (now_ms - at_ms) / 1000 * rate)
-        if held < 1.0:
-            self._buckets[source_config.name] = (held, now_ms)
-            return max(1, math.ceil((1.0 - held) / rate))
-        self._buckets[source_config.name] = (held - 1.0, now_ms)
+        tokens, at_ms = self._buckets.get(source_config.name, (burst, now_ms))
+        tokens = min(burst, tokens + (now_ms - at_ms) / 1000 * rate)
+        if tokens < 1.0:
+            self._buckets[source_config.name] = (tokens, now_ms)
+            return max(1, math.ceil((1.0 - tokens) / rate))
+        self._buckets[source_config.name] = (tokens - 1.0, now_ms)
         return None
 
 
@@ -106,7 +106,7 @@ GROUP_WAIT_S: Final = 0.5
 Another open transaction may have inserted one of the events. The other events must not wait for it.
 """
 ALONE_WAIT_S: Final = 0.1
-HELD_S: Final = 5
+BLOCKED_S: Final = 5
 """After a lock timeout, retries of that delivery get an immediate 503 for this many seconds."""
 
 DeliveryOutcome = tuple[ReceiptResult | RejectedDelivery, ...] | RejectedDelivery
@@ -121,7 +121,7 @@ class TooManyWaiting(Exception):  # noqa: N818  # backpressure, not a failure
 
 
 @dataclass(slots=True)
-class _Waiting:
+class _GroupMember:
     admitted: AdmittedDelivery
     size: int
     done: asyncio.Future[DeliveryOutcome]
@@ -148,7 +148,7 @@ class ReceiptGroups:
         database: Database,
         *,
         on_event: EventCallback,
-        sizes: GroupLimits,
+        limits: GroupLimits,
         is_grouping: bool = True,
         notify: Notify = silent,
         progress: Progress,
@@ -156,16 +156,16 @@ class ReceiptGroups:
         self._database = database
         self._progress = progress
         self._on_event = on_event
-        self._sizes = sizes
+        self._limits = limits
         self._notify = notify
-        self._members_max = sizes.members if is_grouping else 1
-        self._waiting: list[_Waiting] = []
+        self._members_max = limits.members if is_grouping else 1
+        self._waiting: list[_GroupMember] = []
         self._waiting_size = 0
-        self._committing: asyncio.Task[None] | None = None
-        self._held: dict[_Identities, float] = {}
+        self._commit_task: asyncio.Task[None] | None = None
+        self._blocked_until_ms: dict[_Identities, float] = {}
         """Recently blocked deliveries, and when their block expires, in monotonic milliseconds."""
 
-    async def take(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
+    async def store(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
         """Store a webhook's events, and return the result once they are committed.
 
         The transaction may be shared with other webhooks.
@@ -173,20 +173,24 @@ class ReceiptGroups:
         Raises:
             TooManyWaiting: Too many webhooks are already waiting to be stored.
         """
-        if self._held.get(_identities(admitted), 0.0) > self._database.monotonic_ms():
-            return held()
-        size = sum(len(a.event.data) for a in admitted.arrivals if isinstance(a, NewReceipt))
-        sizes = self._sizes
+        if self._blocked_until_ms.get(_identities(admitted), 0.0) > self._database.monotonic_ms():
+            return blocked_rejection()
+        size = sum(
+            len(arrival.event.data)
+            for arrival in admitted.arrivals
+            if isinstance(arrival, NewReceipt)
+        )
+        limits = self._limits
         if (
-            len(self._waiting) >= sizes.waiting
-            or self._waiting_size + size > sizes.waiting_size > size
+            len(self._waiting) >= limits.waiting
+            or self._waiting_size + size > limits.waiting_size > size
         ):
             raise TooManyWaiting
-        member = _Waiting(admitted, size, asyncio.get_running_loop().create_future())
+        member = _GroupMember(admitted, size, asyncio.get_running_loop().create_future())
         self._waiting.append(member)
         self._waiting_size += size
-        if self._committing is None:
-            self._committing = asyncio.create_task(self._commit_all(), name="landed receipts")
+        if self._commit_task is None:
+            self._commit_task = asyncio.create_task(self._commit_all(), name="landed receipts")
         await asyncio.wait([member.done], timeout=self._database.server.timeout_s)
         if any(other is member for other in self._waiting):  # a group has its own deadline
             member.done.set_result(
@@ -196,29 +200,31 @@ class ReceiptGroups:
 
     async def close(self) -> None:
         """Wait until the queued webhooks are committed."""
-        if self._committing is not None:
-            await self._committing
+        if self._commit_task is not None:
+            await self._commit_task
 
     async def _commit_all(self) -> None:
         try:
             while self._waiting:
-                group = [member for member in self._next_group() if not member.done.done()]
+                group = [member for member in self._take_next_group() if not member.done.done()]
                 with self._progress.round(RECEIPTS):
-                    outcomes = await self._commit([one.admitted for one in group]) if group else []
-                if any(map(_is_work, outcomes)):
+                    outcomes = (
+                        await self._commit([member.admitted for member in group]) if group else []
+                    )
+                if any(map(_has_new_work, outcomes)):
                     self._notify()
                 for member, outcome in zip(group, outcomes, strict=True):
                     if not member.done.done():
                         member.done.set_result(outcome)
         finally:
-            self._committing = None
+            self._commit_task = None
 
-    def _next_group(self) -> list[_Waiting]:
-        group: list[_Waiting] = []
+    def _take_next_group(self) -> list[_GroupMember]:
+        group: list[_GroupMember] = []
         size = 0
         for member in self._waiting:
             size += member.size
-            if group and (size > self._sizes.size or len(group) >= self._members_max):
+            if group and (size > self._limits.size or len(group) >= self._members_max):
                 break
             group.append(member)
         del self._waiting[: len(group)]
@@ -236,9 +242,9 @@ class ReceiptGroups:
         try:
             outcomes = await self._database.transact(store, lock_wait_s=wait_s)
         except Exception as e:  # noqa: BLE001  # no error may result in a 2xx
-            self._failed(e, len(group))
+            self._emit_failure(e, len(group))
             if len(group) == 1 and is_lock_timeout(e):
-                self._remember_held(group[0])
+                self._remember_blocked(group[0])
             if (
                 len(group) == 1
                 or not _is_outcome_known(e)
@@ -249,20 +255,24 @@ class ReceiptGroups:
             self._on_event("crash_point", {"point": "after_receipt_commit"})
             return outcomes
         started_ms = self._database.monotonic_ms()
-        alone: list[DeliveryOutcome] = []
+        single_outcomes: list[DeliveryOutcome] = []
         for admitted in group:
             if self._database.monotonic_ms() - started_ms > ALONE_S * 1000:
-                alone.append(unavailable())
+                single_outcomes.append(unavailable())
             else:
-                alone += await self._commit([admitted], ALONE_WAIT_S)
-        return alone
+                single_outcomes += await self._commit([admitted], ALONE_WAIT_S)
+        return single_outcomes
 
-    def _remember_held(self, admitted: AdmittedDelivery) -> None:
+    def _remember_blocked(self, admitted: AdmittedDelivery) -> None:
         now_ms = self._database.monotonic_ms()
-        still = {known: until for known, until in self._held.items() if until > now_ms}
-        self._held = still | {_identities(admitted): now_ms + HELD_S * 1000}
+        unexpired = {
+            identities: until_ms
+            for identities, until_ms in self._blocked_until_ms.items()
+            if until_ms > now_ms
+        }
+        self._blocked_until_ms = unexpired | {_identities(admitted): now_ms + BLOCKED_S * 1000}
 
-    def _failed(self, error: Exception, members: int) -> None:
+    def _emit_failure(self, error: Exception, members: int) -> None:
         self._on_event(
             "intake.failed",
             {
@@ -280,15 +290,21 @@ def store_deliveries(
     Returns one entry per request: the result for each of its events, or a rejection if its only
     event is too old.
     """
-    arrivals = [a for admitted in group for a in admitted.arrivals if isinstance(a, NewReceipt)]
+    arrivals = [
+        arrival
+        for admitted in group
+        for arrival in admitted.arrivals
+        if isinstance(arrival, NewReceipt)
+    ]
     on_event("crash_point", {"point": "before_receipt_insert"})
-    taken = iter(store_receipts(db, arrivals))
+    results = iter(store_receipts(db, arrivals))
     if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
         on_event("crash_point", {"point": "before_quarantine_commit"})
     outcomes: list[DeliveryOutcome] = []
     for admitted in group:
         outcome = tuple(
-            a if isinstance(a, RejectedDelivery) else next(taken) for a in admitted.arrivals
+            arrival if isinstance(arrival, RejectedDelivery) else next(results)
+            for arrival in admitted.arrivals
         )
         is_whole = len(outcome) == 1 and isinstance(outcome[0], RejectedDelivery)
         outcomes.append(outcome[0] if is_whole else outcome)  # type: ignore[arg-type]  # just checked
@@ -305,9 +321,9 @@ def unavailable(
     )
 
 
-def held() -> RejectedDelivery:
+def blocked_rejection() -> RejectedDelivery:
     """Return a 503 for an event that another, uncommitted transaction is already storing."""
-    return unavailable("Another open transaction is storing this event. Retry later.", HELD_S)
+    return unavailable("Another open transaction is storing this event. Retry later.", BLOCKED_S)
 
 
 def rejection_for(error: Exception) -> RejectedDelivery:
@@ -317,7 +333,7 @@ def rejection_for(error: Exception) -> RejectedDelivery:
     sender retries.
     """
     if is_lock_timeout(error):
-        return held()
+        return blocked_rejection()
     if isinstance(error, StorageError):
         if isinstance(error.__cause__, DataError):
             return RejectedDelivery(
@@ -339,13 +355,13 @@ def _identities(admitted: AdmittedDelivery) -> _Identities:
     id.
     """
     return tuple(
-        (admitted.source_config.name, a.event.event_source, a.event.id)
-        for a in admitted.arrivals
-        if isinstance(a, NewReceipt)
+        (admitted.source_config.name, arrival.event.event_source, arrival.event.id)
+        for arrival in admitted.arrivals
+        if isinstance(arrival, NewReceipt)
     )
 
 
-def _is_work(outcome: DeliveryOutcome) -> bool:
+def _has_new_work(outcome: DeliveryOutcome) -> bool:
     """Return whether a webhook stored anything but duplicates, so that workers must be woken."""
     return not isinstance(outcome, RejectedDelivery) and any(
         isinstance(item, StoredReceipt | ConflictingReceipt) for item in outcome
@@ -408,7 +424,7 @@ def store_in_transaction(
     except DBAPIError as e:
         if not is_lock_timeout(e):
             raise
-        return held()
+        return blocked_rejection()
     return outcome if isinstance(outcome, RejectedDelivery) else Acknowledged(outcome)
 
 
@@ -422,11 +438,11 @@ def bounded_waits(conn: Connection, wait_s: float) -> Iterator[None]:
     if not is_postgres(conn.dialect):
         yield
         return
-    before = conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
+    previous_timeout = conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
     with conn.begin_nested():
         conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{wait_s}s'")
         yield
-        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{before}'")
+        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{previous_timeout}'")
 
 
 # --- The receiver
@@ -486,11 +502,11 @@ class Receiver:
             database,
             progress=self._progress,
             on_event=on_event,
-            sizes=self.bounds.sizes,
+            limits=self.bounds.sizes,
             is_grouping=is_grouping,
             notify=notify,
         )
-        self._rates = TokenBuckets(database.context.clock)
+        self._rate_limiter = TokenBuckets(database.context.clock)
         self._notify = notify
 
     async def receive(self, endpoint: str, headers: Headers, body: bytes) -> DeliveryResponse:
@@ -535,18 +551,18 @@ class Receiver:
             return self.reject(admitted, endpoint)
         if (rate_limited := self._throttle(admitted)) is not None:
             return self.reject(rate_limited, admitted.source_config.name)
-        events = [one.event for one in admitted.arrivals if isinstance(one, NewReceipt)]
+        events = [arrival.event for arrival in admitted.arrivals if isinstance(arrival, NewReceipt)]
         update_span(
             event=[event.id for event in events], key=[event.subject or "" for event in events]
         )
         try:
-            outcome = await self._groups.take(admitted)
+            outcome = await self._groups.store(admitted)
         except TooManyWaiting:
             return unavailable("Too many deliveries are waiting to be stored. Retry later.")
         if isinstance(outcome, RejectedDelivery):
             return self.reject(outcome, admitted.source_config.name)
         update_span(
-            receipt=[one.receipt_id for one in outcome if not isinstance(one, RejectedDelivery)]
+            receipt=[item.receipt_id for item in outcome if not isinstance(item, RejectedDelivery)]
         )
         for item in outcome:
             if isinstance(item, RejectedDelivery):
@@ -605,7 +621,7 @@ class Receiver:
 
         Return a 429 rejection, or ``None``.
         """
-        wait_s = self._rates.take(admitted.source_config)
+        wait_s = self._rate_limiter.take(admitted.source_config)
         if wait_s is None:
             return None
         detail = "The source's rate limit was exceeded."
@@ -649,14 +665,16 @@ class Receiver:
         The first call creates it, and stores the sources' payload hashing settings in the database.
         """
         if self._verifier is None:
-            self._verifier = self._new_verifier(admission.remember(self.database, self.registry))
+            self._verifier = self._new_verifier(
+                admission.store_fingerprint_schemes(self.database, self.registry)
+            )
         return self._verifier
 
-    def _new_verifier(self, forms: Mapping[str, Paths]) -> DeliveryVerifier:
+    def _new_verifier(self, schemes: Mapping[str, Paths]) -> DeliveryVerifier:
         return DeliveryVerifier(
             registry=self.registry,
             now_us=self._app_context.wall_us,
-            forms=forms,
+            forms=schemes,
         )
 
 

@@ -400,7 +400,7 @@ class Source:
         if db is not None and not isinstance(db, AsyncSession):
             raise TypeError("receive() takes an AsyncSession. With a Session, call receive_sync().")
         try:
-            receiver = (await self._intake.app()).intake
+            receiver = (await self._intake.app()).receiver
         except StorageError as e:
             return _response(self._intake.report_outage(e))
         if db is not None:
@@ -451,7 +451,7 @@ class Source:
 
     def _receive_sync(self, lines: Headers, body: bytes, db: Session | None = None) -> HttpResponse:
         try:
-            receiver = self._intake.app_sync().intake
+            receiver = self._intake.app_sync().receiver
         except StorageError as e:
             return self._intake.report_outage(e)
         runtime = self._intake.runtime
@@ -858,5 +858,5 @@ class Intake:
     async def close(self) -> None:
         """Wait for the webhook requests in progress to finish, then stop the receiver."""
         if self._app is not None:
-            await self._app.intake.close()
+            await self._app.receiver.close()
             self._app = None

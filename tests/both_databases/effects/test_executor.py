@@ -187,7 +187,7 @@ async def test_outcomes_are_stored_one_by_one_after_their_batch_commit_fails(
     async def transact(worker_context, work, **options):
         if not options.get("by_key"):
             return await real(worker_context, work, **options)
-        if "Attempts._write.<locals>" in work.__qualname__:
+        if "AttemptRunner._store_group.<locals>" in work.__qualname__:
             if is_kept:
                 await real(worker_context, work)
             raise StorageError("the connection broke", is_outcome_known=False)
@@ -216,7 +216,7 @@ class Away:
         async def transact(worker_context, work, **options):
             if not options.get("by_key"):
                 return await real(worker_context, work, **options)
-            is_end = "Attempts._write" in work.__qualname__
+            is_end = "AttemptRunner._store_" in work.__qualname__
             if is_end and (tries is None or self.tries < tries):
                 self.tries += 1
                 lost = OperationalError("COMMIT", {}, ConnectionRefusedError())
@@ -224,7 +224,7 @@ class Away:
             return await real(worker_context, work)
 
         monkeypatch.setattr(Database, "transact", transact)
-        monkeypatch.setattr(attempt_runner, "_END_PAUSE_S", 0.0)
+        monkeypatch.setattr(attempt_runner, "_STORE_PAUSE_S", 0.0)
 
 
 async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_and_the_batch_write_failed(
@@ -238,7 +238,7 @@ async def test_a_success_confirms_an_effect_even_if_its_attempt_was_abandoned_an
     async def fails(*_):
         raise StorageError("the connection broke", is_outcome_known=False)
 
-    monkeypatch.setattr(attempt_runner.Attempts, "_write", fails)
+    monkeypatch.setattr(attempt_runner.AttemptRunner, "_store_group", fails)
     async with workers.acme(app_db, send=send, contract=worker_lives.NOTHING) as acme:
         ids = acme.enqueue_many("ab")
         made = await acme.executor.take(2)

@@ -189,9 +189,9 @@ def test_the_documentation_and_the_alert_rules_name_only_metrics_that_landed_exp
 async def test_metric_series_start_at_zero_and_unknown_webhook_paths_share_one_label(app_db):
     shop = Shop(sessions_for(app_db.url))
     async with serving(shop.landed) as client:
-        receiver = await shop.landed.intake.app()
+        app = await shop.landed.intake.app()
         for n in range(3):
-            await receiver.intake.receive(f"path{n}", {}, b"{}")
+            await app.receiver.receive(f"path{n}", {}, b"{}")
         await shop.landed.close()
         scraped = parse((await client.get("/landed/metrics", headers=BEARER)).text)
     assert scraped["landed_rejected_deliveries_total"] == {"unknown source no_endpoint": 3}

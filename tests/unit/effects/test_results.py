@@ -23,9 +23,9 @@ async def test_tasks_waiting_to_store_an_effects_outcome_end_when_all_asyncio_ta
 
     completer = AttemptCompleter(write, write)
     responded: Any = object()
-    waiting = [asyncio.create_task(completer.end(responded, is_resend=False)) for _ in "ab"]
+    waiting = [asyncio.create_task(completer.store(responded, is_resend=False)) for _ in "ab"]
     await began.wait()
-    waiting.append(asyncio.create_task(completer.end(responded, is_resend=False)))
+    waiting.append(asyncio.create_task(completer.store(responded, is_resend=False)))
     await asyncio.sleep(0)
     for task in asyncio.all_tasks() - {asyncio.current_task()}:
         task.cancel()
@@ -57,7 +57,7 @@ async def test_a_group_commit_of_outcomes_waits_for_running_api_calls_at_most_th
         await asyncio.sleep(start)
         with completer.window.calling():
             await asyncio.sleep(end - start)
-        await completer.end(number, is_resend=False)
+        await completer.store(number, is_resend=False)
         assert any(number in group and at + write_s / 2 < now() - origin_s for at, group in written)
 
     stop = partial(completer.window.set_stopping, is_stopping=True)

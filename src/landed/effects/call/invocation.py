@@ -84,12 +84,12 @@ async def invoke(
         ):
             return call()
 
-    returned: Any = None
+    result: Any = None
     if not function.is_async:
         # Not in a pool, which an API that hangs would fill for everyone else.
-        returned = await on_thread(call_as_tenant, name=f"landed {function.name}", on_late=on_late)
-        if not inspect.isawaitable(returned):
-            return returned
+        result = await on_thread(call_as_tenant, name=f"landed {function.name}", on_late=on_late)
+        if not inspect.isawaitable(result):
+            return result
     try:
         with (
             nullcontext() if tenant is None else runtime.application_context(),
@@ -97,10 +97,10 @@ async def invoke(
             activate_tenant(runtime.tenants, tenant),
         ):
             if function.is_async:
-                returned = call()
-            while inspect.isawaitable(returned):  # including `return api.post(...)` without `await`
-                returned = await runtime.await_in_context(returned)
-            return returned
+                result = call()
+            while inspect.isawaitable(result):  # including `return api.post(...)` without `await`
+                result = await runtime.await_in_context(result)
+            return result
     except ActivationError as e:
         if function.is_async:
             raise
@@ -110,7 +110,7 @@ async def invoke(
 def has_control_headers(contract: Contract, headers: Mapping[str, str]) -> bool:
     """Return whether a write must carry a fence or an expiry header."""
     controls = (contract.fence, contract.expiry)
-    return any(one is not None and one.header in headers for one in controls)
+    return any(control is not None and control.header in headers for control in controls)
 
 
 def encode_found(value: Any) -> bytes:

@@ -106,8 +106,8 @@ class PendingOutcome:
             self.done.set_result(outcome)
 
 
-WriteGroup = Callable[[Sequence[PendingOutcome]], Coroutine[Any, Any, list[AttemptEnd]]]
-WriteAlone = Callable[[PendingOutcome, bool], Coroutine[Any, Any, AttemptEnd]]
+StoreGroup = Callable[[Sequence[PendingOutcome]], Coroutine[Any, Any, list[AttemptEnd]]]
+StoreAlone = Callable[[PendingOutcome, bool], Coroutine[Any, Any, AttemptEnd]]
 """Stores one outcome. The flag is set after a failed group commit, which may have stored it."""
 
 
@@ -118,31 +118,31 @@ class AttemptCompleter:
     so that a bad one does not block the others.
     """
 
-    def __init__(self, write: WriteGroup, write_alone: WriteAlone) -> None:
+    def __init__(self, store_group: StoreGroup, store_alone: StoreAlone) -> None:
         self.window = GroupWindow()
-        self._write = write
-        self._write_alone = write_alone
+        self._store_group = store_group
+        self._store_alone = store_alone
         self._waiting: list[PendingOutcome] = []
-        self._writing: asyncio.Task[None] | None = None
-        self._blocked: set[asyncio.Task[None]] = set()
-        self._shutdown_s: float | None = None
+        self._writer_task: asyncio.Task[None] | None = None
+        self._blocked_tasks: set[asyncio.Task[None]] = set()
+        self._shutdown_at_s: float | None = None
 
     def begin_shutdown(self) -> None:
         """Record that the worker is shutting down.
 
         From now on, failures to save an attempt's outcome are retried for only three more seconds.
         """
-        if self._shutdown_s is None:
-            self._shutdown_s = asyncio.get_running_loop().time()
+        if self._shutdown_at_s is None:
+            self._shutdown_at_s = asyncio.get_running_loop().time()
         self.window.set_stopping(is_stopping=True)
 
     def should_retry(self) -> bool:
         """Return whether to keep trying to store an outcome, which only this process knows."""
-        return self._shutdown_s is None or (
-            asyncio.get_running_loop().time() < self._shutdown_s + SHUTDOWN_S
+        return self._shutdown_at_s is None or (
+            asyncio.get_running_loop().time() < self._shutdown_at_s + SHUTDOWN_S
         )
 
-    async def end(
+    async def store(
         self, finished: FinishedAttempt, *, is_resend: bool, is_late: bool = False
     ) -> AttemptEnd:
         """Store the outcome of an attempt to send an effect, and return after the commit.
@@ -154,18 +154,18 @@ class AttemptCompleter:
             StorageError: The outcome was not stored. A worker later marks the attempt's outcome as
                 unknown.
         """
-        waiting = PendingOutcome(finished, is_resend, is_late)
-        self._waiting.append(waiting)
-        if self._writing is None:
-            self._writing = asyncio.create_task(self._write_all(), name="landed ends")
+        pending = PendingOutcome(finished, is_resend, is_late)
+        self._waiting.append(pending)
+        if self._writer_task is None:
+            self._writer_task = asyncio.create_task(self._write_all(), name="landed ends")
         try:
-            return await waiting.done
+            return await pending.done
         except asyncio.CancelledError:
-            if waiting.outcome is None:
+            if pending.outcome is None:
                 self.begin_shutdown()
-                waiting.done = asyncio.get_running_loop().create_future()
-                await asyncio.wait({waiting.done})
-                waiting.done.exception()  # mark the exception as retrieved
+                pending.done = asyncio.get_running_loop().create_future()
+                await asyncio.wait({pending.done})
+                pending.done.exception()  # mark the exception as retrieved
             raise
 
     async def _write_all(self) -> None:
@@ -178,53 +178,55 @@ class AttemptCompleter:
                     await self._write_group(group)
         except asyncio.CancelledError as e:
             # The event loop is closing. Wake every task that waits for this one.
-            for one in (*group, *self._waiting):
-                if one.outcome is None:
-                    one.resolve(e)
+            for pending in (*group, *self._waiting):
+                if pending.outcome is None:
+                    pending.resolve(e)
             self._waiting.clear()
             raise
         finally:
-            self._writing = None
+            self._writer_task = None
 
     async def _write_group(self, group: Sequence[PendingOutcome]) -> None:
-        ended: Sequence[AttemptEnd] = ()
+        ends: Sequence[AttemptEnd] = ()
         if len(group) > 1:
             try:
-                ended = await self._write(group)
+                ends = await self._store_group(group)
             except Exception as e:  # noqa: BLE001  # it recurs for the outcome that caused it
                 if is_lock_timeout(e):
-                    for one in group:
-                        self._write_apart(one)
+                    for pending in group:
+                        self._write_in_background(pending)
                     return
-        if ended:
-            for one, end in zip(group, ended, strict=True):
-                one.resolve(end)
+        if ends:
+            for pending, end in zip(group, ends, strict=True):
+                pending.resolve(end)
             return
-        for one in group:
-            await self._write_one(one, is_retry=len(group) > 1)
+        for pending in group:
+            await self._write_one(pending, is_retry=len(group) > 1)
 
-    async def _write_one(self, one: PendingOutcome, *, is_retry: bool) -> None:
+    async def _write_one(self, pending: PendingOutcome, *, is_retry: bool) -> None:
         try:
-            end = await self._write_alone(one, is_retry)
+            end = await self._store_alone(pending, is_retry)
         except asyncio.CancelledError:
             raise
         except BaseException as e:  # noqa: BLE001  # raised in the waiting task
-            if is_lock_timeout(e) and not one.is_blocked:
-                self._write_apart(one)
+            if is_lock_timeout(e) and not pending.is_blocked:
+                self._write_in_background(pending)
             else:
-                one.resolve(e)
+                pending.resolve(e)
         else:
-            one.resolve(end)
+            pending.resolve(end)
 
-    def _write_apart(self, one: PendingOutcome) -> None:
+    def _write_in_background(self, pending: PendingOutcome) -> None:
         def on_done(task: asyncio.Task[None]) -> None:
-            self._blocked.discard(task)
-            if one.outcome is None:  # the event loop is closing
-                one.resolve(asyncio.CancelledError())
+            self._blocked_tasks.discard(task)
+            if pending.outcome is None:  # the event loop is closing
+                pending.resolve(asyncio.CancelledError())
 
-        one.is_blocked = True
-        task = asyncio.create_task(self._write_one(one, is_retry=True), name="landed blocked end")
-        self._blocked.add(task)
+        pending.is_blocked = True
+        task = asyncio.create_task(
+            self._write_one(pending, is_retry=True), name="landed blocked end"
+        )
+        self._blocked_tasks.add(task)
         task.add_done_callback(on_done)
 
 
@@ -242,15 +244,15 @@ EFFECT_OUTCOMES: Final = {
 _MARGIN: Final = 0.05
 """The share of the timeout that is reserved, so that the call ends before the send deadline."""
 _MARGIN_MAX_S: Final = 1.0
-_Call = Callable[..., Coroutine[Any, Any, AttemptOutcome]]
-_END_TRIES: Final = 5
+_FunctionCall = Callable[..., Coroutine[Any, Any, AttemptOutcome]]
+_STORE_TRIES: Final = 5
 _END_PAUSE_S: Final = 0.2
 _END_PAUSE_MAX_S: Final = 1.0
-_BLOCKED: Final[Options] = {"by_key": True, "lock_wait_s": 0.05}
+_BLOCKED_OPTIONS: Final[Options] = {"by_key": True, "lock_wait_s": 0.05}
 """A short wait, so that blocked outcomes do not fill the connection pool."""
 
 
-class Attempts:
+class AttemptRunner:
     """The component that sends effects to one API and stores the outcome of each attempt."""
 
     def __init__(
@@ -264,16 +266,16 @@ class Attempts:
         self._rate = rate
         self._worker_context = worker_context
         self._hosts = hosts
-        self._ends = AttemptCompleter(self._write, self._write_alone)
-        self._late: set[asyncio.Task[None]] = set()
-        self.calling: dict[UUID, BegunAttempt] = {}
+        self._completer = AttemptCompleter(self._store_group, self._store_alone)
+        self._background_tasks: set[asyncio.Task[None]] = set()
+        self.running_calls: dict[UUID, BegunAttempt] = {}
         """The attempts whose function is running or was cut off, by effect."""
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Set whether the worker is shutting down, and so stores each outcome at once."""
-        self._ends.window.set_stopping(is_stopping=is_stopping)
+        self._completer.window.set_stopping(is_stopping=is_stopping)
 
-    async def confirm(self, permit: Permit | None, calls: int) -> int:
+    async def confirm_permit(self, permit: Permit | None, calls: int) -> int:
         """Return how many of ``calls`` the rate limit permits now. Without a limit, there is no permit."""
         if self._rate is None or permit is None:
             return calls
@@ -303,20 +305,20 @@ class Attempts:
         try:
             is_readable = not isinstance(effect.payload, UnreadablePayload)
             begun = await self._begin(effect, contract, lease) if is_readable else None
-            is_permitted = bool(await self.confirm(permit, isinstance(begun, BegunAttempt)))
+            is_permitted = bool(await self.confirm_permit(permit, isinstance(begun, BegunAttempt)))
         finally:
             self._hosts.release(not is_permitted)
         if not isinstance(begun, BegunAttempt):
             return False
         if is_permitted:
-            await self.finish(
+            await self.run(
                 begun, contract, definition, permit, started_ms=started_ms, is_resend=True
             )
         else:
             self.withdraw_later(begun, contract)
         return True
 
-    async def finish(
+    async def run(
         self,
         begun: BegunAttempt,
         contract: Contract,
@@ -347,8 +349,8 @@ class Attempts:
         def on_late(outcome: AttemptOutcome) -> None:
             if isinstance(outcome, Success):
                 task = asyncio.create_task(self._store_late(begun, contract, outcome, is_stored))
-                self._late.add(task)
-                task.add_done_callback(self._late.discard)
+                self._background_tasks.add(task)
+                task.add_done_callback(self._background_tasks.discard)
 
         slot = Slot(self._hosts, effect.effect_id, to_seconds(contract.timeout), self._admit)
         with continue_trace(
@@ -361,7 +363,7 @@ class Attempts:
         ) as update_span:
             try:
                 call = partial(definition.attempt, begun, contract, slot=slot, on_late=on_late)
-                async with self._watching(permit) as on_write:
+                async with self._watch_rate_limit(permit) as on_write:
                     return await self._finish(
                         begun,
                         contract,
@@ -375,7 +377,7 @@ class Attempts:
             finally:
                 is_stored.set()
 
-    def _watching(
+    def _watch_rate_limit(
         self, permit: Permit | None
     ) -> AbstractAsyncContextManager[Callable[[], None] | None]:
         return (
@@ -388,8 +390,8 @@ class Attempts:
         The attempt would otherwise time out, and its outcome be unknown.
         """
         task = asyncio.create_task(self._withdraw(begun, contract))
-        self._late.add(task)
-        task.add_done_callback(self._late.discard)
+        self._background_tasks.add(task)
+        task.add_done_callback(self._background_tasks.discard)
 
     async def _withdraw(self, begun: BegunAttempt, contract: Contract) -> None:
         database = self._worker_context.database
@@ -408,7 +410,7 @@ class Attempts:
         outcome = NotExecuted(code=DEFERRED)
         finished = FinishedAttempt(effect, contract, outcome, delays, begun.attempt_no)
         with suppress(StorageError):  # it is then recovered as unknown
-            await self._ends.end(finished, is_resend=False)
+            await self._completer.store(finished, is_resend=False)
 
     async def _store_late(
         self, begun: BegunAttempt, contract: Contract, outcome: Success, is_stored: asyncio.Event
@@ -418,7 +420,7 @@ class Attempts:
         delays = delays_of(self._worker_context, begun.effect)
         late = FinishedAttempt(begun.effect, contract, sanitize(outcome), delays, begun.attempt_no)
         try:
-            await self._ends.end(late, is_resend=False, is_late=True)
+            await self._completer.store(late, is_resend=False, is_late=True)
         except StorageError as e:  # the outcome stays unknown
             report_failure(self._worker_context.on_event, "late outcome", e)
 
@@ -426,7 +428,7 @@ class Attempts:
         self,
         begun: BegunAttempt,
         contract: Contract,
-        call: _Call,
+        call: _FunctionCall,
         slot: Slot,
         update_span: SpanUpdater,
         *,
@@ -440,15 +442,15 @@ class Attempts:
         endpoint = EndpointGuard(effect, contract, worker_context.database.context.content_digest)
         scope = AttemptScope(describe_attempt(begun), worker_context.registry.around_hooks)
         call = partial(call, endpoint=endpoint, scope=scope, on_error=errors.append)
-        self.calling[effect.effect_id] = begun
+        self.running_calls[effect.effect_id] = begun
         try:
-            with self._ends.window.calling():
-                outcome = await self._sent(begun, contract, call, on_write, started_ms=started_ms)
+            with self._completer.window.calling():
+                outcome = await self._send(begun, contract, call, on_write, started_ms=started_ms)
         except BaseException:
             # The worker is stopping. The attempt stays open and is recovered later.
             slot.release(None)
             raise
-        self.calling.pop(effect.effect_id, None)
+        self.running_calls.pop(effect.effect_id, None)
         is_manual = contract.ambiguity == "manual" and not contract.is_same_key_safe
         is_costly = is_manual and contract.lookup is None and isinstance(outcome, Ambiguous)
         slot.release(outcome, is_costly=is_costly)
@@ -473,7 +475,7 @@ class Attempts:
         scope.report(
             partial(log_attempt, scope.attempt, EFFECT_OUTCOMES.get(label, "unknown"), seconds)
         )
-        ended = await self._ends.end(finished, is_resend=is_resend)
+        end = await self._completer.store(finished, is_resend=is_resend)
         worker_context.on_event(
             "attempt.ended",
             {
@@ -482,12 +484,12 @@ class Attempts:
                 "type": effect.function,
                 "attempt": begun.attempt_no,
                 "outcome": label,
-                "state": ended.state.value,
-                "was_late": ended.was_late,
+                "state": end.state.value,
+                "was_late": end.was_late,
                 "seconds": (worker_context.database.monotonic_ms() - started_ms) / 1000,
             },
         )
-        return ended
+        return end
 
     # --- Start
 
@@ -511,11 +513,11 @@ class Attempts:
 
     # --- Send
 
-    async def _sent(
+    async def _send(
         self,
         begun: BegunAttempt,
         contract: Contract,
-        call: _Call,
+        call: _FunctionCall,
         on_write: Callable[[], None] | None,
         *,
         started_ms: float,
@@ -549,77 +551,81 @@ class Attempts:
 
     # --- Store the outcome
 
-    async def _write(self, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
+    async def _store_group(self, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
         """Store the outcomes of several attempts in one transaction."""
-        ended = await self._worker_context.database.transact(
-            lambda db: self._written(db, group), by_key=True
+        ends = await self._worker_context.database.transact(
+            lambda db: self._store_outcomes(db, group), by_key=True
         )
         self._worker_context.crash_point("after_outcome_commit")
-        return ended
+        return ends
 
-    async def _write_alone(self, waiting: PendingOutcome, is_retry: bool) -> AttemptEnd:
+    async def _store_alone(self, pending: PendingOutcome, is_retry: bool) -> AttemptEnd:
         """Store one outcome. Retry a few times after any failure, and longer during an outage.
 
         Raises:
             StorageError: The outcome was not stored. The attempt is later recovered as unknown.
         """
         worker_context = self._worker_context
-        finished = waiting.finished
+        finished = pending.finished
         effect_id = finished.effect.effect_id
 
         def _work(db: AppConnection) -> AttemptEnd:
-            if is_retry and not waiting.is_late:
-                found = _closed(db.conn, effect_id, finished.attempt_no)
-                if found is not None:
-                    return AttemptEnd(found, was_late=False)
-            return self._written(db, [waiting])[0]
+            if is_retry and not pending.is_late:
+                state = _find_stored_state(db.conn, effect_id, finished.attempt_no)
+                if state is not None:
+                    return AttemptEnd(state, was_late=False)
+            return self._store_outcomes(db, [pending])[0]
 
-        options: Options = _BLOCKED if waiting.is_blocked else {"by_key": True}
+        options: Options = _BLOCKED_OPTIONS if pending.is_blocked else {"by_key": True}
         for tries in count(1):
             try:
-                ended = await worker_context.database.transact(_work, **options)
+                end = await worker_context.database.transact(_work, **options)
             except StorageError as e:
                 worker_context.on_event(
                     "attempt.end_failed",
                     {"effect_id": str(effect_id), "is_outcome_known": e.is_outcome_known},
                 )
                 is_retry = True
-                is_retryable = tries < _END_TRIES or is_outage(e)
-                is_first_block = is_lock_timeout(e) and not waiting.is_blocked
-                if is_first_block or not is_retryable or not self._ends.should_retry():
+                is_retryable = tries < _STORE_TRIES or is_outage(e)
+                is_first_block = is_lock_timeout(e) and not pending.is_blocked
+                if is_first_block or not is_retryable or not self._completer.should_retry():
                     raise
                 await asyncio.sleep(min(_END_PAUSE_MAX_S, _END_PAUSE_S * tries))
             else:
                 worker_context.crash_point("after_outcome_commit")
-                return ended
+                return end
         raise AssertionError("The retry loop ended without returning or raising.")
 
-    def _written(self, db: AppConnection, group: Sequence[PendingOutcome]) -> list[AttemptEnd]:
-        ended = attempts.end_all(db, [one.finished for one in group])
-        for one, end in zip(group, ended, strict=True):
-            if one.is_resend and end.state is EffectState.UNKNOWN and not end.was_late:
-                self._count_check(db, one.finished)
+    def _store_outcomes(
+        self, db: AppConnection, group: Sequence[PendingOutcome]
+    ) -> list[AttemptEnd]:
+        ends = attempts.end_all(db, [pending.finished for pending in group])
+        for pending, end in zip(group, ends, strict=True):
+            if pending.is_resend and end.state is EffectState.UNKNOWN and not end.was_late:
+                self._record_inconclusive_check(db, pending.finished)
         self._worker_context.crash_point("before_outcome_commit")
-        return ended
+        return ends
 
-    def _count_check(self, db: AppConnection, finished: attempts.FinishedAttempt) -> None:
+    def _record_inconclusive_check(
+        self, db: AppConnection, finished: attempts.FinishedAttempt
+    ) -> None:
         """Record a retry that left the outcome unknown as an inconclusive status check.
 
         Each inconclusive check lengthens the delay before the next one. Repeated inconclusive
         checks open an incident.
         """
-        fresh = view(db.conn, finished.effect.effect_id)
-        assert fresh is not None, (
+        effect = view(db.conn, finished.effect.effect_id)
+        assert effect is not None, (
             "an effect outlives its attempts and lookups by the retention period"
         )
         outcome = finished.outcome
         delays = finished.delays
         if (wait_s := getattr(outcome, "retry_after_s", None)) is not None:
-            checked_us = int(wait_s * 1_000_000)
-            delays = replace(delays, lookup_us=max(delays.lookup_us, checked_us))
+            wait_us = int(wait_s * 1_000_000)
+            delays = replace(delays, lookup_us=max(delays.lookup_us, wait_us))
         lookups.record_lookup(
             db,
-            fresh,
+            effect,
             finished.contract,
             Inconclusive(),
             evidence=lookups.Evidence(method=Method.RESEND, text=f"resend: {outcome_of(outcome)}"),
@@ -656,7 +662,7 @@ def headers_of(begun: BegunAttempt, contract: Contract) -> Mapping[str, str]:
     return headers
 
 
-def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:
+def _find_stored_state(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState | None:
     """Return the effect's state if this attempt's outcome is already stored, or else ``None``."""
     row = conn.execute(
         select(attempt_rows.c.ended_at, attempt_rows.c.outcome, attempt_rows.c.late_outcome).where(
@@ -667,8 +673,8 @@ def _closed(conn: Connection, effect_id: UUID, attempt_no: int) -> EffectState |
         return None
     if row.outcome == outcome_of(Abandoned()) and row.late_outcome is None:
         return None  # closed by recovery, without this outcome
-    found = view(conn, effect_id)
-    return None if found is None else found.state
+    effect = view(conn, effect_id)
+    return None if effect is None else effect.state
 
 
 def _is_being_cancelled() -> bool:

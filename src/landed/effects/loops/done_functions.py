@@ -28,8 +28,8 @@ def load_results(
     def build(row: TaskRow, handler: Handler) -> Call:
         assert row.cause_id is not None, "a done task refers to its effect"
         effect = effects[row.cause_id]
-        for stored in (effect.result, effect.payload):
-            readable(stored)  # without the encryption key, the function waits instead of failing
+        for content in (effect.result, effect.payload):
+            readable(content)  # without the encryption key, the function waits instead of failing
         subject = format_subject(f"{effect.function}/{effect.effect_key}", effect.tenant)
         since_us = effect.first_started_at or min(
             effect.triggered_at or row.created_at, row.created_at

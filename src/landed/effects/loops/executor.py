@@ -21,7 +21,7 @@ from landed.db import lineage
 from landed.db.connection import AppConnection
 from landed.effects.call.host_limits import CONCURRENCY, HostLimiter
 from landed.effects.effect import Effect, find_effect
-from landed.effects.loops.attempt_runner import Attempts, describe_attempt
+from landed.effects.loops.attempt_runner import AttemptRunner, describe_attempt
 from landed.effects.loops.backoff import delays_of
 from landed.effects.registry import effects_of
 from landed.effects.rules.contracts import Contract
@@ -44,8 +44,7 @@ from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import QueueRunner
 from landed.worker.dispatch.loops import Grace
 from landed.worker.dispatch.shared_limits import Permit, RateLimit
-from landed.worker.store import claims as queue
-from landed.worker.store import incidents
+from landed.worker.store import claims, incidents
 from landed.worker.store.incidents import wait_for_key
 from landed.worker.store.pauses import scope_of
 
@@ -72,7 +71,7 @@ class AttemptToSend(Struct, frozen=True, gc=False):
     ``begun`` is the attempt that was recorded as started, or ``None`` if none could be started.
     """
 
-    claim: queue.Claim
+    claim: claims.Claim
     effect: EffectView | None
     begun: BegunAttempt | None
     contract: Contract | None
@@ -100,8 +99,10 @@ class ApiLoop(QueueRunner[W]):
         slots: int | None = None,
     ) -> None:
         effects = effects_of(worker_context.registry)
-        declared = effects.apis[api]
-        self._definitions = {one.name: one for one in effects.definitions_of(api)}
+        declared_api = effects.apis[api]
+        self._definitions = {
+            definition.name: definition for definition in effects.definitions_of(api)
+        }
         super().__init__(
             type(self).queue_of(api),
             worker_context.database,
@@ -113,20 +114,20 @@ class ApiLoop(QueueRunner[W]):
                 for name in self._definitions
             },
         )
-        most = declared.concurrency or CONCURRENCY
-        self.slots = most if slots is None else min(slots, most)
+        slots_max = declared_api.concurrency or CONCURRENCY
+        self.slots = slots_max if slots is None else min(slots, slots_max)
         # Functions come first, so that one at its own limit takes no slot of the API.
         limits = {
-            scope_of("function", name): one.limits.concurrency
-            for name, one in self._definitions.items()
+            scope_of("function", name): definition.limits.concurrency
+            for name, definition in self._definitions.items()
         }
         scope = scope_of("api", api)
-        rate = declared.rate_limit
+        rate = declared_api.rate_limit
         if any(definition.api is not None for definition in self._definitions.values()):
-            limits[scope] = declared.concurrency
+            limits[scope] = declared_api.concurrency
         self._attempt_limits = self.create_limits(limits)
         self._rate = None if rate is None else RateLimit(self.database, scope, rate)
-        shared = self._attempt_limits.by_scope.get(scope)
+        shared_limit = self._attempt_limits.by_scope.get(scope)
         self._worker_context = worker_context
         self._is_stopping = False
         self._timeout_max_s = max(
@@ -135,14 +136,14 @@ class ApiLoop(QueueRunner[W]):
         )
         """The longest timeout so far. A stored effect keeps that of the release that enqueued it."""
         self._hosts = hosts
-        self._attempts = Attempts(
-            worker_context, hosts, None if shared is None else shared.move, self._rate
+        self._runner = AttemptRunner(
+            worker_context, hosts, None if shared_limit is None else shared_limit.move, self._rate
         )
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Set whether the worker is shutting down, and so stores each outcome at once."""
         self._is_stopping = is_stopping
-        self._attempts.set_stopping(is_stopping=is_stopping)
+        self._runner.set_stopping(is_stopping=is_stopping)
         if self._rate is not None:
             self._rate.is_stopping = is_stopping
 
@@ -172,9 +173,9 @@ class ApiLoop(QueueRunner[W]):
             await self.database.transact(partial(attempts.record_shutdown, begun=begun))
 
     def _find_call(self, item: W) -> BegunAttempt | None:
-        return self._attempts.calling.get(self.claims_of(item)[0].task_id)
+        return self._runner.running_calls.get(self.claims_of(item)[0].task_id)
 
-    def _awaits_restore(self) -> bool:
+    def _is_awaiting_restore(self) -> bool:
         """Return whether a detected restore waits for an operator."""
         return lineage.last_sighting(self.database.context).is_paused
 
@@ -195,29 +196,29 @@ class Executor(ApiLoop[AttemptToSend]):
         super().__init__(worker_context, api, hosts, slots=slots)
         self.limits = self._attempt_limits
         self._total_max = self.slots * HOSTS_MAX if slots is None else slots
-        declared = effects_of(worker_context.registry).apis[api]
-        self._takes_turns = bool(declared.rate_limit or declared.concurrency)
+        declared_api = effects_of(worker_context.registry).apis[api]
+        self._is_round_robin = bool(declared_api.rate_limit or declared_api.concurrency)
         self._turns_by_start: dict[str, int] = {}
         """The place of each function in the order of their last starts, from 1."""
         hosts.on_moved = lambda: self.on_capacity()  # noqa: PLW0108  # replaced later
 
-    def capacity(self) -> queue.ClaimRequest:
+    def capacity(self) -> claims.ClaimRequest:
         """Return how many effects this worker may dequeue now without exceeding its limits.
 
         Both the concurrency limits and the API's rate limit apply.
         """
-        if self._awaits_restore():
-            return queue.ClaimRequest(limit=0)
+        if self._is_awaiting_restore():
+            return claims.ClaimRequest(limit=0)
         limiter = self._hosts
         free = min(self.slots + limiter.elsewhere, self._total_max) - self.held.total()
         limit = limiter.available(min(free, BATCH_MAX))
         if self._rate is not None:
             limit = min(limit, self._rate.room())
         # Under a limit, a claim may be for one effect. The oldest would always be that of a backlog.
-        behind: Mapping[str, int] = self._turns_by_start
+        priorities: Mapping[str, int] = self._turns_by_start
         if limiter.is_open:  # the probe goes to the function that has failed least
-            behind = limiter.failures_by_type
-        return queue.ClaimRequest(limit=limit, default_limit=limit, held=behind)
+            priorities = limiter.failures_by_type
+        return claims.ClaimRequest(limit=limit, default_limit=limit, held=priorities)
 
     def paused_for_s(self) -> float | None:
         """Return the seconds until the API may be called again, or ``None`` if it may be now.
@@ -227,7 +228,7 @@ class Executor(ApiLoop[AttemptToSend]):
         """
         return self._hosts.paused_for_s() or (None if self._rate is None else self._rate.wait_s())
 
-    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[AttemptToSend]:
+    async def load(self, batch: Sequence[claims.Claim]) -> Sequence[AttemptToSend]:
         """Record the start of an attempt for each dequeued effect, and return the effects to send.
 
         Rate limit capacity is reserved first, so that a started attempt can be sent immediately.
@@ -236,129 +237,135 @@ class Executor(ApiLoop[AttemptToSend]):
             StorageError: The transaction failed, or may not have committed. Nothing is sent.
         """
         turns = self._turns_by_start
-        claims = sorted(claims, key=lambda claim: turns.get(claim.function, 0))
-        permit = None if self._rate is None else await self._rate.take(len(claims))
-        taken = self._hosts.take_some(len(claims) if permit is None else permit.calls)
-        if self._takes_turns:
-            latest = dict.fromkeys(claim.function for claim in claims[:taken])
+        batch = sorted(batch, key=lambda claim: turns.get(claim.function, 0))
+        permit = None if self._rate is None else await self._rate.take(len(batch))
+        reserved_calls = self._hosts.take_some(len(batch) if permit is None else permit.calls)
+        if self._is_round_robin:
+            latest = dict.fromkeys(claim.function for claim in batch[:reserved_calls])
             names = [*(name for name in turns if name not in latest), *latest]
             self._turns_by_start = {name: place for place, name in enumerate(names, 1)}
         started_ms = self._worker_context.database.monotonic_ms()
-        made: list[AttemptToSend] = []
-        permitted = 0
+        items: list[AttemptToSend] = []
+        permitted_calls = 0
 
         def begin(db: AppConnection) -> None:
             # Resends or other workers may have used up the capacity that was free at the claim.
-            queue.release(db.conn, claims[taken:])
-            made[:] = self._begun(db, claims[:taken], started_ms) if taken else ()
+            claims.release(db.conn, batch[reserved_calls:])
+            items[:] = (
+                self._begin_attempts(db, batch[:reserved_calls], started_ms)
+                if reserved_calls
+                else ()
+            )
 
         try:
             await self.database.transact(begin, by_key=True)
-            begun = [one for one in made if one.begun is not None]
-            if begun:
+            begun_items = [item for item in items if item.begun is not None]
+            if begun_items:
                 self._worker_context.crash_point("after_attempt_commit")
-            permitted = await self._attempts.confirm(permit, len(begun))
+            permitted_calls = await self._runner.confirm_permit(permit, len(begun_items))
         except StorageError as e:
-            self._withdraw(() if e.is_outcome_known else made)
+            self._withdraw(() if e.is_outcome_known else items)
             raise
         finally:
-            self._hosts.release(taken - permitted)
-        late = begun[permitted:]  # the start took so long that another worker has their calls
-        self._withdraw(late)
+            self._hosts.release(reserved_calls - permitted_calls)
+        late_items = begun_items[
+            permitted_calls:
+        ]  # the start took so long that another worker has their calls
+        self._withdraw(late_items)
         return (
-            made
+            items
             if permit is None
-            else [replace(one, permit=permit) for one in made if one not in late]
+            else [replace(item, permit=permit) for item in items if item not in late_items]
         )
 
-    def _withdraw(self, made: Sequence[AttemptToSend]) -> None:
-        for one in made:
-            if one.begun is not None and one.contract is not None:
-                self._attempts.withdraw_later(one.begun, one.contract)
+    def _withdraw(self, items: Sequence[AttemptToSend]) -> None:
+        for item in items:
+            if item.begun is not None and item.contract is not None:
+                self._runner.withdraw_later(item.begun, item.contract)
 
-    def claims_of(self, item: AttemptToSend) -> Sequence[queue.Claim]:
+    def claims_of(self, item: AttemptToSend) -> Sequence[claims.Claim]:
         """Return the lease of an effect, as a sequence of one."""
         return [item.claim]
 
-    async def work(self, attempt: AttemptToSend) -> None:
+    async def work(self, item: AttemptToSend) -> None:
         """Execute one effect and store its outcome.
 
         If no attempt could be started, reschedule it instead.
         """
         worker_context = self._worker_context
-        effect = attempt.effect
+        effect = item.effect
         if effect is None:
-            await worker_context.database.transact(
-                lambda db: queue.finish(db.conn, [attempt.claim])
-            )
+            await worker_context.database.transact(lambda db: claims.finish(db.conn, [item.claim]))
             return
-        if attempt.contract is None or attempt.definition is None:
+        if item.contract is None or item.definition is None:
             worker_context.on_event(
                 "effect.undeclared", {"api": effect.api, "type": effect.function}
             )
             await worker_context.database.transact(
-                lambda db: self._postpone(db, attempt.claim, effect)
+                lambda db: self._postpone(db, item.claim, effect)
             )
             return
-        if attempt.begun is None:
-            await worker_context.database.transact(lambda db: self._reschedule(db, attempt, effect))
+        if item.begun is None:
+            await worker_context.database.transact(lambda db: self._reschedule(db, item, effect))
             return
-        self._timeout_max_s = max(self._timeout_max_s, to_seconds(attempt.contract.timeout))
-        await self._attempts.finish(
-            attempt.begun,
-            attempt.contract,
-            attempt.definition,
-            attempt.permit,
-            started_ms=attempt.started_ms,
+        self._timeout_max_s = max(self._timeout_max_s, to_seconds(item.contract.timeout))
+        await self._runner.run(
+            item.begun,
+            item.contract,
+            item.definition,
+            item.permit,
+            started_ms=item.started_ms,
         )
 
-    def _begun(
-        self, db: AppConnection, claims: Sequence[queue.Claim], started_ms: float
+    def _begin_attempts(
+        self, db: AppConnection, batch: Sequence[claims.Claim], started_ms: float
     ) -> list[AttemptToSend]:
         """Record the start of an attempt for each dequeued effect that is ready to be sent."""
         worker_context = self._worker_context
-        limited = list(filter(self.limits.apply_to, claims)) if self.limits.by_scope else []
-        slotless = {one.task_id for one in limited} - lock_leased(db, limited) if limited else ()
-        found = claimed_views(db, claims)
+        limited = list(filter(self.limits.apply_to, batch)) if self.limits.by_scope else []
+        slotless = (
+            {claim.task_id for claim in limited} - lock_leased(db, limited) if limited else ()
+        )
+        effects = claimed_views(db, batch)
         worker_context.crash_point("after_effect_claim")
-        made = {
-            one.task_id: self._inspect(db, one, found.get(one.task_id), started_ms)
-            for one in claims
+        items = {
+            claim.task_id: self._inspect(db, claim, effects.get(claim.task_id), started_ms)
+            for claim in batch
         }
         ready = [
-            (one, one.effect, one.contract)
-            for one in _newest(list(made.values()))
-            if one.effect is not None
-            and one.contract is not None
-            and one.definition is not None
-            and one.mismatch is None
-            and not one.is_host_blocked
-            and one.claim.task_id not in slotless
-            and not isinstance(one.effect.payload, UnreadablePayload)
-            and not ordering.is_overtaken(db.conn, one.effect, one.contract)
+            (item, item.effect, item.contract)
+            for item in _drop_superseded(list(items.values()))
+            if item.effect is not None
+            and item.contract is not None
+            and item.definition is not None
+            and item.mismatch is None
+            and not item.is_host_blocked
+            and item.claim.task_id not in slotless
+            and not isinstance(item.effect.payload, UnreadablePayload)
+            and not ordering.is_overtaken(db.conn, item.effect, item.contract)
         ]
         begun = attempts.begin_all(
             db, [(effect, contract) for _, effect, contract in ready], worker=worker_context.worker
         )
-        for (one, _, _), attempt in zip(ready, begun, strict=True):
+        for (item, _, _), attempt in zip(ready, begun, strict=True):
             if isinstance(attempt, BegunAttempt):
-                made[one.claim.task_id] = replace(one, begun=attempt)
+                items[item.claim.task_id] = replace(item, begun=attempt)
         # Close incidents about a missing encryption key, the only kind that precedes a first
         # attempt.
         waited = [
-            one.effect.effect_id
-            for one, _, _ in ready
-            if one.effect is not None and one.claim.claims > 1 and one.effect.attempt_no == 0
+            item.effect.effect_id
+            for item, _, _ in ready
+            if item.effect is not None and item.claim.claims > 1 and item.effect.attempt_no == 0
         ]
         incidents.close_subjects(db, waited)
         retried = [effect.effect_id for _, effect, _ in ready if effect.attempt_no > 0]
         incidents.close_subjects(db, retried, only=MISMATCH)
-        if any(one.begun is not None for one in made.values()):
+        if any(item.begun is not None for item in items.values()):
             worker_context.crash_point("before_attempt_commit")
-        return list(made.values())
+        return list(items.values())
 
     def _inspect(
-        self, db: AppConnection, claim: queue.Claim, effect: EffectView | None, started_ms: float
+        self, db: AppConnection, claim: claims.Claim, effect: EffectView | None, started_ms: float
     ) -> AttemptToSend:
         """Load the data needed to send an effect, and check whether it can be sent."""
         if effect is None:
@@ -375,42 +382,44 @@ class Executor(ApiLoop[AttemptToSend]):
             is_host_blocked=self._hosts.is_host_blocked(effect.effect_id),
         )
 
-    def _postpone(self, db: AppConnection, claim: queue.Claim, seen: EffectView) -> None:
+    def _postpone(self, db: AppConnection, claim: claims.Claim, loaded_effect: EffectView) -> None:
         """Requeue an effect that has no ``@landed.effect`` definition in this process.
 
         During a deploy, a worker with another release of the application may be able to run it.
         Open an incident if the effect keeps being requeued.
         """
-        effect = view(db.conn, seen.effect_id)
+        effect = view(db.conn, loaded_effect.effect_id)
         if effect is None or effect.state in TERMINAL:
-            queue.finish(db.conn, [claim])
+            claims.finish(db.conn, [claim])
             return
         if self._retry_soon(db, claim) and claim.claims - effect.attempt_no > UNDECLARED_CLAIMS:
             report_undeclared(db, effect)
 
-    def _retry_soon(self, db: AppConnection, claim: queue.Claim) -> bool:
+    def _retry_soon(self, db: AppConnection, claim: claims.Claim) -> bool:
         # The first delays are short: during a rolling deploy, the other release can execute it.
         longest_us = min(WAIT_US << min(claim.claims - 1, 32), UNDECLARED_US)
         delay_us = self._worker_context.rng.randint(longest_us // 2, longest_us)
-        return queue.requeue(db, claim, delay_us=delay_us)
+        return claims.requeue(db, claim, delay_us=delay_us)
 
-    def _reschedule(self, db: AppConnection, attempt: AttemptToSend, seen: EffectView) -> None:
+    def _reschedule(
+        self, db: AppConnection, item: AttemptToSend, loaded_effect: EffectView
+    ) -> None:
         """Requeue an effect whose attempt could not start, with a delay that suits the reason.
 
         If the effect has finished or has run out of retries, remove it from the queue instead.
         """
         worker_context = self._worker_context
-        claim = attempt.claim
-        effect = view(db.conn, seen.effect_id)
-        contract = attempt.contract
+        claim = item.claim
+        effect = view(db.conn, loaded_effect.effect_id)
+        contract = item.contract
         assert contract is not None, "an effect without a contract is postponed"
         if effect is None or effect.state in TERMINAL or effect.state is EffectState.PARKED:
-            queue.finish(db.conn, [claim])
+            claims.finish(db.conn, [claim])
             return
         if _sleep_behind_older(db, claim, effect, contract):
             return
         if lineage.is_sending_blocked(db):
-            queue.requeue(db, claim, delay_us=WAIT_US)
+            claims.requeue(db, claim, delay_us=WAIT_US)
             return
         now_us = db.now_us()
         effect = restores.recheck(db, effect, contract)
@@ -422,26 +431,26 @@ class Executor(ApiLoop[AttemptToSend]):
         elif step is Step.AWAIT_ATTEMPT:
             # The schedule is updated when the open attempt ends or is recovered.
             until_us = max(0, (effect.send_deadline or now_us) - now_us) + GRACE_US
-            queue.requeue(db, claim, delay_us=until_us, keep_expired_leases=True)
+            claims.requeue(db, claim, delay_us=until_us, keep_expired_leases=True)
         elif step is not Step.SEND:
-            queue.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.api))
+            claims.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.api))
         elif effect.not_before is not None and effect.not_before > now_us:
-            queue.requeue(db, claim, delay_us=effect.not_before - now_us)
+            claims.requeue(db, claim, delay_us=effect.not_before - now_us)
         elif isinstance(effect.payload, UnreadablePayload):
             wait_for_key(db, claim, effect.payload.why)
-        elif attempt.mismatch is not None or attempt.is_host_blocked:
-            if attempt.mismatch is not None:
+        elif item.mismatch is not None or item.is_host_blocked:
+            if item.mismatch is not None:
                 cause = incidents.cause_digest(MISMATCH, effect.api, effect.function)
                 state_changes.open_incident(
-                    db, effect, MISMATCH, attempt.mismatch, severity="warning", cause=cause
+                    db, effect, MISMATCH, item.mismatch, severity="warning", cause=cause
                 )
             self._retry_soon(db, claim)
         else:
-            queue.requeue(db, claim, delay_us=WAIT_US)
+            claims.requeue(db, claim, delay_us=WAIT_US)
 
 
 def _sleep_behind_older(
-    db: AppConnection, claim: queue.Claim, effect: EffectView, contract: Contract
+    db: AppConnection, claim: claims.Claim, effect: EffectView, contract: Contract
 ) -> bool:
     """If an effect must wait for an older one, leave it in the queue until that one wakes it."""
     is_waiting = effect.state in (EffectState.PENDING, EffectState.RETRY)
@@ -450,9 +459,9 @@ def _sleep_behind_older(
     older = list(ordering.lock_older(db.conn, effect, limit=1))
     if not older:
         return False
-    queue.requeue(db, claim, delay_us=None)
+    claims.requeue(db, claim, delay_us=None)
     if contract.tombstone is not None and views(db.conn, older)[0].state is EffectState.UNKNOWN:
-        queue.make_due(db, older)  # a tombstone may now end it
+        claims.make_due(db, older)  # a tombstone may now end it
     return True
 
 
@@ -476,21 +485,23 @@ def mismatch_of(effect: EffectView, definition: Effect[Any] | None) -> str | Non
     return None if payload is None else definition.mismatch(payload)
 
 
-def _newest(made: Sequence[AttemptToSend]) -> list[AttemptToSend]:
+def _drop_superseded(items: Sequence[AttemptToSend]) -> list[AttemptToSend]:
     """Filter a batch of effects, dropping each one that has a newer version in the batch.
 
     This applies only to effects with ``latest_wins=True`` and the same ``order_by`` value.
     """
-    newest: dict[tuple[str | None, str | None], int] = {}
-    for one in made:
-        if _is_latest_wins(one.effect):
-            order_key = (one.effect.order_domain, one.effect.order_key)
-            newest[order_key] = max(newest.get(order_key, 0), one.effect.version or 0)
+    newest_versions: dict[tuple[str | None, str | None], int] = {}
+    for item in items:
+        if _is_latest_wins(item.effect):
+            order_key = (item.effect.order_domain, item.effect.order_key)
+            newest_versions[order_key] = max(
+                newest_versions.get(order_key, 0), item.effect.version or 0
+            )
     return [
-        one
-        for one in made
-        if not _is_latest_wins(one.effect)
-        or one.effect.version == newest[one.effect.order_domain, one.effect.order_key]
+        item
+        for item in items
+        if not _is_latest_wins(item.effect)
+        or item.effect.version == newest_versions[item.effect.order_domain, item.effect.order_key]
     ]
 
 

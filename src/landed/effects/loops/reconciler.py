@@ -1,6 +1,6 @@
 """Resolution of unknown outcomes, and recovery of abandoned attempts.
 
-The reconciler runs a lookup if there is one, and then the step that ``steps.next_step`` gives. Only
+The reconciler runs a lookup if there is one, and then the step that ``next_step`` gives. Only
 evidence resolves an unknown outcome. It never times out.
 """
 
@@ -55,13 +55,13 @@ from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
 from landed.worker.dispatch.loops import shielded
 from landed.worker.dispatch.shared_limits import NoPermitError
-from landed.worker.store import claims as queue
+from landed.worker.store import claims
 
 # --- Reconciliation
 
 A = TypeVar("A", bound=tuple[Any, ...])
 
-_LATER_US: Final = 5_000_000
+_RECHECK_US: Final = 5_000_000
 _ADDED_LOOKUPS_MAX: Final = 1_000
 
 
@@ -84,7 +84,7 @@ class UnresolvedEffect:
     step: Step
 
 
-class Reconciler(ApiLoop[queue.Claim]):
+class Reconciler(ApiLoop[claims.Claim]):
     """The worker loop that finds out whether effects with an unknown outcome were executed.
 
     It handles one API, using status lookups and safe retries. If neither can help, it opens
@@ -93,10 +93,10 @@ class Reconciler(ApiLoop[queue.Claim]):
 
     queue_of = staticmethod(reconcile_queue)
 
-    def capacity(self) -> queue.ClaimRequest:
+    def capacity(self) -> claims.ClaimRequest:
         """Return how many more effects this loop may dequeue within its concurrency limit."""
-        free = 0 if self._awaits_restore() else self.slots - self.held.total()
-        return queue.ClaimRequest(limit=free, default_limit=free)
+        free = 0 if self._is_awaiting_restore() else self.slots - self.held.total()
+        return claims.ClaimRequest(limit=free, default_limit=free)
 
     def is_paused(self, function: str) -> bool:
         """Return whether a pause leaves nothing to do. Lookups and tombstones execute no effect, so they continue."""
@@ -105,23 +105,23 @@ class Reconciler(ApiLoop[queue.Claim]):
         contract = self._definitions[function].contract
         return contract.lookup is None and contract.tombstone is None
 
-    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
+    async def load(self, batch: Sequence[claims.Claim]) -> Sequence[claims.Claim]:
         """Return the claims. Each effect is read when its check begins."""
-        return claims
+        return batch
 
-    def claims_of(self, item: queue.Claim) -> Sequence[queue.Claim]:
+    def claims_of(self, item: claims.Claim) -> Sequence[claims.Claim]:
         """Return the lease of an effect, as a sequence of one."""
         return [item]
 
-    async def work(self, claim: queue.Claim) -> None:
+    async def work(self, claim: claims.Claim) -> None:
         """Try once to determine the outcome of one unresolved effect."""
         try:
             await self._check(claim)
         except NoPermitError as e:
             delay_us = int(e.retry_s * 1_000_000)
-            await self.database.transact(lambda db: queue.requeue(db, claim, delay_us=delay_us))
+            await self.database.transact(lambda db: claims.requeue(db, claim, delay_us=delay_us))
 
-    async def _check(self, claim: queue.Claim) -> None:
+    async def _check(self, claim: claims.Claim) -> None:
         unresolved = await self._worker_context.database.transact(
             lambda db: self._load_unresolved(db, claim)
         )
@@ -130,17 +130,17 @@ class Reconciler(ApiLoop[queue.Claim]):
         effect = unresolved.effect
         contract = unresolved.contract
         context = self._worker_context
-        if claim.expired_leases >= queue.EXPIRED_LEASES_MAX:
+        if claim.expired_leases >= claims.EXPIRED_LEASES_MAX:
             await context.database.transact(lambda db: self._suspend(db, claim, unresolved))
             return
         step = unresolved.step
         is_cancelling = step is Step.TOMBSTONE and effect.is_cancel_requested
-        looks_up = can_look_up(effect, contract) and not is_cancelling
-        if looks_up and await self._is_resolved_by_lookup(unresolved):
+        needs_lookup = can_look_up(effect, contract) and not is_cancelling
+        if needs_lookup and await self._try_lookup(unresolved):
             return
         if step is Step.TOMBSTONE:
             await self._write_tombstone(unresolved, is_cancelling=is_cancelling)
-        elif not (step is Step.RESEND and await self._has_resent(claim, unresolved)):
+        elif not (step is Step.RESEND and await self._try_resend(claim, unresolved)):
             delays = delays_of(context, effect)
             await context.database.transact(
                 lambda db: state_changes.schedule(db, effect.effect_id, contract, delays)
@@ -148,33 +148,33 @@ class Reconciler(ApiLoop[queue.Claim]):
 
     # --- Loading
 
-    def _load_unresolved(self, db: AppConnection, claim: queue.Claim) -> UnresolvedEffect | None:
+    def _load_unresolved(self, db: AppConnection, claim: claims.Claim) -> UnresolvedEffect | None:
         worker_context = self._worker_context
         effect = view(db.conn, claim.task_id)
         if effect is None or effect.state in TERMINAL:
-            if queue.finish(db.conn, [claim]) and effect and effect.state is EffectState.REJECTED:
+            if claims.finish(db.conn, [claim]) and effect and effect.state is EffectState.REJECTED:
                 state_changes.report_rejection(db, effect)  # its caller has not received it
             return None
         if effect.state is EffectState.PARKED and not effect.is_contradicted:
-            queue.finish(db.conn, [claim])
+            claims.finish(db.conn, [claim])
             return None
         if effect.state is EffectState.SENDING or lineage.is_sending_blocked(db):
             # The schedule is updated when the open attempt ends or is recovered.
-            queue.requeue(db, claim, delay_us=_LATER_US, keep_expired_leases=True)
+            claims.requeue(db, claim, delay_us=_RECHECK_US, keep_expired_leases=True)
             return None
         contract = bound_contract(db.conn, worker_context.registry, effect)
         if restores.recheck(db, effect, contract) is not effect:
             return None  # it was marked as unknown, and its next check is scheduled
         definition = find_effect(worker_context.registry, effect)
         if contract is None or definition is None:
-            queue.requeue(db, claim, delay_us=UNDECLARED_US)
+            claims.requeue(db, claim, delay_us=UNDECLARED_US)
             return None
         if not definition.has_lookup:
             contract = replace(contract, lookup=None)
         now_us = db.now_us()
         step = state_changes.step_of(db, effect, contract, now_us)
         if step in (Step.SEND, Step.CANCEL, Step.PARK):
-            queue.requeue(db, claim, delay_us=0, queue=effect_queue(effect.api))
+            claims.requeue(db, claim, delay_us=0, queue=effect_queue(effect.api))
             return None
         return UnresolvedEffect(
             effect=effect,
@@ -187,7 +187,7 @@ class Reconciler(ApiLoop[queue.Claim]):
 
     # --- Lookup
 
-    async def _is_resolved_by_lookup(self, unresolved: UnresolvedEffect) -> bool:
+    async def _try_lookup(self, unresolved: UnresolvedEffect) -> bool:
         """Ask the API whether the effect was executed, and store the result.
 
         Return ``True`` if it was executed, is still in progress, or was certainly not executed.
@@ -207,10 +207,10 @@ class Reconciler(ApiLoop[queue.Claim]):
         digest = hashlib.sha256(outcome.result).digest() if isinstance(outcome, Present) else None
         is_final = isinstance(outcome, Absent) and outcome.finality != "none"
         is_resolved = is_final or isinstance(outcome, Present | InProgress)
-        found = lookups.Evidence(method=Method.LOOKUP, text=text, digest=digest)
+        evidence = lookups.Evidence(method=Method.LOOKUP, text=text, digest=digest)
         # A resend holds its concurrency slot only for as long as its lease lasts.
         keeps_lease = unresolved.step is Step.RESEND and not is_resolved
-        await self._record(unresolved, outcome, found, keeps_lease=keeps_lease)
+        await self._store_lookup(unresolved, outcome, evidence, keeps_lease=keeps_lease)
         return is_resolved
 
     async def _run_lookup(self, unresolved: UnresolvedEffect) -> LookupOutcome:
@@ -235,11 +235,11 @@ class Reconciler(ApiLoop[queue.Claim]):
         except Exception as e:  # noqa: BLE001  # a failure proves nothing, and the call is repeated
             return sanitize(Inconclusive(prepare_error(e)[:500]))
 
-    async def _record(
+    async def _store_lookup(
         self,
         unresolved: UnresolvedEffect,
         outcome: LookupOutcome,
-        found: lookups.Evidence,
+        evidence: lookups.Evidence,
         *,
         keeps_lease: bool,
     ) -> lookups.CheckResult:
@@ -247,39 +247,40 @@ class Reconciler(ApiLoop[queue.Claim]):
         worker_context = self._worker_context
         certainty = Certainty.PROVEN
         if isinstance(outcome, Absent):
-            so_far = unresolved.effect.certainty
+            previous_certainty = unresolved.effect.certainty
             certainty = certainty_of(
-                outcome.finality, so_far=None if so_far is None else Certainty(so_far)
+                outcome.finality,
+                so_far=None if previous_certainty is None else Certainty(previous_certainty),
             )
 
         def _work(db: AppConnection) -> lookups.CheckResult:
-            checked = lookups.record_lookup(
+            check = lookups.record_lookup(
                 db,
                 unresolved.effect,
                 unresolved.contract,
                 outcome,
-                evidence=found,
+                evidence=evidence,
                 delays=delays_of(worker_context, unresolved.effect),
                 certainty=certainty,
                 keeps_lease=keeps_lease,
             )
             worker_context.crash_point("before_lookup_commit")
-            return checked
+            return check
 
-        checked = await shielded(worker_context.database.transact(_work))
-        self._emit_checked(unresolved, found.method, type(outcome).__name__, checked)
-        return checked
+        check = await shielded(worker_context.database.transact(_work))
+        self._emit_checked(unresolved, evidence.method, type(outcome).__name__, check)
+        return check
 
     # --- Retry with the same key
 
-    async def _has_resent(self, claim: queue.Claim, unresolved: UnresolvedEffect) -> bool:
+    async def _try_resend(self, claim: claims.Claim, unresolved: UnresolvedEffect) -> bool:
         """Retry an effect whose outcome is unknown, using the same idempotency key.
 
         It goes ahead of first attempts, because its key expires. Return ``False`` if no attempt could start.
         """
         effect = unresolved.effect
         if (
-            not self._may_send(effect)
+            not self._can_send(effect)
             or mismatch_of(effect, unresolved.definition) is not None
             or self._hosts.is_host_blocked(effect.effect_id)
             or self._hosts.paused_for_s() is not None
@@ -289,17 +290,17 @@ class Reconciler(ApiLoop[queue.Claim]):
             return False
         # More patient than a lookup, so that other lookups cannot keep it from following its own.
         permit = None if self._rate is None else await self._rate.wait_for_call(patience=2)
-        if not self._may_send(effect) or not await self._hosts.take_for_resend():
-            await self._attempts.confirm(permit, 0)
+        if not self._can_send(effect) or not await self._hosts.take_for_resend():
+            await self._runner.confirm_permit(permit, 0)
             return False
         # The row may have changed since it was read. The start's conditions guard against that.
         lease = claim if self._attempt_limits.apply_to(claim) else None
         self._timeout_max_s = max(self._timeout_max_s, to_seconds(unresolved.contract.timeout))
-        return await self._attempts.resend(
+        return await self._runner.resend(
             effect, unresolved.contract, unresolved.definition, permit=permit, lease=lease
         )
 
-    def _may_send(self, effect: EffectView) -> bool:
+    def _can_send(self, effect: EffectView) -> bool:
         # A call that began during a shutdown could outlast the grace period.
         return not self._is_stopping and not super().is_paused(effect.function)
 
@@ -320,29 +321,31 @@ class Reconciler(ApiLoop[queue.Claim]):
                 delays=delays_of(worker_context, unresolved.effect),
             )
 
-        checked = await shielded(worker_context.database.transact(_work))
-        self._emit_checked(unresolved, Method.TOMBSTONE, type(outcome).__name__, checked)
+        check = await shielded(worker_context.database.transact(_work))
+        self._emit_checked(unresolved, Method.TOMBSTONE, type(outcome).__name__, check)
 
     async def _run_tombstone(self, unresolved: UnresolvedEffect) -> TombstoneOutcome:
         return await self._call(unresolved.definition.run_tombstone, unresolved)
 
     # --- Manual review
 
-    def _suspend(self, db: AppConnection, claim: queue.Claim, unresolved: UnresolvedEffect) -> None:
+    def _suspend(
+        self, db: AppConnection, claim: claims.Claim, unresolved: UnresolvedEffect
+    ) -> None:
         """Stop checking an effect whose functions keep crashing the worker, and open an incident."""
         state_changes.request_review(
             db,
             unresolved.effect,
-            why=f"{queue.WORKER_DIED}, {claim.expired_leases} times in a row",
+            why=f"{claims.WORKER_DIED}, {claim.expired_leases} times in a row",
         )
-        queue.requeue(db, claim, delay_us=None)
+        claims.requeue(db, claim, delay_us=None)
 
     def _emit_checked(
         self,
         unresolved: UnresolvedEffect,
         method: Method,
         outcome: str,
-        checked: lookups.CheckResult,
+        check: lookups.CheckResult,
     ) -> None:
         self._worker_context.on_event(
             "effect.checked",
@@ -351,8 +354,8 @@ class Reconciler(ApiLoop[queue.Claim]):
                 "api": unresolved.effect.api,
                 "method": method.value,
                 "outcome": outcome,
-                "state": checked.state.value,
-                "is_terminal": checked.is_terminal,
+                "state": check.state.value,
+                "is_terminal": check.is_terminal,
             },
         )
 
@@ -384,7 +387,7 @@ def schedule_added_lookups(db: AppConnection, registry: EffectRegistry) -> int:
         ~was_looked_up,
     )
     effect_ids = db.conn.scalars(query.limit(_ADDED_LOOKUPS_MAX)).all()
-    queue.make_due(db, effect_ids)
+    claims.make_due(db, effect_ids)
     return len(effect_ids)
 
 
@@ -415,11 +418,13 @@ class AttemptRecovery(ConditionalLoop):
         server = self._worker_context.database.server
         if server.has_failed_within(1.25 * server.timeout_s):
             return 0  # after an outage, live workers first store the outcomes that they have kept
-        overdue = await worker_context.database.read(lambda db: attempts.overdue(db, limit=BATCH))
-        recovered = 0
-        for effect_id in overdue:
-            recovered += await self._recover(effect_id)
-        return recovered
+        overdue_ids = await worker_context.database.read(
+            lambda db: attempts.overdue(db, limit=BATCH)
+        )
+        recovered_count = 0
+        for effect_id in overdue_ids:
+            recovered_count += await self._recover(effect_id)
+        return recovered_count
 
     async def _recover(self, effect_id: UUID) -> bool:
         worker_context = self._worker_context
@@ -437,9 +442,9 @@ class AttemptRecovery(ConditionalLoop):
             delays = delays_of(worker_context, effect)
             return effect if attempts.abandon(db, effect, contract, delays=delays) else None
 
-        recovered = await worker_context.database.transact(_work)
+        recovered_effect = await worker_context.database.transact(_work)
         worker_context.crash_point("after_recovery_commit")
-        if recovered is not None:
-            fields = {"effect_id": str(effect_id), "type": recovered.function}
+        if recovered_effect is not None:
+            fields = {"effect_id": str(effect_id), "type": recovered_effect.function}
             worker_context.on_event("attempt.recovered", fields)
-        return recovered is not None
+        return recovered_effect is not None

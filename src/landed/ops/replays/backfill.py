@@ -17,7 +17,12 @@ from landed._internal.instrumentation import ignore_event
 from landed._internal.task_errors import ActionRejectedError
 from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.inbox.admission import AdmittedDelivery, Delivery, DeliveryVerifier, remember
+from landed.inbox.admission import (
+    AdmittedDelivery,
+    Delivery,
+    DeliveryVerifier,
+    store_fingerprint_schemes,
+)
 from landed.inbox.events import QUERY, RejectedDelivery
 from landed.inbox.receipts import ReceiptResult
 from landed.inbox.receiver import disposition_name, rejection_for, store_deliveries
@@ -85,7 +90,9 @@ class Backfill:
         self._path = path
         self._is_stale_approved = is_stale_approved
         self._verifier = DeliveryVerifier(
-            registry=registry, now_us=database.context.wall_us, forms=remember(database, registry)
+            registry=registry,
+            now_us=database.context.wall_us,
+            forms=store_fingerprint_schemes(database, registry),
         )
         self.report = Report(total=sum(1 for _ in self.items()))
         self.report.counts.update(dict.fromkeys(COUNTS, 0))
