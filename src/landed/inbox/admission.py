@@ -86,7 +86,7 @@ def read_provider_events(
             return convert(
                 unparseable(data, "An attribute contains a NUL or an unpaired surrogate.")
             )
-        limit = TEXT_CHARS_MAX  # in bytes, as the limit of PostgreSQL's indexes is
+        limit = TEXT_CHARS_MAX  # counted in bytes, like the limit of PostgreSQL's indexes
         texts = (
             delivered_event.id,
             delivered_event.schema_version or "",
@@ -187,7 +187,7 @@ class DeliveryVerifier:
     """The excluded paths of each current or earlier fingerprint scheme, by name."""
 
     def admit(self, delivery: Delivery, source: str) -> AdmittedDelivery | RejectedDelivery:
-        """Check the signature and size of a webhook request to the source named ``source``.
+        """Verify a webhook request to the source named ``source``, and parse and classify its events.
 
         Returns the parsed events, ready to be stored, or the rejection to send back. See rule H2 in
         docs/development/rules.

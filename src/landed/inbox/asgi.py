@@ -24,6 +24,9 @@ from landed.inbox.receiver import Acknowledged, DeliveryResponse, Receiver, disp
 from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Registry
 
+HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
+"""Status, headers and body."""
+
 # --- Error responses (RFC 9457)
 #
 # The status is never 500, a redirect or 410. Senders treat 410 as a request to stop permanently
@@ -186,24 +189,23 @@ class WebhookApp:
     async def _handle_delivery(
         self, endpoint: str, scope: AsgiMessage, receive: Receive
     ) -> HttpResponse:
+        """Read a webhook request, pass it to ``Receiver.receive``, and build the response."""
         headers = self._read_headers(scope)
         if isinstance(headers, RejectedDelivery):
             return problem(self.receiver.reject(headers))
         if endpoint not in sources_of(self.receiver.registry):
-            return problem(
-                self.receiver.reject(
-                    RejectedDelivery(
-                        status=403, reason="no_endpoint", detail="No webhook source has this name."
-                    )
-                )
-            )
+            detail = "No webhook source has this name."
+            rejection = RejectedDelivery(status=403, reason="no_endpoint", detail=detail)
+            return problem(self.receiver.reject(rejection))
         body = await self._read_body(endpoint, headers, receive)
         if isinstance(body, RejectedDelivery):
             return problem(self.receiver.reject(body, endpoint))
         headers_with_query = with_query(headers, scope.get("query_string", b""))
-        return respond_to_challenge(self.receiver, endpoint, headers_with_query, body) or respond(
-            self.receiver, endpoint, await self.receiver.receive(endpoint, headers_with_query, body)
-        )
+        challenge_response = respond_to_challenge(self.receiver, endpoint, headers_with_query, body)
+        if challenge_response is not None:
+            return challenge_response
+        response = await self.receiver.receive(endpoint, headers_with_query, body)
+        return respond(self.receiver, endpoint, response)
 
     def respond_sync(
         self,
@@ -232,7 +234,10 @@ class WebhookApp:
             return problem(self.receiver.reject(headers))
         limit = sources_of(self.receiver.registry)[endpoint].body_bytes_max
         body = bytearray()
-        while len(body) <= limit and (chunk := read(limit + 1 - len(body))):
+        while len(body) <= limit:
+            chunk = read(limit + 1 - len(body))
+            if not chunk:
+                break
             body += chunk
         if len(body) > limit:
             return problem(self.receiver.reject(too_large(limit), endpoint))
@@ -332,10 +337,6 @@ class WebhookApp:
         )
 
 
-HttpResponse = tuple[int, list[tuple[bytes, bytes]], bytes]
-"""Status, headers and body."""
-
-
 def with_query(headers: Headers, query: str | bytes) -> Headers:
     """Return a copy of a request's headers, with its query string added under the ``QUERY`` key."""
     result = {name: lines for name, lines in headers.items() if name != QUERY}
@@ -358,9 +359,9 @@ def respond_to_challenge(
     if isinstance(verification, RejectedDelivery):
         return problem(receiver.reject(verification, provider.name))
     challenge = provider.challenge(body)
-    return (
-        None if challenge is None else (200, [(b"content-type", b"text/plain")], challenge.encode())
-    )
+    if challenge is None:
+        return None
+    return 200, [(b"content-type", b"text/plain")], challenge.encode()
 
 
 def respond(receiver: Receiver, endpoint: str, response: DeliveryResponse) -> HttpResponse:

@@ -1,4 +1,8 @@
-"""The webhook receiver: rate limits, group commit and acknowledgements.
+"""The path of a webhook: verify it, store its events, and acknowledge it.
+
+Start reading at ``Receiver.receive``. ``asgi.py`` reads the request before it, and builds the HTTP
+response afterwards. ``admission.py`` verifies, parses and classifies, and ``receipts.py`` stores
+each receipt with its tasks, which a worker then runs.
 
 An acknowledgement means that the event is stored durably. It does not mean that a handler has run.
 """
@@ -58,321 +62,8 @@ from landed.worker.dispatch.stalls import RECEIPTS, Progress
 __all__ = ["Acknowledged", "DeliveryResponse", "Receiver", "ReceiverLimits", "disposition_name"]
 
 
-# --- Rate limits
-
-
-class TokenBuckets:
-    """An in-memory rate limiter for incoming webhooks, with one token bucket per source.
-
-    A bucket starts full and holds one second's worth of requests.
-    """
-
-    def __init__(self, clock: Clock) -> None:
-        self._clock = clock
-        self._buckets: dict[str, tuple[float, float]] = {}
-
-    def take(self, source_config: SourceConfig) -> int | None:
-        """Count one request against the source's rate limit.
-
-        Returns ``None`` if the request is allowed, or else the number of seconds to wait.
-        """
-        rate = source_config.rate_per_s
-        if rate is None:
-            return None
-        burst = max(1.0, rate)
-        now_ms = float(self._clock.monotonic_ms())
-        tokens, at_ms = self._buckets.get(source_config.name, (burst, now_ms))
-        tokens = min(burst, tokens + (now_ms - at_ms) / 1000 * rate)
-        if tokens < 1.0:
-            self._buckets[source_config.name] = (tokens, now_ms)
-            return max(1, math.ceil((1.0 - tokens) / rate))
-        self._buckets[source_config.name] = (tokens - 1.0, now_ms)
-        return None
-
-
-# --- Group commit
-#
-# Concurrent requests share one transaction. One group is committed while the next one
-# forms. No request is acknowledged before its group has committed (rule H8).
-
-ALONE_S: Final = 2.0
-"""The time limit for retrying a failed group's deliveries one by one.
-
-The remaining ones get a 503.
-"""
-GROUP_WAIT_S: Final = 0.5
-"""A group's lock timeout on PostgreSQL.
-
-Another open transaction may have inserted one of the events. The other events must not wait for it.
-"""
-ALONE_WAIT_S: Final = 0.1
-BLOCKED_S: Final = 5
-"""After a lock timeout, retries of that delivery get an immediate 503 for this many seconds."""
-
 DeliveryOutcome = tuple[ReceiptResult | RejectedDelivery, ...] | RejectedDelivery
 """One result per event, in order, or one rejection of the whole delivery."""
-
-
-_Identities = tuple[tuple[str, str, str], ...]
-
-
-class TooManyWaiting(Exception):  # noqa: N818  # backpressure, not a failure
-    """Too many webhook requests are waiting to be written to the database."""
-
-
-@dataclass(slots=True)
-class _GroupMember:
-    admitted: AdmittedDelivery
-    size: int
-    done: asyncio.Future[DeliveryOutcome]
-
-
-class GroupLimits(NamedTuple):
-    """The limits for storing several webhooks in one transaction (group commit).
-
-    ``members`` and ``size`` limit the number of webhooks and bytes in one transaction. ``waiting``
-    and ``waiting_size`` do the same for the queue of webhooks that are not stored yet.
-    """
-
-    members: int = 64
-    size: int = 4 * 1024 * 1024
-    waiting: int = 1024
-    waiting_size: int = 64 * 1024 * 1024
-
-
-class ReceiptGroups:
-    """A writer that stores concurrent webhook requests in one transaction, to save commits."""
-
-    def __init__(
-        self,
-        database: Database,
-        *,
-        on_event: EventCallback,
-        limits: GroupLimits,
-        is_grouping: bool = True,
-        notify: Notify = silent,
-        progress: Progress,
-    ) -> None:
-        self._database = database
-        self._progress = progress
-        self._on_event = on_event
-        self._limits = limits
-        self._notify = notify
-        self._members_max = limits.members if is_grouping else 1
-        self._waiting: list[_GroupMember] = []
-        self._waiting_size = 0
-        self._commit_task: asyncio.Task[None] | None = None
-        self._blocked_until_ms: dict[_Identities, float] = {}
-        """Recently blocked deliveries, and when their block expires, in monotonic milliseconds."""
-
-    async def store(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
-        """Store a webhook's events, and return the result once they are committed.
-
-        The transaction may be shared with other webhooks.
-
-        Raises:
-            TooManyWaiting: Too many webhooks are already waiting to be stored.
-        """
-        if self._blocked_until_ms.get(_identities(admitted), 0.0) > self._database.monotonic_ms():
-            return blocked_rejection()
-        size = sum(
-            len(arrival.event.data)
-            for arrival in admitted.arrivals
-            if isinstance(arrival, NewReceipt)
-        )
-        limits = self._limits
-        if (
-            len(self._waiting) >= limits.waiting
-            or self._waiting_size + size > limits.waiting_size > size
-        ):
-            raise TooManyWaiting
-        member = _GroupMember(admitted, size, asyncio.get_running_loop().create_future())
-        self._waiting.append(member)
-        self._waiting_size += size
-        if self._commit_task is None:
-            self._commit_task = asyncio.create_task(self._commit_all(), name="landed receipts")
-        await asyncio.wait([member.done], timeout=self._database.server.timeout_s)
-        if any(other is member for other in self._waiting):  # a group has its own deadline
-            member.done.set_result(
-                unavailable("The database did not respond in time. Retry later.")
-            )
-        return await member.done
-
-    async def close(self) -> None:
-        """Wait until the queued webhooks are committed."""
-        if self._commit_task is not None:
-            await self._commit_task
-
-    async def _commit_all(self) -> None:
-        try:
-            while self._waiting:
-                group = [member for member in self._take_next_group() if not member.done.done()]
-                with self._progress.round(RECEIPTS):
-                    outcomes = (
-                        await self._commit([member.admitted for member in group]) if group else []
-                    )
-                if any(map(_has_new_work, outcomes)):
-                    self._notify()
-                for member, outcome in zip(group, outcomes, strict=True):
-                    if not member.done.done():
-                        member.done.set_result(outcome)
-        finally:
-            self._commit_task = None
-
-    def _take_next_group(self) -> list[_GroupMember]:
-        group: list[_GroupMember] = []
-        size = 0
-        for member in self._waiting:
-            size += member.size
-            if group and (size > self._limits.size or len(group) >= self._members_max):
-                break
-            group.append(member)
-        del self._waiting[: len(group)]
-        self._waiting_size -= sum(member.size for member in group)
-        return group
-
-    async def _commit(
-        self, group: Sequence[AdmittedDelivery], wait_s: float = GROUP_WAIT_S
-    ) -> list[DeliveryOutcome]:
-        """Store several webhook requests in one transaction, and return the result of each.
-
-        If the transaction is rolled back, each request is retried in its own transaction.
-        """
-        store = partial(store_deliveries, group=group, on_event=self._on_event)
-        try:
-            outcomes = await self._database.transact(store, lock_wait_s=wait_s)
-        except Exception as e:  # noqa: BLE001  # no error may result in a 2xx
-            self._emit_failure(e, len(group))
-            if len(group) == 1 and is_lock_timeout(e):
-                self._remember_blocked(group[0])
-            if (
-                len(group) == 1
-                or not _is_outcome_known(e)
-                or (is_outage(e) and not is_lock_timeout(e))
-            ):
-                return [rejection_for(e)] * len(group)
-        else:
-            self._on_event("crash_point", {"point": "after_receipt_commit"})
-            return outcomes
-        started_ms = self._database.monotonic_ms()
-        single_outcomes: list[DeliveryOutcome] = []
-        for admitted in group:
-            if self._database.monotonic_ms() - started_ms > ALONE_S * 1000:
-                single_outcomes.append(unavailable())
-            else:
-                single_outcomes += await self._commit([admitted], ALONE_WAIT_S)
-        return single_outcomes
-
-    def _remember_blocked(self, admitted: AdmittedDelivery) -> None:
-        now_ms = self._database.monotonic_ms()
-        unexpired = {
-            identities: until_ms
-            for identities, until_ms in self._blocked_until_ms.items()
-            if until_ms > now_ms
-        }
-        self._blocked_until_ms = unexpired | {_identities(admitted): now_ms + BLOCKED_S * 1000}
-
-    def _emit_failure(self, error: Exception, members: int) -> None:
-        self._on_event(
-            "intake.failed",
-            {
-                "error": str(error) if isinstance(error, StorageError) else type(error).__name__,
-                "members": members,
-            },
-        )
-
-
-def store_deliveries(
-    db: AppConnection, group: Sequence[AdmittedDelivery], *, on_event: EventCallback
-) -> list[DeliveryOutcome]:
-    """Store the events of verified webhook requests in the caller's transaction.
-
-    Returns one entry per request: the result for each of its events, or a rejection if its only
-    event is too old.
-    """
-    arrivals = [
-        arrival
-        for admitted in group
-        for arrival in admitted.arrivals
-        if isinstance(arrival, NewReceipt)
-    ]
-    on_event("crash_point", {"point": "before_receipt_insert"})
-    results = iter(store_receipts(db, arrivals))
-    if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
-        on_event("crash_point", {"point": "before_quarantine_commit"})
-    outcomes: list[DeliveryOutcome] = []
-    for admitted in group:
-        outcome = tuple(
-            arrival if isinstance(arrival, RejectedDelivery) else next(results)
-            for arrival in admitted.arrivals
-        )
-        is_whole = len(outcome) == 1 and isinstance(outcome[0], RejectedDelivery)
-        outcomes.append(outcome[0] if is_whole else outcome)  # type: ignore[arg-type]  # just checked
-    on_event("crash_point", {"point": "before_receipt_commit"})
-    return outcomes
-
-
-def unavailable(
-    detail: str = "The delivery cannot be stored right now. Retry later.", retry_after_s: int = 1
-) -> RejectedDelivery:
-    """Return a 503 that tells the sender to retry."""
-    return RejectedDelivery(
-        status=503, reason="temporarily_unavailable", detail=detail, retry_after_s=retry_after_s
-    )
-
-
-def blocked_rejection() -> RejectedDelivery:
-    """Return a 503 for an event that another, uncommitted transaction is already storing."""
-    return unavailable("Another open transaction is storing this event. Retry later.", BLOCKED_S)
-
-
-def rejection_for(error: Exception) -> RejectedDelivery:
-    """Convert an error from storing a webhook to the rejection for its sender.
-
-    The status is 400 if the database cannot store the content, and otherwise 503, so that the
-    sender retries.
-    """
-    if is_lock_timeout(error):
-        return blocked_rejection()
-    if isinstance(error, StorageError):
-        if isinstance(error.__cause__, DataError):
-            return RejectedDelivery(
-                status=400,
-                reason="not_storable",
-                detail="The database cannot store this delivery's content.",
-            )
-        if not error.is_outcome_known:
-            return unavailable(
-                "The outcome of the commit is unknown. Retry; duplicates are detected."
-            )
-    return unavailable()
-
-
-def _identities(admitted: AdmittedDelivery) -> _Identities:
-    """Return the identity of each event to be stored from a webhook request.
-
-    An identity is a tuple of the webhook source's name, the event's ``source`` attribute and its
-    id.
-    """
-    return tuple(
-        (admitted.source_config.name, arrival.event.event_source, arrival.event.id)
-        for arrival in admitted.arrivals
-        if isinstance(arrival, NewReceipt)
-    )
-
-
-def _has_new_work(outcome: DeliveryOutcome) -> bool:
-    """Return whether a webhook stored anything but duplicates, so that workers must be woken."""
-    return not isinstance(outcome, RejectedDelivery) and any(
-        isinstance(item, StoredReceipt | ConflictingReceipt) for item in outcome
-    )
-
-
-def _is_outcome_known(error: Exception) -> bool:
-    return not isinstance(error, StorageError) or error.is_outcome_known
-
-
-# --- Receiving in the application's transaction
 
 
 class Acknowledged(NamedTuple):
@@ -388,64 +79,17 @@ class Acknowledged(NamedTuple):
 DeliveryResponse = Acknowledged | RejectedDelivery
 
 
-def receive_in_transaction(
-    db: AppConnection,
-    registry: Registry,
-    source: str,
-    headers: Headers,
-    body: bytes,
-    *,
-    on_event: EventCallback,
-) -> DeliveryResponse:
-    """Verify a webhook request, and store its events in the caller's transaction.
+class GroupLimits(NamedTuple):
+    """The limits for storing several webhooks in one transaction (group commit).
 
-    The caller must commit. The transaction is set to flush to disk on commit, so that the events
-    survive a crash.
+    ``members`` and ``size`` limit the number of webhooks and bytes in one transaction. ``waiting``
+    and ``waiting_size`` do the same for the queue of webhooks that are not stored yet.
     """
-    verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
-    admitted = verifier.admit(Delivery(headers=headers, body=body), source)
-    if isinstance(admitted, RejectedDelivery):
-        return admitted
-    return store_in_transaction(db, admitted, on_event=on_event)
 
-
-def store_in_transaction(
-    db: AppConnection, admitted: AdmittedDelivery, *, on_event: EventCallback
-) -> DeliveryResponse:
-    """Store a verified webhook in the caller's transaction. Return the results or a rejection.
-
-    The transaction is set to flush to disk when it commits, so that an acknowledged event survives
-    a crash.
-    """
-    require_durable_commit(db.conn)
-    try:
-        with bounded_waits(db.conn, GROUP_WAIT_S):
-            (outcome,) = store_deliveries(db, [admitted], on_event=on_event)
-    except DBAPIError as e:
-        if not is_lock_timeout(e):
-            raise
-        return blocked_rejection()
-    return outcome if isinstance(outcome, RejectedDelivery) else Acknowledged(outcome)
-
-
-@contextmanager
-def bounded_waits(conn: Connection, wait_s: float) -> Iterator[None]:
-    """Limit lock waits on PostgreSQL within the block.
-
-    The block runs in a savepoint, so a timeout does not abort the caller's transaction. The
-    caller's ``lock_timeout`` is restored afterwards.
-    """
-    if not is_postgres(conn.dialect):
-        yield
-        return
-    previous_timeout = conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
-    with conn.begin_nested():
-        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{wait_s}s'")
-        yield
-        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{previous_timeout}'")
-
-
-# --- The receiver
+    members: int = 64
+    size: int = 4 * 1024 * 1024
+    waiting: int = 1024
+    waiting_size: int = 64 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -518,13 +162,26 @@ class Receiver:
             body: The raw request body.
         """
         with span("landed.receive", endpoint=endpoint) as update_span:
-            response = await self._receive(endpoint, headers, body, update_span)
-            _trace(update_span, response)
+            admitted = await self._admit(endpoint, headers, body)
+            if isinstance(admitted, RejectedDelivery):
+                _trace_response(update_span, admitted)
+                return admitted
+            _trace_events(update_span, admitted)
+
+            outcome = await self._store(admitted)
+            if isinstance(outcome, RejectedDelivery):
+                _trace_response(update_span, outcome)
+                return outcome
+            _trace_receipts(update_span, outcome)
+
+            response = self._acknowledge(admitted.source_config.name, outcome)
+            _trace_response(update_span, response)
             return response
 
-    async def _receive(
-        self, endpoint: str, headers: Headers, body: bytes, update_span: SpanUpdater
-    ) -> DeliveryResponse:
+    async def _admit(
+        self, endpoint: str, headers: Headers, body: bytes
+    ) -> AdmittedDelivery | RejectedDelivery:
+        """Verify, parse and classify a delivery on a thread, and then apply the rate limit."""
         if endpoint not in sources_of(self.registry):
             return self.reject(
                 RejectedDelivery(
@@ -551,70 +208,7 @@ class Receiver:
             return self.reject(admitted, endpoint)
         if (rate_limited := self._throttle(admitted)) is not None:
             return self.reject(rate_limited, admitted.source_config.name)
-        events = [arrival.event for arrival in admitted.arrivals if isinstance(arrival, NewReceipt)]
-        update_span(
-            event=[event.id for event in events], key=[event.subject or "" for event in events]
-        )
-        try:
-            outcome = await self._groups.store(admitted)
-        except TooManyWaiting:
-            return unavailable("Too many deliveries are waiting to be stored. Retry later.")
-        if isinstance(outcome, RejectedDelivery):
-            return self.reject(outcome, admitted.source_config.name)
-        update_span(
-            receipt=[item.receipt_id for item in outcome if not isinstance(item, RejectedDelivery)]
-        )
-        for item in outcome:
-            if isinstance(item, RejectedDelivery):
-                self.reject(item, admitted.source_config.name)
-            else:
-                self.on_event(
-                    "intake.received",
-                    {
-                        "source": admitted.source_config.name,
-                        "disposition": disposition_name(item),
-                    },
-                )
-        return Acknowledged(outcome)
-
-    def receive_sync(
-        self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
-    ) -> DeliveryResponse:
-        """Verify a webhook request and store its events. Return an acknowledgement or a rejection.
-
-        This call blocks. If ``conn`` is given, the events are stored in its transaction, which the
-        caller must commit. Otherwise they are committed before the call returns.
-        """
-        context = self._app_context
-        # Creating the full verifier writes, which would wait for the caller's own transaction on SQLite.
-        verifier = self.verifier() if conn is None else self._verifier or self._new_verifier({})
-        with span("landed.receive", endpoint=endpoint) as update_span:
-            admitted = verifier.admit(Delivery(headers=headers, body=body), endpoint)
-            response: DeliveryResponse
-            if isinstance(admitted, RejectedDelivery):
-                response = admitted
-            elif (rate_limited := self._throttle(admitted)) is not None:
-                response = rate_limited
-            elif conn is not None:
-                response = store_in_transaction(context.on(conn), admitted, on_event=self.on_event)
-            else:
-                response = self._commit_alone(admitted)
-            _trace(update_span, response)
-        if isinstance(response, RejectedDelivery):
-            self.reject(response, endpoint)
-        return response
-
-    def _commit_alone(self, admitted: AdmittedDelivery) -> DeliveryResponse:
-        try:
-            response = self.database.transact_sync(
-                partial(store_in_transaction, admitted=admitted, on_event=self.on_event),
-                lock_wait_s=GROUP_WAIT_S,  # other requests need the connection
-            )
-        except LandedError as e:
-            self.on_event("intake.failed", {"error": str(e), "members": 1})
-            return rejection_for(e)
-        self._notify()
-        return response
+        return admitted
 
     def _throttle(self, admitted: AdmittedDelivery) -> RejectedDelivery | None:
         """Apply the source's rate limit to a verified webhook.
@@ -628,6 +222,74 @@ class Receiver:
         return RejectedDelivery(
             status=429, reason="rate_limited", detail=detail, retry_after_s=wait_s
         )
+
+    async def _store(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
+        """Commit the delivery's receipts and their tasks, in a group with concurrent deliveries."""
+        try:
+            outcome = await self._groups.store(admitted)
+        except TooManyWaiting:
+            return unavailable("Too many deliveries are waiting to be stored. Retry later.")
+        if isinstance(outcome, RejectedDelivery):
+            return self.reject(outcome, admitted.source_config.name)
+        return outcome
+
+    def _acknowledge(
+        self, source: str, items: tuple[ReceiptResult | RejectedDelivery, ...]
+    ) -> Acknowledged:
+        """Count each event of a committed delivery, and return the acknowledgement."""
+        for item in items:
+            if isinstance(item, RejectedDelivery):
+                self.reject(item, source)
+            else:
+                fields = {"source": source, "disposition": disposition_name(item)}
+                self.on_event("intake.received", fields)
+        return Acknowledged(items)
+
+    # --- Synchronous frameworks
+
+    def receive_sync(
+        self, endpoint: str, headers: Headers, body: bytes, conn: Connection | None = None
+    ) -> DeliveryResponse:
+        """Verify a webhook request and store its events. Return an acknowledgement or a rejection.
+
+        This call blocks. If ``conn`` is given, the events are stored in its transaction, which the
+        caller must commit. Otherwise they are committed before the call returns.
+        """
+        context = self._app_context
+        verifier = self.verifier() if conn is None else self._verifier_without_writes()
+        with span("landed.receive", endpoint=endpoint) as update_span:
+            admitted = verifier.admit(Delivery(headers=headers, body=body), endpoint)
+            response: DeliveryResponse
+            if isinstance(admitted, RejectedDelivery):
+                response = admitted
+            elif (rate_limited := self._throttle(admitted)) is not None:
+                response = rate_limited
+            elif conn is not None:
+                response = store_in_transaction(context.on(conn), admitted, on_event=self.on_event)
+            else:
+                response = self._commit_alone(admitted)
+            _trace_response(update_span, response)
+        if isinstance(response, RejectedDelivery):
+            self.reject(response, endpoint)
+        return response
+
+    def _verifier_without_writes(self) -> DeliveryVerifier:
+        # Creating the full verifier writes, which on SQLite would wait for the caller's transaction.
+        return self._verifier or self._new_verifier({})
+
+    def _commit_alone(self, admitted: AdmittedDelivery) -> DeliveryResponse:
+        try:
+            response = self.database.transact_sync(
+                partial(store_in_transaction, admitted=admitted, on_event=self.on_event),
+                lock_wait_s=GROUP_WAIT_S,  # other requests need the connection
+            )
+        except LandedError as e:
+            self.on_event("intake.failed", {"error": str(e), "members": 1})
+            return rejection_for(e)
+        self._notify()
+        return response
+
+    # --- State and shutdown
 
     @property
     def is_stalled(self) -> bool:
@@ -678,7 +340,19 @@ class Receiver:
         )
 
 
-def _trace(update_span: SpanUpdater, response: DeliveryResponse) -> None:
+def _trace_events(update_span: SpanUpdater, admitted: AdmittedDelivery) -> None:
+    events = [arrival.event for arrival in admitted.arrivals if isinstance(arrival, NewReceipt)]
+    update_span(event=[event.id for event in events], key=[event.subject or "" for event in events])
+
+
+def _trace_receipts(
+    update_span: SpanUpdater, items: Sequence[ReceiptResult | RejectedDelivery]
+) -> None:
+    receipt_ids = [item.receipt_id for item in items if not isinstance(item, RejectedDelivery)]
+    update_span(receipt=receipt_ids)
+
+
+def _trace_response(update_span: SpanUpdater, response: DeliveryResponse) -> None:
     if isinstance(response, RejectedDelivery):
         update_span(outcome=response.reason, error=response.detail)
     else:
@@ -700,3 +374,361 @@ def disposition_name(item: ReceiptResult | RejectedDelivery) -> str:
             return reason
         case _:
             return "duplicate"
+
+
+# --- Rate limits
+
+
+class TokenBuckets:
+    """An in-memory rate limiter for incoming webhooks, with one token bucket per source.
+
+    A bucket starts full and holds one second's worth of requests.
+    """
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._buckets: dict[str, tuple[float, float]] = {}
+
+    def take(self, source_config: SourceConfig) -> int | None:
+        """Count one request against the source's rate limit.
+
+        Returns ``None`` if the request is allowed, or else the number of seconds to wait.
+        """
+        rate = source_config.rate_per_s
+        if rate is None:
+            return None
+        burst = max(1.0, rate)
+        now_ms = float(self._clock.monotonic_ms())
+        tokens, at_ms = self._buckets.get(source_config.name, (burst, now_ms))
+        tokens = min(burst, tokens + (now_ms - at_ms) / 1000 * rate)
+        if tokens < 1.0:
+            self._buckets[source_config.name] = (tokens, now_ms)
+            return max(1, math.ceil((1.0 - tokens) / rate))
+        self._buckets[source_config.name] = (tokens - 1.0, now_ms)
+        return None
+
+
+# --- Group commit
+#
+# Concurrent requests share one transaction. One group is committed while the next one
+# forms. No request is acknowledged before its group has committed (rule H8).
+
+ALONE_S: Final = 2.0
+"""The time limit for retrying a failed group's deliveries one by one.
+
+The remaining ones get a 503.
+"""
+GROUP_WAIT_S: Final = 0.5
+"""A group's lock timeout on PostgreSQL.
+
+Another open transaction may have inserted one of the events. The other events must not wait for it.
+"""
+ALONE_WAIT_S: Final = 0.1
+BLOCKED_S: Final = 5
+"""After a lock timeout, retries of that delivery get an immediate 503 for this many seconds."""
+
+_Identities = tuple[tuple[str, str, str], ...]
+
+
+class TooManyWaiting(Exception):  # noqa: N818  # backpressure, not a failure
+    """Too many webhook requests are waiting to be written to the database."""
+
+
+@dataclass(slots=True)
+class _GroupMember:
+    admitted: AdmittedDelivery
+    size: int
+    done: asyncio.Future[DeliveryOutcome]
+
+
+class ReceiptGroups:
+    """A writer that stores concurrent webhook requests in one transaction, to save commits."""
+
+    def __init__(
+        self,
+        database: Database,
+        *,
+        on_event: EventCallback,
+        limits: GroupLimits,
+        is_grouping: bool = True,
+        notify: Notify = silent,
+        progress: Progress,
+    ) -> None:
+        self._database = database
+        self._progress = progress
+        self._on_event = on_event
+        self._limits = limits
+        self._notify = notify
+        self._members_max = limits.members if is_grouping else 1
+        self._waiting: list[_GroupMember] = []
+        self._waiting_size = 0
+        self._commit_task: asyncio.Task[None] | None = None
+        self._blocked_until_ms: dict[_Identities, float] = {}
+        """Recently blocked deliveries, and when their block expires, in monotonic milliseconds."""
+
+    async def store(self, admitted: AdmittedDelivery) -> DeliveryOutcome:
+        """Store a webhook's events, and return the result once they are committed.
+
+        The transaction may be shared with other webhooks.
+
+        Raises:
+            TooManyWaiting: Too many webhooks are already waiting to be stored.
+        """
+        if self._blocked_until_ms.get(_identities(admitted), 0.0) > self._database.monotonic_ms():
+            return blocked_rejection()
+        size = sum(
+            len(arrival.event.data)
+            for arrival in admitted.arrivals
+            if isinstance(arrival, NewReceipt)
+        )
+        limits = self._limits
+        # A delivery that alone exceeds the queue's size limit is accepted, or it would never fit.
+        is_too_large = size < limits.waiting_size < self._waiting_size + size
+        if len(self._waiting) >= limits.waiting or is_too_large:
+            raise TooManyWaiting
+        member = _GroupMember(admitted, size, asyncio.get_running_loop().create_future())
+        self._waiting.append(member)
+        self._waiting_size += size
+        if self._commit_task is None:
+            self._commit_task = asyncio.create_task(self._commit_all(), name="landed receipts")
+        await asyncio.wait([member.done], timeout=self._database.server.timeout_s)
+        if any(other is member for other in self._waiting):  # a group has its own deadline
+            member.done.set_result(
+                unavailable("The database did not respond in time. Retry later.")
+            )
+        return await member.done
+
+    async def close(self) -> None:
+        """Wait until the queued webhooks are committed."""
+        if self._commit_task is not None:
+            await self._commit_task
+
+    async def _commit_all(self) -> None:
+        try:
+            while self._waiting:
+                group = [member for member in self._take_next_group() if not member.done.done()]
+                with self._progress.round(RECEIPTS):
+                    deliveries = [member.admitted for member in group]
+                    outcomes = await self._commit(deliveries) if deliveries else []
+                if any(map(_has_new_work, outcomes)):
+                    self._notify()
+                for member, outcome in zip(group, outcomes, strict=True):
+                    if not member.done.done():
+                        member.done.set_result(outcome)
+        finally:
+            self._commit_task = None
+
+    def _take_next_group(self) -> list[_GroupMember]:
+        group: list[_GroupMember] = []
+        size = 0
+        for member in self._waiting:
+            size += member.size
+            if group and (size > self._limits.size or len(group) >= self._members_max):
+                break
+            group.append(member)
+        del self._waiting[: len(group)]
+        self._waiting_size -= sum(member.size for member in group)
+        return group
+
+    async def _commit(
+        self, group: Sequence[AdmittedDelivery], wait_s: float = GROUP_WAIT_S
+    ) -> list[DeliveryOutcome]:
+        """Store several webhook requests in one transaction, and return the result of each.
+
+        If the transaction is rolled back, each request is retried in its own transaction.
+        """
+        store = partial(store_deliveries, group=group, on_event=self._on_event)
+        try:
+            outcomes = await self._database.transact(store, lock_wait_s=wait_s)
+        except Exception as e:  # noqa: BLE001  # no error may result in a 2xx
+            self._emit_failure(e, len(group))
+            if len(group) == 1 and is_lock_timeout(e):
+                self._remember_blocked(group[0])
+            is_unavailable = is_outage(e) and not is_lock_timeout(e)
+            if len(group) == 1 or not _is_outcome_known(e) or is_unavailable:
+                return [rejection_for(e)] * len(group)
+        else:
+            self._on_event("crash_point", {"point": "after_receipt_commit"})
+            return outcomes
+        return await self._commit_separately(group)
+
+    async def _commit_separately(self, group: Sequence[AdmittedDelivery]) -> list[DeliveryOutcome]:
+        """Retry each delivery of a failed group in its own transaction."""
+        started_ms = self._database.monotonic_ms()
+        single_outcomes: list[DeliveryOutcome] = []
+        for admitted in group:
+            if self._database.monotonic_ms() - started_ms > ALONE_S * 1000:
+                single_outcomes.append(unavailable())
+            else:
+                single_outcomes += await self._commit([admitted], ALONE_WAIT_S)
+        return single_outcomes
+
+    def _remember_blocked(self, admitted: AdmittedDelivery) -> None:
+        now_ms = self._database.monotonic_ms()
+        unexpired = {
+            identities: until_ms
+            for identities, until_ms in self._blocked_until_ms.items()
+            if until_ms > now_ms
+        }
+        self._blocked_until_ms = unexpired | {_identities(admitted): now_ms + BLOCKED_S * 1000}
+
+    def _emit_failure(self, error: Exception, members: int) -> None:
+        self._on_event(
+            "intake.failed",
+            {
+                "error": str(error) if isinstance(error, StorageError) else type(error).__name__,
+                "members": members,
+            },
+        )
+
+
+def store_deliveries(
+    db: AppConnection, group: Sequence[AdmittedDelivery], *, on_event: EventCallback
+) -> list[DeliveryOutcome]:
+    """Store the events of verified webhook requests in the caller's transaction.
+
+    Returns one entry per request: the result for each of its events, or a rejection if its only
+    event is too old.
+    """
+    arrivals = [
+        arrival
+        for admitted in group
+        for arrival in admitted.arrivals
+        if isinstance(arrival, NewReceipt)
+    ]
+    on_event("crash_point", {"point": "before_receipt_insert"})
+    results = iter(store_receipts(db, arrivals))
+    if any(isinstance(arrival.disposition, QuarantinedEvent) for arrival in arrivals):
+        on_event("crash_point", {"point": "before_quarantine_commit"})
+    outcomes: list[DeliveryOutcome] = []
+    for admitted in group:
+        items = tuple(
+            arrival if isinstance(arrival, RejectedDelivery) else next(results)
+            for arrival in admitted.arrivals
+        )
+        if len(items) == 1 and isinstance(items[0], RejectedDelivery):
+            outcomes.append(items[0])
+        else:
+            outcomes.append(items)
+    on_event("crash_point", {"point": "before_receipt_commit"})
+    return outcomes
+
+
+def unavailable(
+    detail: str = "The delivery cannot be stored right now. Retry later.", retry_after_s: int = 1
+) -> RejectedDelivery:
+    """Return a 503 that tells the sender to retry."""
+    return RejectedDelivery(
+        status=503, reason="temporarily_unavailable", detail=detail, retry_after_s=retry_after_s
+    )
+
+
+def blocked_rejection() -> RejectedDelivery:
+    """Return a 503 for an event that another, uncommitted transaction is already storing."""
+    return unavailable("Another open transaction is storing this event. Retry later.", BLOCKED_S)
+
+
+def rejection_for(error: Exception) -> RejectedDelivery:
+    """Convert an error from storing a webhook to the rejection for its sender.
+
+    The status is 400 if the database cannot store the content, and otherwise 503, so that the
+    sender retries.
+    """
+    if is_lock_timeout(error):
+        return blocked_rejection()
+    if isinstance(error, StorageError):
+        if isinstance(error.__cause__, DataError):
+            return RejectedDelivery(
+                status=400,
+                reason="not_storable",
+                detail="The database cannot store this delivery's content.",
+            )
+        if not error.is_outcome_known:
+            return unavailable(
+                "The outcome of the commit is unknown. Retry; duplicates are detected."
+            )
+    return unavailable()
+
+
+def _identities(admitted: AdmittedDelivery) -> _Identities:
+    """Return the identity of each event to be stored from a webhook request.
+
+    An identity is a tuple of the webhook source's name, the event's ``source`` attribute and its
+    id.
+    """
+    return tuple(
+        (admitted.source_config.name, arrival.event.event_source, arrival.event.id)
+        for arrival in admitted.arrivals
+        if isinstance(arrival, NewReceipt)
+    )
+
+
+def _has_new_work(outcome: DeliveryOutcome) -> bool:
+    """Return whether a webhook stored anything but duplicates, so that workers must be woken."""
+    return not isinstance(outcome, RejectedDelivery) and any(
+        isinstance(item, StoredReceipt | ConflictingReceipt) for item in outcome
+    )
+
+
+def _is_outcome_known(error: Exception) -> bool:
+    return not isinstance(error, StorageError) or error.is_outcome_known
+
+
+# --- Receiving in the application's transaction
+
+
+def receive_in_transaction(
+    db: AppConnection,
+    registry: Registry,
+    source: str,
+    headers: Headers,
+    body: bytes,
+    *,
+    on_event: EventCallback,
+) -> DeliveryResponse:
+    """Verify a webhook request, and store its events in the caller's transaction.
+
+    The caller must commit. The transaction is set to flush to disk on commit, so that the events
+    survive a crash.
+    """
+    verifier = DeliveryVerifier(registry=registry, now_us=db.context.wall_us)
+    admitted = verifier.admit(Delivery(headers=headers, body=body), source)
+    if isinstance(admitted, RejectedDelivery):
+        return admitted
+    return store_in_transaction(db, admitted, on_event=on_event)
+
+
+def store_in_transaction(
+    db: AppConnection, admitted: AdmittedDelivery, *, on_event: EventCallback
+) -> DeliveryResponse:
+    """Store a verified webhook in the caller's transaction. Return the results or a rejection.
+
+    The transaction is set to flush to disk when it commits, so that an acknowledged event survives
+    a crash.
+    """
+    require_durable_commit(db.conn)
+    try:
+        with bounded_waits(db.conn, GROUP_WAIT_S):
+            (outcome,) = store_deliveries(db, [admitted], on_event=on_event)
+    except DBAPIError as e:
+        if not is_lock_timeout(e):
+            raise
+        return blocked_rejection()
+    return outcome if isinstance(outcome, RejectedDelivery) else Acknowledged(outcome)
+
+
+@contextmanager
+def bounded_waits(conn: Connection, wait_s: float) -> Iterator[None]:
+    """Limit lock waits on PostgreSQL within the block.
+
+    The block runs in a savepoint, so a timeout does not abort the caller's transaction. The
+    caller's ``lock_timeout`` is restored afterwards.
+    """
+    if not is_postgres(conn.dialect):
+        yield
+        return
+    previous_timeout = conn.exec_driver_sql("SHOW lock_timeout").scalar_one()
+    with conn.begin_nested():
+        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{wait_s}s'")
+        yield
+        conn.exec_driver_sql(f"SET LOCAL lock_timeout = '{previous_timeout}'")

@@ -1,8 +1,8 @@
 """The executor, which claims the due effects of one API and runs their attempts.
 
-After the claim, one durable transaction starts the attempts. The request is sent with no transaction
-open, and a second transaction stores the outcome. A claim only assigns the work: the effect's own row
-guards against a second attempt.
+``Executor.load`` starts the attempts of a claimed batch in one durable transaction.
+``Executor.work`` then passes each attempt to ``AttemptRunner.run``, which sends the request and
+stores the outcome. A claim only assigns the work. The effect's own row prevents a second attempt.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Final, TypeGuard, TypeVar
+from uuid import UUID
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -214,7 +215,8 @@ class Executor(ApiLoop[AttemptToSend]):
         limit = limiter.available(min(free, BATCH_MAX))
         if self._rate is not None:
             limit = min(limit, self._rate.room())
-        # Under a limit, a claim may be for one effect. The oldest would always be that of a backlog.
+        # Under a limit, a claim may be for only one effect. Ordered by age alone, it would always
+        # go to the function with a backlog, so the functions take turns.
         priorities: Mapping[str, int] = self._turns_by_start
         if limiter.is_open:  # the probe goes to the function that has failed least
             priorities = limiter.failures_by_type
@@ -226,7 +228,9 @@ class Executor(ApiLoop[AttemptToSend]):
         Calls are paused by the API's rate limit, or by the circuit breaker after repeated
         failures.
         """
-        return self._hosts.paused_for_s() or (None if self._rate is None else self._rate.wait_s())
+        if pause_s := self._hosts.paused_for_s():
+            return pause_s
+        return None if self._rate is None else self._rate.wait_s()
 
     async def load(self, batch: Sequence[claims.Claim]) -> Sequence[AttemptToSend]:
         """Record the start of an attempt for each dequeued effect, and return the effects to send.
@@ -241,9 +245,7 @@ class Executor(ApiLoop[AttemptToSend]):
         permit = None if self._rate is None else await self._rate.take(len(batch))
         reserved_calls = self._hosts.take_some(len(batch) if permit is None else permit.calls)
         if self._is_round_robin:
-            latest = dict.fromkeys(claim.function for claim in batch[:reserved_calls])
-            names = [*(name for name in turns if name not in latest), *latest]
-            self._turns_by_start = {name: place for place, name in enumerate(names, 1)}
+            self._move_to_back(turns, batch[:reserved_calls])
         started_ms = self._worker_context.database.monotonic_ms()
         items: list[AttemptToSend] = []
         permitted_calls = 0
@@ -251,11 +253,8 @@ class Executor(ApiLoop[AttemptToSend]):
         def begin(db: AppConnection) -> None:
             # Resends or other workers may have used up the capacity that was free at the claim.
             claims.release(db.conn, batch[reserved_calls:])
-            items[:] = (
-                self._begin_attempts(db, batch[:reserved_calls], started_ms)
-                if reserved_calls
-                else ()
-            )
+            if reserved_calls:
+                items[:] = self._begin_attempts(db, batch[:reserved_calls], started_ms)
 
         try:
             await self.database.transact(begin, by_key=True)
@@ -264,19 +263,24 @@ class Executor(ApiLoop[AttemptToSend]):
                 self._worker_context.crash_point("after_attempt_commit")
             permitted_calls = await self._runner.confirm_permit(permit, len(begun_items))
         except StorageError as e:
-            self._withdraw(() if e.is_outcome_known else items)
+            if not e.is_outcome_known:
+                self._withdraw(items)
             raise
         finally:
             self._hosts.release(reserved_calls - permitted_calls)
-        late_items = begun_items[
-            permitted_calls:
-        ]  # the start took so long that another worker has their calls
+        # If the commit was slow, the rate limit may have given these calls to another worker.
+        late_items = begun_items[permitted_calls:]
         self._withdraw(late_items)
-        return (
-            items
-            if permit is None
-            else [replace(item, permit=permit) for item in items if item not in late_items]
-        )
+        if permit is None:
+            return items
+        return [replace(item, permit=permit) for item in items if item not in late_items]
+
+    def _move_to_back(self, turns: Mapping[str, int], batch: Sequence[claims.Claim]) -> None:
+        """Give the functions of ``batch`` the last turns, because they are starting now."""
+        starting_names = dict.fromkeys(claim.function for claim in batch)
+        waiting_names = [name for name in turns if name not in starting_names]
+        names = [*waiting_names, *starting_names]
+        self._turns_by_start = {name: place for place, name in enumerate(names, 1)}
 
     def _withdraw(self, items: Sequence[AttemptToSend]) -> None:
         for item in items:
@@ -322,47 +326,54 @@ class Executor(ApiLoop[AttemptToSend]):
     ) -> list[AttemptToSend]:
         """Record the start of an attempt for each dequeued effect that is ready to be sent."""
         worker_context = self._worker_context
-        limited = list(filter(self.limits.apply_to, batch)) if self.limits.by_scope else []
-        slotless = (
-            {claim.task_id for claim in limited} - lock_leased(db, limited) if limited else ()
-        )
+        slotless_ids = self._find_slotless(db, batch)
         effects = claimed_views(db, batch)
         worker_context.crash_point("after_effect_claim")
         items = {
             claim.task_id: self._inspect(db, claim, effects.get(claim.task_id), started_ms)
             for claim in batch
         }
-        ready = [
-            (item, item.effect, item.contract)
-            for item in _drop_superseded(list(items.values()))
-            if item.effect is not None
-            and item.contract is not None
-            and item.definition is not None
-            and item.mismatch is None
-            and not item.is_host_blocked
-            and item.claim.task_id not in slotless
-            and not isinstance(item.effect.payload, UnreadablePayload)
-            and not ordering.is_overtaken(db.conn, item.effect, item.contract)
-        ]
-        begun = attempts.begin_all(
-            db, [(effect, contract) for _, effect, contract in ready], worker=worker_context.worker
-        )
-        for (item, _, _), attempt in zip(ready, begun, strict=True):
+        ready_items: list[AttemptToSend] = []
+        to_begin: list[tuple[EffectView, Contract]] = []
+        for item in _drop_superseded(list(items.values())):
+            if item.effect is None or item.contract is None or item.definition is None:
+                continue
+            if item.mismatch is not None or item.is_host_blocked:
+                continue
+            if item.claim.task_id in slotless_ids:
+                continue
+            if isinstance(item.effect.payload, UnreadablePayload):
+                continue
+            if ordering.is_overtaken(db.conn, item.effect, item.contract):
+                continue
+            ready_items.append(item)
+            to_begin.append((item.effect, item.contract))
+        begun = attempts.begin_all(db, to_begin, worker=worker_context.worker)
+        for item, attempt in zip(ready_items, begun, strict=True):
             if isinstance(attempt, BegunAttempt):
                 items[item.claim.task_id] = replace(item, begun=attempt)
         # Close incidents about a missing encryption key, the only kind that precedes a first
         # attempt.
-        waited = [
+        postponed_ids = [
             item.effect.effect_id
-            for item, _, _ in ready
+            for item in ready_items
             if item.effect is not None and item.claim.claims > 1 and item.effect.attempt_no == 0
         ]
-        incidents.close_subjects(db, waited)
-        retried = [effect.effect_id for _, effect, _ in ready if effect.attempt_no > 0]
-        incidents.close_subjects(db, retried, only=MISMATCH)
+        incidents.close_subjects(db, postponed_ids)
+        retried_ids = [effect.effect_id for effect, _ in to_begin if effect.attempt_no > 0]
+        incidents.close_subjects(db, retried_ids, only=MISMATCH)
         if any(item.begun is not None for item in items.values()):
             worker_context.crash_point("before_attempt_commit")
         return list(items.values())
+
+    def _find_slotless(self, db: AppConnection, batch: Sequence[claims.Claim]) -> set[UUID]:
+        """Lock the claims that need a concurrency slot, and return those that have lost their lease."""
+        if not self.limits.by_scope:
+            return set()
+        limited_claims = [claim for claim in batch if self.limits.apply_to(claim)]
+        if not limited_claims:
+            return set()
+        return {claim.task_id for claim in limited_claims} - lock_leased(db, limited_claims)
 
     def _inspect(
         self, db: AppConnection, claim: claims.Claim, effect: EffectView | None, started_ms: float
@@ -392,7 +403,8 @@ class Executor(ApiLoop[AttemptToSend]):
         if effect is None or effect.state in TERMINAL:
             claims.finish(db.conn, [claim])
             return
-        if self._retry_soon(db, claim) and claim.claims - effect.attempt_no > UNDECLARED_CLAIMS:
+        is_requeued = self._retry_soon(db, claim)
+        if is_requeued and claim.claims - effect.attempt_no > UNDECLARED_CLAIMS:
             report_undeclared(db, effect)
 
     def _retry_soon(self, db: AppConnection, claim: claims.Claim) -> bool:

@@ -140,11 +140,13 @@ class Reconciler(ApiLoop[claims.Claim]):
             return
         if step is Step.TOMBSTONE:
             await self._write_tombstone(unresolved, is_cancelling=is_cancelling)
-        elif not (step is Step.RESEND and await self._try_resend(claim, unresolved)):
-            delays = delays_of(context, effect)
-            await context.database.transact(
-                lambda db: state_changes.schedule(db, effect.effect_id, contract, delays)
-            )
+            return
+        if step is Step.RESEND and await self._try_resend(claim, unresolved):
+            return
+        delays = delays_of(context, effect)
+        await context.database.transact(
+            lambda db: state_changes.schedule(db, effect.effect_id, contract, delays)
+        )
 
     # --- Loading
 
@@ -152,7 +154,8 @@ class Reconciler(ApiLoop[claims.Claim]):
         worker_context = self._worker_context
         effect = view(db.conn, claim.task_id)
         if effect is None or effect.state in TERMINAL:
-            if claims.finish(db.conn, [claim]) and effect and effect.state is EffectState.REJECTED:
+            is_finished = claims.finish(db.conn, [claim])
+            if is_finished and effect and effect.state is EffectState.REJECTED:
                 state_changes.report_rejection(db, effect)  # its caller has not received it
             return None
         if effect.state is EffectState.PARKED and not effect.is_contradicted:
@@ -288,7 +291,7 @@ class Reconciler(ApiLoop[claims.Claim]):
             return False
         if not await self._attempt_limits.wait_for_slots(claim, wait_max_s=BUSY_WAIT_S):
             return False
-        # More patient than a lookup, so that other lookups cannot keep it from following its own.
+        # Wait longer than a lookup does, so that other lookups cannot starve the resend.
         permit = None if self._rate is None else await self._rate.wait_for_call(patience=2)
         if not self._can_send(effect) or not await self._hosts.take_for_resend():
             await self._runner.confirm_permit(permit, 0)
@@ -361,7 +364,7 @@ class Reconciler(ApiLoop[claims.Claim]):
 
 
 def schedule_added_lookups(db: AppConnection, registry: EffectRegistry) -> int:
-    """Make the unresolved effects due that have never had the lookup that a later release added.
+    """Schedule a check of the unresolved effects whose lookup was added by a later release.
 
     Return their number. Call it repeatedly: in a rolling deploy, an old worker may postpone them again.
     """
