@@ -25,7 +25,7 @@ __all__ = ["include_name", "upgrade"]
 
 _LANDED_TABLES: Final = frozenset(
     table.name
-    for metadata in (tables.metadata, key_metadata, migrations.applied.metadata)
+    for metadata in (tables.metadata, key_metadata, migrations.applied_versions.metadata)
     for table in metadata.tables.values()
 )
 
@@ -51,9 +51,9 @@ def upgrade(
     from alembic import op  # noqa: PLC0415  # an optional dependency
 
     dialect = op.get_context().dialect.name
-    statements = scripts.changes(dialect, tables, version)
+    statements = scripts.read_changes(dialect, tables, version)
     if role is not None:
-        statements += scripts.grants(dialect, tables, version, role)
+        statements += scripts.read_grants(dialect, tables, version, role)
     for statement in statements:
         op.execute(text(statement.replace(":", "\\:")))  # a colon would start a parameter
 

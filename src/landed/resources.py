@@ -353,7 +353,7 @@ class Resources:
             await asyncio.to_thread(self._reopen)
         self.runtime.load_secrets(ENVIRON)
         policy_of(self.runtime.registry)
-        await self.runtime.off_loop(self.runtime.prepare)
+        await self.runtime.run_off_loop(self.runtime.prepare)
         for follower in self.runtime.followers:
             await follower.start()
 

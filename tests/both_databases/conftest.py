@@ -18,7 +18,7 @@ from sqlalchemy import Connection, Engine, FromClause, Select, func, select, upd
 
 from landed.db.connection import AppConnection, AppContext
 from landed.db.engines import close_engine, open_engine
-from landed.db.migrations import prepare
+from landed.db.migrations import prepare_database
 from landed.db.tables import tasks
 from landed.ops.monitoring import invariants
 from landed.ops.triage.incidents import IncidentList
@@ -112,7 +112,7 @@ class AppDb:
 def postgres_template(postgres_cluster: postgres.Cluster) -> str:
     name = postgres_cluster.create(name="prepared")
     engine = open_engine(postgres_cluster.url(name))
-    prepare(engine, AppContext(APP_NAME, DIGEST_KEY))
+    prepare_database(engine, AppContext(APP_NAME, DIGEST_KEY))
     engine.dispose()
     return name
 
@@ -121,7 +121,7 @@ def postgres_template(postgres_cluster: postgres.Cluster) -> str:
 def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("prepared") / "prepared.db"
     engine = open_engine(wal_url(path))
-    prepare(engine, AppContext(APP_NAME, DIGEST_KEY))
+    prepare_database(engine, AppContext(APP_NAME, DIGEST_KEY))
     with engine.connect() as conn:
         conn.connection.driver_connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
     engine.dispose()

@@ -61,7 +61,7 @@ def test_every_table_has_a_retention_policy():
     defined = [
         *tables.metadata.tables.values(),
         *key_tables.metadata.tables.values(),
-        migrations.applied,
+        migrations.applied_versions,
     ]
     assert {table.name.removeprefix("landed_") for table in defined} <= set(retention.POLICIES)
 

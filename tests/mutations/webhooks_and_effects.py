@@ -19,7 +19,7 @@ from landed.effects.rules import outcomes, transitions
 from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
 from landed.effects.rules.transitions import TABLE, Trigger
 from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
-from landed.idempotency.records import Claim
+from landed.idempotency.records import KeyClaim
 from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
 from landed.inbox.classification import IgnoredEvent, QuarantinedEvent
 from landed.ops import releases
@@ -66,7 +66,7 @@ _ENDS: Final = "work_ends_or_has_an_incident"
     "A repeated request receives the stored response", "no key is stored", "request_commits_once"
 )
 def key_not_stored(swap: Swap) -> None:
-    swap(Claim, "complete", lambda claim, conn, _: claim.discard(conn) or True)
+    swap(KeyClaim, "complete", lambda claim, conn, _: claim.discard(conn) or True)
 
 
 @_rule(
@@ -470,7 +470,9 @@ def ids_derived_without_a_transaction(swap: Swap) -> None:
     "outcome_is_true",
 )
 def running_job_cancelled(swap: Swap) -> None:
-    marking = tasks._marking("cancelled", lambda _: tasks.IS_TASK, last_error=tasks.PAYLOAD_TEXT)
+    marking = tasks._prepare_marking(
+        "cancelled", lambda _: tasks.IS_TASK, last_error=tasks.PAYLOAD_TEXT
+    )
     swap(tasks, "_MARK_CANCELLED", marking)
 
 

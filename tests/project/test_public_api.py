@@ -21,7 +21,7 @@ from tools.docs.related import related_types
 
 import landed
 from landed.cli.app import app, run
-from landed.idempotency.problems import Code
+from landed.idempotency.problems import ProblemCode
 from landed.log.offline.protocol import DEFERRED_CODES
 from landed.log.server import metrics as server_metrics
 from landed.ops.monitoring import metrics as app_metrics
@@ -115,7 +115,7 @@ def commands(command: Any, path: str) -> Iterator[str]:
 
 def error_codes(sources: list[str]) -> Iterator[str]:
     """Yield the codes of the problem documents that routes, webhooks and the browser gateway return."""
-    yield from (code.value for code in Code)
+    yield from (code.value for code in ProblemCode)
     yield from DEFERRED_CODES
     for source in sources:
         if "Rejected" not in source and "Problem" not in source:

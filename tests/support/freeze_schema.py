@@ -54,14 +54,14 @@ _BEGIN = (
 
 
 def application_statements(dialect: str) -> list[str]:
-    emitted: list[Any] = [CreateTable(migrations.applied)]
+    emitted: list[Any] = [CreateTable(migrations.applied_versions)]
     url = "sqlite://" if dialect == "sqlite" else "postgresql+psycopg://"
     engine = create_mock_engine(url, lambda sql, *_: emitted.append(sql), paramstyle="named")
     use_main_schema(engine.dialect)
     for tables in TABLE_SETS:
         tables.metadata.create_all(engine, checkfirst=False)
         row = {"tables": tables.name, "version": 1, "oldest_compatible": 1}
-        emitted.append(insert(migrations.applied).values(row).inline())
+        emitted.append(insert(migrations.applied_versions).values(row).inline())
     options = {"dialect": engine.dialect, "compile_kwargs": {"literal_binds": True}}
     found: list[str] = []
     indexes: list[str] = []  # a table's indexes are a set
@@ -98,7 +98,10 @@ def grants(rights: dict[str, str]) -> Iterator[str]:
 
 def write_schema() -> None:
     tables = [table for one in TABLE_SETS for table in one.metadata.tables.values()]
-    rights = {one.fullname: ", ".join(privileges_of(one)) for one in [migrations.applied, *tables]}
+    rights = {
+        one.fullname: ", ".join(privileges_of(one))
+        for one in [migrations.applied_versions, *tables]
+    }
     functions = ("claim", "begin", "begin_batch", "has_receipt", "has_effect", "has_task")
     calls = [f"GRANT EXECUTE ON FUNCTION landed.landed_{f} TO {scripts.ROLE}" for f in functions]
     _write(SQL / "1.application.grants.sql", [*grants(rights), *calls])

@@ -4,12 +4,12 @@ import inspect
 from typing import Any
 
 from landed import Key, Landed
-from landed.idempotency.keys import Identity, KeyedRequest, create_key
+from landed.idempotency.keys import KeyedRequest, RequestIdentity, create_key
 
 
 def request_key(key: str, content: object = None, caller: str = "7") -> Key:
     """Return the key that a request with this content would have."""
-    identity = Identity(caller, caller, key, None, None)
+    identity = RequestIdentity(caller, caller, key, None, None)
     return create_key(KeyedRequest(identity, repr(content).encode(), "POST /", "/"))
 
 

@@ -28,7 +28,7 @@ from landed.log.errors import AggregateMissingError
 from landed.log.ids import AggregateKey
 from landed.log.model import Read, ReadFilters
 from landed.worker.definitions.registry import Registry
-from landed.worker.definitions.signatures import FunctionSpec, Limits, inspect_function
+from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec, inspect_function
 from landed.worker.runtime import Runtime
 from landed.worker.store import projection_cursors
 
@@ -209,7 +209,7 @@ class TableProjection:
     async def _rebuild(self, progress: Callable[[RebuildProgress], object] | None) -> int:
         runtime = self._runtime
         definition = self._definition
-        await runtime.off_loop(runtime.prepare)
+        await runtime.run_off_loop(runtime.prepare)
         database = runtime.database.for_worker()
         projector = Projector(definition, runtime, self._log, database)
         began_us = await database.transact(
@@ -270,7 +270,7 @@ class Projections:
             raise ConfigurationError(f"The version of {name} must be an int, not {version!r}.")
         if name in self.by_name:
             raise ConfigurationError(f"Two projections have the name {name}. Rename one of them.")
-        limits = Limits.parse(f"The projection {name}", {"timeout": timeout})
+        limits = FunctionLimits.parse(f"The projection {name}", {"timeout": timeout})
         definition = Definition(
             name, self._names, version, _inspect(self.runtime, reset, []), limits
         )

@@ -34,14 +34,14 @@ from landed.log.errors import UndecodableEventError
 from landed.log.model import Batch, FeedEntry, FeedKind, FeedPage, FeedRead
 from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
-from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import ActivationError
-from landed.worker.dispatch.stalls import excused
+from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.atomic_caller import CallTransaction, HandlerCaller, Invocation
-from landed.worker.execution.failures import Call, FailureLogEntry, describe_failure
+from landed.worker.execution.failures import FailureLogEntry, HandlerCall, describe_failure
 from landed.worker.runtime import Runtime
 from landed.worker.store import projection_cursors
-from landed.worker.store.projection_cursors import Applied, Cursor, State
+from landed.worker.store.projection_cursors import AppliedVersion, ProjectionCursor, ProjectionState
 from landed.worker.transaction.sessions import Cause, check_finished, running_projection
 
 PAGE: Final = 500
@@ -65,13 +65,13 @@ class Definition:
     names: Names
     version: int
     reset: FunctionSpec
-    limits: Limits
+    limits: FunctionLimits
     aggregates: dict[UUID, Aggregate[Any, Any] | None] = field(default_factory=dict)
     """By type id. None if the function takes feed entries."""
     functions: dict[str, list[FunctionSpec]] = field(default_factory=dict)
     """By event type, such as ``card.redeemed``, or by type id."""
     handled: dict[str, str] = field(default_factory=dict)
-    """See ``State.handled``."""
+    """See ``ProjectionState.handled``."""
 
     def add(self, source: Aggregate[Any, Any] | UUID, event: str, function: FunctionSpec) -> None:
         """Register a function. Several functions for one event run in the order of registration."""
@@ -86,7 +86,7 @@ class Definition:
         if not any(one.function is function.function for one in known):
             known.append(function)
 
-    def is_recorded_in(self, state: State) -> bool:
+    def is_recorded_in(self, state: ProjectionState) -> bool:
         """Return whether other releases know all event types of this one."""
         return self.handled.keys() <= state.handled.keys()
 
@@ -124,7 +124,7 @@ class _Write:
     tenant: str | None = None
     about: str = ""
     calls: list[_Call] = field(default_factory=list)
-    versions: dict[bytes, Applied | None] = field(default_factory=dict)
+    versions: dict[bytes, AppliedVersion | None] = field(default_factory=dict)
     skipped: set[str] = field(default_factory=set)
     anchor: tuple[int, str] | None = None
     events: int = 0
@@ -146,8 +146,8 @@ class _Planner:
     def __init__(
         self,
         definition: Definition,
-        state: State,
-        applied: dict[bytes, Applied],
+        state: ProjectionState,
+        applied: dict[bytes, AppliedVersion],
         *,
         has_tenants: bool,
     ) -> None:
@@ -215,7 +215,7 @@ class _Planner:
                     f"has lost events or was trimmed. {_rebuild_hint(self._definition)}",
                     since_us=write.at_us,
                 )
-            known = Applied(version, stored.id, stored.tenant)
+            known = AppliedVersion(version, stored.id, stored.tenant)
             write.tenant = stored.tenant
             functions = self._functions(write, event.event_type)
             write.events += bool(functions)
@@ -359,7 +359,7 @@ class Projector:
         """Return the number of Landed's connections that the application's functions can hold."""
         return 0 if self._is_async else 1
 
-    async def load_cursor(self) -> Cursor:
+    async def load_cursor(self) -> ProjectionCursor:
         """Return the projection's cursor. Create it if necessary."""
         name = self._definition.name
         found = await self._database.read(lambda db: projection_cursors.load_cursors(db, name))
@@ -584,7 +584,7 @@ class Projector:
 
     async def _commit(
         self,
-        state: State,
+        state: ProjectionState,
         behind_since: int | None,
         work: _Work | None = None,
         tenant: str | None = None,
@@ -621,14 +621,14 @@ class Projector:
         cause = Cause(kind="projection", id=self._definition.name, tenant=tenant)
         invocation = Invocation(
             self._handler,
-            Call(argument=work, cause=cause, subject=self.name, span={}),
+            HandlerCall(argument=work, cause=cause, subject=self.name, span={}),
             partial(suppress_spans, is_suppressed=False),
             partial(_CursorTransaction, move),
             timeout_s := self._definition.limits.timeout_s or TIMEOUT_S,
         )
         error: BaseException
         try:
-            with excused(), running_projection(self._definition.name):
+            with excluding_from_round(), running_projection(self._definition.name):
                 return await self._caller.run(invocation)
         except TimeoutError:
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")

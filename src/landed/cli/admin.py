@@ -210,7 +210,9 @@ def _existing_tables(database: Database) -> list[TableSet]:
     from landed.idempotency.tables import TABLES
 
     known = (migrations.CORE, TABLES)
-    return database.read_sync(lambda db: [one for one in known if migrations.version(db.conn, one)])
+    return database.read_sync(
+        lambda db: [one for one in known if migrations.read_version(db.conn, one)]
+    )
 
 
 # --- ``landed retention``

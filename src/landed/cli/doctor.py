@@ -62,7 +62,7 @@ def _doctor(
     from landed.ops.triage.incidents import IncidentList
 
     broken = db.read_sync(invariants.check)
-    schema = db.read_sync(lambda tx: migrations.version(tx.conn))
+    schema = db.read_sync(lambda tx: migrations.read_version(tx.conn))
     settings = db.read_sync(lambda tx: _find_weak_settings(tx.conn) + _long_open(tx.conn, open_s))
     remarks = db.read_sync(lambda tx: _find_old_snapshot(tx.conn) + advise_on_journal(tx.conn))
     stranded: list[str] = []

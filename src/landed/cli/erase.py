@@ -224,17 +224,17 @@ def _in_responses(
 
     ``action`` is ``None`` if the application has no audit log.
     """
-    from landed.db.migrations import version
+    from landed.db.migrations import read_version
     from landed.idempotency.key_store import scope_of
-    from landed.idempotency.keys import name_of
+    from landed.idempotency.keys import format_caller
     from landed.idempotency.records import erase_responses, find_responses
     from landed.idempotency.tables import TABLES
     from landed.ops.audit import Details, perform
 
     # A name such as "user,7" can be a tuple's, or a string that contains a comma.
-    scopes = {scope_of(application, name, tenant) for name in (caller, name_of(caller))}
+    scopes = {scope_of(application, name, tenant) for name in (caller, format_caller(caller))}
     digests = db.read_sync(
-        lambda tx: find_responses(tx.conn, scopes) if version(tx.conn, TABLES) else ()
+        lambda tx: find_responses(tx.conn, scopes) if read_version(tx.conn, TABLES) else ()
     )
 
     def erase(tx: AppConnection) -> None:

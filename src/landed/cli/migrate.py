@@ -111,11 +111,11 @@ def _script(
         sql
         for one in groups
         for number in versions
-        for sql in scripts.changes(dialect, one, number)
+        for sql in scripts.read_changes(dialect, one, number)
     ]
     if role is not None:
         statements += [
-            sql for one in groups for sql in scripts.grants(dialect, one, CORE.newest, role)
+            sql for one in groups for sql in scripts.read_grants(dialect, one, CORE.newest, role)
         ]
     title = f"-- Landed {__version__}: schema version {start} to {CORE.newest}, for {dialect}.\n\n"
     return title + scripts.SEPARATOR.join(["BEGIN", *statements, "COMMIT;"])
@@ -146,7 +146,7 @@ def _apply(engine: Engine, app: Landed | None, log: str | None, role: str | None
 
     def grants(group: Group) -> list[str]:
         newest = migrations.CORE.newest
-        return [] if role is None else scripts.grants(engine.dialect.name, group, newest, role)
+        return [] if role is None else scripts.read_grants(engine.dialect.name, group, newest, role)
 
     def apply(conn: Connection) -> int:
         before = migrations.migrate_within(conn, migrations.CORE)

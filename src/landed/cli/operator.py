@@ -268,13 +268,13 @@ def opened(database: str | None, app: str | Landed | None = None) -> Iterator[Op
     from landed._internal.keys import load_digest_key
     from landed.cli.database import OpenedDatabase
     from landed.db.connection import AppContext
-    from landed.db.migrations import digest_key
+    from landed.db.migrations import fetch_digest_key
 
     with connected(database, app) as (engine, loaded):
         check_database_exists(engine)
         name = _name_of(engine)
         if loaded is None:
-            context = AppContext(name, load_digest_key(None) or digest_key(engine))
+            context = AppContext(name, load_digest_key(None) or fetch_digest_key(engine))
         else:
             loaded.runtime.open(auto_migrate=False)
             context = loaded.runtime.app_context
@@ -306,7 +306,7 @@ def _name_of(engine: Engine) -> str:
     )
 
     def has(tables: migrations.TableSet) -> bool:
-        return database.read_sync(lambda db: migrations.version(db.conn, tables)) > 0
+        return database.read_sync(lambda db: migrations.read_version(db.conn, tables)) > 0
 
     try:
         database.read_sync(lambda db: migrations.check_version(db.conn, is_writing=False))

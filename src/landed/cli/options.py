@@ -66,7 +66,7 @@ def _explaining_errors(module_name: str) -> Iterator[None]:
     """
     from sqlalchemy.exc import NoSuchModuleError, OperationalError
 
-    from landed.db.database import unreachable
+    from landed.db.database import unreachable_error
 
     try:
         yield
@@ -91,7 +91,7 @@ def _explaining_errors(module_name: str) -> Iterator[None]:
         elif ("sqlalchemy.engine.url", "make_url") in callers or isinstance(e, NoSuchModuleError):
             message = INVALID_URL
         elif isinstance(e, OperationalError) and e.statement is None:
-            raise unreachable(e) from None
+            raise unreachable_error(e) from None
         else:
             raise
         raise ConfigurationError(message) from None

@@ -125,7 +125,7 @@ def _record(
 
     recorded = db.transact_sync(work)
     if not is_dry_run:
-        lineage.remember(db.context, recorded.sighting)
+        lineage.remember_sighting(db.context, recorded.sighting)
     return recorded
 
 

@@ -164,9 +164,9 @@ def _find_web_app(target: str, app: Landed) -> Any:
         return named
     if not app._resources.web_apps:
         return None
-    from landed.frameworks.fastapi.routes import outermost
+    from landed.frameworks.fastapi.routes import find_outermost
 
-    if len(found := outermost(app._resources.web_apps)) > 1:
+    if len(found := find_outermost(app._resources.web_apps)) > 1:
         raise ConfigurationError(
             f"{app.name} is installed on {len(found)} applications, so it is unclear whose startup to run. "
             "Name one of them, such as shop:app, or pass --no-lifespan."
@@ -382,7 +382,7 @@ async def _receive(
     runtime.auto_migrate &= auto_migrate
     runtime.load_secrets(ENVIRON, is_sending=False)
     try:
-        await runtime.off_loop(runtime.prepare)
+        await runtime.run_off_loop(runtime.prepare)
         await _serve(app.intake.open(is_grouping=is_grouping), address)
     finally:
         await app.close()

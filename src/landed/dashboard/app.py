@@ -374,17 +374,17 @@ class Dashboard:
                     status, result = await self._resolve(id, resolution)
                 case ["api", "activity"]:
                     act = partial(activity.act, self._runtime, body, actor=actor, key=key)
-                    status, result = 200, await self._runtime.off_loop(act)
+                    status, result = 200, await self._runtime.run_off_loop(act)
                     self._runtime.notify()
                 case ["api", "pauses"]:
                     change = partial(
                         activity.change_pause, self._runtime, body, actor=actor, key=key
                     )
-                    status, result = await self._runtime.off_loop(change)
+                    status, result = await self._runtime.run_off_loop(change)
                     self._runtime.notify()
                 case ["api", "activity", id, "payload"]:
                     reveal = partial(activity.reveal, self._runtime, UUID(id), body, actor=actor)
-                    status, result = 200, await self._runtime.off_loop(reveal)
+                    status, result = 200, await self._runtime.run_off_loop(reveal)
                 case ["api", "aggregates", "payload"]:
                     status, result = await aggregates.reveal(self._runtime, body, actor=actor)
                 case ["api", "handled", id]:
@@ -406,7 +406,7 @@ class Dashboard:
 
     async def _resolve(self, id: str, resolution: ResolutionRequest) -> tuple[int, Json]:
         runtime = self._runtime
-        await runtime.off_loop(partial(activity.detect_restore, runtime))
+        await runtime.run_off_loop(partial(activity.detect_restore, runtime))
 
         def work(db: AppConnection) -> Json:
             return decide(db, runtime.registry, id, resolution, self._devices)
@@ -430,7 +430,7 @@ class Dashboard:
         """
         if 0 < len(why) < WHY_CHARS_MIN:
             return 422, {"title": REASON_MISSING}
-        await self._runtime.off_loop(self._runtime.prepare)
+        await self._runtime.run_off_loop(self._runtime.prepare)
         runtime = self._runtime
         action = Action(action_id=uuid5(id, f"{actor}/{key}"), actor=actor, reason=why)
         try:

@@ -63,17 +63,17 @@ def forbid_use_after_fork(engine: Engine) -> None:
     SQLite would believe that the child holds the parent's file locks, which can damage the file. An engine
     without connections stays usable, because servers often load the application and then fork.
     """
-    owned = _Connected(engine, is_usable_in_child=False)
+    owned = _ForkGuard(engine, is_usable_in_child=False)
     event.listen(engine, "connect", lambda *_: owned.own())
 
 
 def reconnect_after_fork(engine: Engine) -> None:
     """Make an engine open new connections in a forked child. This is not safe with SQLite."""
-    owned = _Connected(engine, is_usable_in_child=True)
+    owned = _ForkGuard(engine, is_usable_in_child=True)
     event.listen(engine, "connect", lambda *_: owned.own())
 
 
-class _Connected(OwnedByProcess):
+class _ForkGuard(OwnedByProcess):
     __slots__ = ("_engine", "_is_usable_in_child")
 
     def __init__(self, engine: Engine, *, is_usable_in_child: bool) -> None:
@@ -181,7 +181,7 @@ class AppContext:
         """
         return int(self.clock.wall_ms()) * _MICROS
 
-    def not_below(self, stored_us: int) -> int:
+    def advance_clock_to(self, stored_us: int) -> int:
         """Advance the application's clock to ``stored_us`` (Unix microseconds) if it is behind.
 
         Return how many microseconds the clock was advanced.
@@ -279,11 +279,11 @@ def uuid_text(conn: Connection, column: ColumnElement[UUID]) -> ColumnElement[st
     """Return a UUID column in the format of ``str(UUID)``, for comparison with text columns."""
     if is_postgres(conn.dialect):
         return cast(column, Text)
-    return _dashed(column)
+    return _add_dashes(column)
 
 
 @lru_cache
-def _dashed(column: ColumnElement[UUID]) -> ColumnElement[str]:
+def _add_dashes(column: ColumnElement[UUID]) -> ColumnElement[str]:
     """Return an SQL expression that adds the dashes to a hexadecimal UUID.
 
     It is cached, because building it takes longer than most queries.
@@ -463,7 +463,9 @@ def failure_of(
     is_known = not (is_committing and _is_commit_outcome_unknown(error))
     if deadline is not None and deadline.has_expired:
         return StorageError(deadline.describe(), is_outcome_known=is_known)
-    return StorageError(f"the database failed: {_first_line(error)}", is_outcome_known=is_known)
+    return StorageError(
+        f"the database failed: {_format_driver_error(error)}", is_outcome_known=is_known
+    )
 
 
 @contextmanager
@@ -555,7 +557,7 @@ def as_retry(error: DBAPIError) -> RetryTransactionError | None:
     return retry
 
 
-def jittered_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
+def jittered_delay_us(base_us: int, tries: int, cap_us: int, rng: random.Random) -> int:
     """Return a random delay before the next retry, in microseconds.
 
     The delay is between zero and ``base_us * 2**tries``, and never exceeds ``cap_us``.
@@ -573,7 +575,7 @@ def _is_commit_outcome_unknown(error: DBAPIError | ConnectionError) -> bool:
     return not is_retryable(error) and not isinstance(error, IntegrityError)
 
 
-def _first_line(error: Exception) -> str:
+def _format_driver_error(error: Exception) -> str:
     cause = getattr(error, "orig", error)
     line = str(cause).strip().partition("\n")[0]
     return (

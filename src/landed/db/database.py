@@ -272,7 +272,9 @@ class Database:
             if self.is_postgres and "@" in f"{self.engine.url.host}{self.engine.url.database}":
                 # The rest of a password with an @ was taken for the host, which the error quotes.
                 raise ConfigurationError(INVALID_URL) from None
-            raise unreachable(e.__cause__ if isinstance(e.__cause__, DBAPIError) else e) from e
+            raise unreachable_error(
+                e.__cause__ if isinstance(e.__cause__, DBAPIError) else e
+            ) from e
 
     def _run_sync(self, work: Work[T], **options: Any) -> T:
         # With custom connect code, other transactions run on the application's event loop. A call that
@@ -458,7 +460,7 @@ def _autocommit(work: Work[T], db: AppConnection) -> T:
             driver.autocommit = False  # type: ignore[union-attr]
 
 
-def unreachable(error: Exception) -> StorageError:
+def unreachable_error(error: Exception) -> StorageError:
     """Convert a failure to connect to a ``StorageError`` whose message includes the likely fix."""
     line = str(getattr(error, "orig", error)).strip().partition("\n")[0].rstrip(".")
     return StorageError(f"Cannot reach the database: {line}. {connection_fix(line)}")

@@ -64,7 +64,7 @@ def read_timeout_s() -> float:
     )
 
 
-class Server:
+class ServerState:
     """This process's view of one database, shared by the application's engine and Landed's own."""
 
     def __init__(self) -> None:
@@ -152,14 +152,14 @@ class Server:
             await asyncio.sleep(_TICK_S)  # an expiry restarts its deadline before it is recorded
 
 
-_SERVERS: Final[WeakKeyDictionary[Dialect, Server]] = WeakKeyDictionary()
+_SERVERS: Final[WeakKeyDictionary[Dialect, ServerState]] = WeakKeyDictionary()
 
 
-def server_of(engine: Engine) -> Server:
+def server_of(engine: Engine) -> ServerState:
     """Return the state of an engine's database. The first call lets deadlines see its connections."""
     server = _SERVERS.get(engine.dialect)
     if server is None:
-        server = _SERVERS[engine.dialect] = Server()
+        server = _SERVERS[engine.dialect] = ServerState()
     if engine not in server.engines:
         server.engines.add(engine)
         # The engines that `execution_options` creates, perhaps one for each request, share a pool.

@@ -48,15 +48,15 @@ BATCH: Final = 200
 def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
     """Count the stored payload values per encryption key. This scans every row."""
     found: Counter[str] = Counter()
-    for table, columns in _columns(metadata):
+    for table, columns in _payload_columns(metadata):
         for column in columns:
-            part, _ = _beginning(column)
+            part, _ = _key_prefixes(column)
             mark = TEXT_MARK if isinstance(column.type, PayloadText) else MARK
             is_protected = func.substr(part, 1, len(mark), type_=part.type) == literal(
                 mark, part.type
             )
             name = case((is_protected, part)).label("name")
-            query = select(name, func.count()).select_from(table).where(_is_there(column))
+            query = select(name, func.count()).select_from(table).where(_has_value(column))
             for beginning, count in conn.execute(query.group_by(name)):
                 found[PLAIN if beginning is None else key_named(beginning)] += count
     return found
@@ -77,15 +77,15 @@ def reencrypt_stored(
     Raises:
         StorageError: The database failed.
     """
-    for table, columns in _columns(metadata):
+    for table, columns in _payload_columns(metadata):
         last: Sequence[Any] | None = ()
         while last is not None:
-            work = partial(_rewrite, table=table, columns=columns, last=last)
+            work = partial(_reencrypt_batch, table=table, columns=columns, last=last)
             written, last = database.transact_sync(work)
             on_progress(written)
 
 
-def _rewrite(
+def _reencrypt_batch(
     db: AppConnection, table: Table, columns: Sequence[Column[Any]], last: Sequence[Any]
 ) -> tuple[int, Sequence[Any] | None]:
     """Re-encrypt the next batch of rows whose primary key is greater than ``last``.
@@ -98,7 +98,7 @@ def _rewrite(
     if last:
         after = [literal(value, id.type) for value, id in zip(last, ids, strict=True)]
         query = query.where(tuple_(*ids) > tuple_(*after))
-    rows = db.conn.execute(query.where(or_(*map(_is_old, columns)))).all()
+    rows = db.conn.execute(query.where(or_(*map(_has_old_key, columns)))).all()
     if not rows:
         return 0, None
     given = [
@@ -119,14 +119,14 @@ def _rewrite(
     return len(rows), rows[-1][: len(ids)]
 
 
-def _columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]]:
+def _payload_columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]]:
     for table in metadata.sorted_tables:
         found = [column for column in table.c if isinstance(column.type, Payload | PayloadText)]
         if found:
             yield table, found
 
 
-def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
+def _key_prefixes(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
     """Return two SQL expressions that are equal if a value uses the current encryption key.
 
     Each encrypted value starts with a prefix that identifies its key. The first expression reads
@@ -142,13 +142,13 @@ def _beginning(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
     return part, literal(MARK + newest, LargeBinary)
 
 
-def _is_there(column: Column[Any]) -> ColumnElement[bool]:
+def _has_value(column: Column[Any]) -> ColumnElement[bool]:
     """Return an SQL condition that a column is neither NULL nor an empty string."""
     if isinstance(column.type, PayloadText):
         return type_coerce(column, Text) != ""
     return column.is_not(None)
 
 
-def _is_old(column: Column[Any]) -> ColumnElement[bool]:
-    part, newest = _beginning(column)
-    return and_(_is_there(column), part != newest)
+def _has_old_key(column: Column[Any]) -> ColumnElement[bool]:
+    part, newest = _key_prefixes(column)
+    return and_(_has_value(column), part != newest)

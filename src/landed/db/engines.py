@@ -267,11 +267,11 @@ def derive_engine(
             f"Landed supports PostgreSQL and SQLite, not {source.dialect.name}."
         )
     design = _design_pool(source, is_dedicated=is_dedicated)
-    derived = (_from_async if source.dialect.is_async else _from_sync)(source, design)
+    derived = (_derive_from_async if source.dialect.is_async else _derive_from_sync)(source, design)
     return allow_for_requests(derived, pool_limit(source) if is_dedicated else pool_size)
 
 
-def adopt(engine: Engine) -> Engine:
+def adopt_engine(engine: Engine) -> Engine:
     """Configure an engine that only Landed uses, and return it."""
     server_of(engine)
     if is_postgres(engine.dialect):
@@ -380,7 +380,7 @@ def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
     return _PoolDesign(kind, {**options, "pool_size": size, "max_overflow": overflow})
 
 
-def _from_sync(source: Engine, design: _PoolDesign) -> Engine:
+def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
     """Create an engine with a separate pool, based on the application's synchronous engine.
 
     Event handlers use the new engine's connections, so the SQLAlchemy listeners of ``source`` are
@@ -397,16 +397,16 @@ def _from_sync(source: Engine, design: _PoolDesign) -> Engine:
     execution_options = dict(source.get_execution_options())
     if execution_options.get("isolation_level") == "AUTOCOMMIT":
         del execution_options["isolation_level"]
-    derived = _engine_on(Engine, pool, source, execution_options)
+    derived = _create_engine_on(Engine, pool, source, execution_options)
     if is_postgres(source.dialect):
         derived.dispatch = derived.dispatch._join(source.dispatch)
         event.listen(derived, "begin", _end_autocommit)
     elif arguments is None:
         event.listen(derived, "checkout", _replace_if_of_another_thread)
-    return adopt(derived)
+    return adopt_engine(derived)
 
 
-def _from_async(source: Engine, design: _PoolDesign) -> Engine:
+def _derive_from_async(source: Engine, design: _PoolDesign) -> Engine:
     """Create an engine with a separate pool, based on an ``AsyncEngine``'s settings.
 
     Only Landed's own queries use the new engine. Event handlers use the application's sessions.
@@ -417,7 +417,7 @@ def _from_async(source: Engine, design: _PoolDesign) -> Engine:
         for listener in source.pool.dispatch.connect
         if not getattr(listener, "__module__", "").startswith(("sqlalchemy.", "landed."))
     ]
-    if arguments and not is_postgres(source.dialect) and _accept_sqlite3(listeners):
+    if arguments and not is_postgres(source.dialect) and _can_use_sqlite3(listeners):
         # aiosqlite only forwards each call to sqlite3, through a thread.
         args, kwargs = arguments
         kwargs.pop("iter_chunk_size", None)
@@ -426,7 +426,7 @@ def _from_async(source: Engine, design: _PoolDesign) -> Engine:
         pool = design.create(lambda: connect(), dialect)  # noqa: PLW0108  # or it gets a record
         for listener in listeners:
             event.listen(pool, "connect", listener)
-        return adopt(_engine_on(Engine, pool, source, _schemas_of(source)))
+        return adopt_engine(_create_engine_on(Engine, pool, source, _schemas_of(source)))
     engine = _create_loop_engine(source, design)
     engine.create_twin = partial(_create_loop_engine, source, design)
     engine.needs_twin = bool(
@@ -435,7 +435,7 @@ def _from_async(source: Engine, design: _PoolDesign) -> Engine:
     return engine
 
 
-def _accept_sqlite3(listeners: list[Any]) -> bool:
+def _can_use_sqlite3(listeners: list[Any]) -> bool:
     """Return whether connect listeners work without aiosqlite's adapter and its ``run_async``."""
     with closing(sqlite3.connect(":memory:")) as connection:
         try:
@@ -463,11 +463,11 @@ def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
         return adapted
 
     pool = design.create(connect, source.dialect)
-    engine = _engine_on(_LoopEngine, pool, source, _schemas_of(source))
+    engine = _create_engine_on(_LoopEngine, pool, source, _schemas_of(source))
     engine.source = source
     if isinstance(pool, ClosingPool):
         pool.run = engine.run_with_deadline
-    adopt(engine)
+    adopt_engine(engine)
     return engine
 
 
@@ -483,7 +483,7 @@ def _schemas_of(source: Engine) -> dict[str, Any]:
     return {"schema_translate_map": schemas} if schemas else {}
 
 
-def _engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any]) -> E:
+def _create_engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any]) -> E:
     dialect: Any = pool._dialect
     hide = source.hide_parameters
     return kind(pool, dialect, source.url, execution_options=options, hide_parameters=hide)
@@ -574,7 +574,7 @@ class _LoopEngine(Engine):
                 try:
                     future.set_result(await greenlet_spawn(function, self))
                 except asyncio.CancelledError:
-                    future.set_exception(_loop_ended())
+                    future.set_exception(_loop_ended_error())
                 except BaseException as e:  # noqa: BLE001  # raised in the caller
                     future.set_exception(e)
 
@@ -593,7 +593,7 @@ class _LoopEngine(Engine):
                 future.exception(_LOOP_CHECK_S)
         if future.done():
             return future.result()
-        raise _loop_ended()
+        raise _loop_ended_error()
 
     def run_with_deadline(self, function: Callable[[], None]) -> None:
         """Call a function on the engine's loop, and block until it has returned."""
@@ -614,7 +614,7 @@ class _LoopEngine(Engine):
             self.wait_for(closing_)
 
 
-def _loop_ended() -> StorageError:
+def _loop_ended_error() -> StorageError:
     message = "The event loop of the database connection has shut down."
     return StorageError(message, is_outcome_known=False)
 

@@ -53,7 +53,7 @@ def write_if_absent(conn: Connection, name: str, value: str) -> str:
     return stored
 
 
-def installation(db: AppConnection) -> str:
+def read_installation_id(db: AppConnection) -> str:
     """Return the unique id of this database, by which external services tell installations apart.
 
     The id is cached after the first call.

@@ -61,7 +61,7 @@ def _read_stored(conn: Connection) -> str:
 # --- The identity of a PostgreSQL database
 
 
-class Identity(Struct, frozen=True, kw_only=True):
+class DatabaseIdentity(Struct, frozen=True, kw_only=True):
     """The values that identify a PostgreSQL database. A value that cannot be read is ``None``."""
 
     server: str | None = None
@@ -85,17 +85,17 @@ _TIMELINE: Final = "left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_ls
 _REPLAYED: Final = "extract(epoch FROM pg_catalog.pg_last_xact_replay_timestamp())"
 
 
-def read_identity(conn: Connection, stored: Identity) -> Identity:
+def read_identity(conn: Connection, stored: DatabaseIdentity) -> DatabaseIdentity:
     """Return the database's identity. It equals ``stored`` if the server has not changed."""
     if not is_postgres(conn.dialect):
-        return Identity()
+        return DatabaseIdentity()
     columns = literal_column(_SERVER, Text), literal_column(_OBJECTS, Text)
     server, objects = conn.execute(select(*columns).select_from(lineage)).one()
     if (server, objects) == (stored.server, stored.objects):
         return stored
     cluster = _read_optional(conn, _CLUSTER)
     timeline = _read_optional(conn, _TIMELINE)
-    return Identity(server=server, objects=objects, cluster=cluster, timeline=timeline)
+    return DatabaseIdentity(server=server, objects=objects, cluster=cluster, timeline=timeline)
 
 
 def read_last_streamed_us(conn: Connection) -> int | None:
@@ -148,11 +148,11 @@ def last_sighting(context: AppContext) -> Sighting:
 def _current_sighting(db: AppConnection) -> Sighting:
     """Return this process's last sighting. Without one, as in a test, accept the stored history."""
     if "lineage" not in db.context.cache:
-        remember(db.context, Sighting(restores=_read_stored(db.conn)))
+        remember_sighting(db.context, Sighting(restores=_read_stored(db.conn)))
     return last_sighting(db.context)
 
 
-def remember(context: AppContext, sighting: Sighting) -> None:
+def remember_sighting(context: AppContext, sighting: Sighting) -> None:
     """Store a sighting in this process and, on SQLite, next to the database."""
     context.cache["lineage"] = sighting
     if sighting.sidecar is None:

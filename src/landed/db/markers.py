@@ -17,7 +17,7 @@ from sqlalchemy import ColumnElement, Connection, exists, func, select, update
 
 from landed._internal.fingerprint import digest_parts
 from landed.db.connection import AppConnection
-from landed.db.statements import BYTES, FLAG, NUMBER, TEXT, Each, StatementParts
+from landed.db.statements import BYTES, FLAG, NUMBER, TEXT, BulkStatement, StatementParts
 from landed.db.tables import markers
 
 DIGEST_BYTES: Final = 16
@@ -44,7 +44,7 @@ def digest_of(*parts: str) -> bytes:
     return digest_parts(*(part.encode() for part in parts))[:DIGEST_BYTES]
 
 
-def of_call(identity: bytes, cause_digest: str) -> Marker:
+def call_marker(identity: bytes, cause_digest: str) -> Marker:
     """Return the marker that shows that a cause has enqueued the job or effect with this identity."""
     return Marker(digest_of("call", identity.hex(), cause_digest))
 
@@ -127,6 +127,6 @@ def _build_write(each: StatementParts) -> Any:
     return statement.on_conflict_do_update(index_elements=["digest"], set_=values)
 
 
-_WRITE: Final = Each(
+_WRITE: Final = BulkStatement(
     _build_write, digest=BYTES, state=TEXT, fingerprint=BYTES, due_at=NUMBER, details=TEXT
 )

@@ -54,14 +54,14 @@ from landed.db.types import (
     privileges_of,
     schema_on,
     use_main_schema,
-    withhold,
+    withhold_privileges,
 )
 
 # --- Migrations
 
 T = TypeVar("T")
 
-applied: Final = Table(
+applied_versions: Final = Table(
     PREFIX + "migrations",
     MetaData(SCHEMA),
     Column("tables", Text, primary_key=True),
@@ -70,7 +70,7 @@ applied: Final = Table(
     Column("applied_at", DateTime(timezone=True), server_default=func.current_timestamp()),
 )
 """The versions that were applied to this database, for each set of tables."""
-withhold(applied, "INSERT", "UPDATE", "DELETE")
+withhold_privileges(applied_versions, "INSERT", "UPDATE", "DELETE")
 
 MIGRATE_COMMAND: Final = "landed_migrate_command"
 """The execution option with which a framework names its own command for migrations."""
@@ -145,9 +145,9 @@ def migrate_within(conn: Connection, tables: TableSet) -> int:
 def _apply_missing(conn: Connection, tables: TableSet) -> int:
     use_main_schema(conn.dialect)
     begin_migration(conn)
-    conn.execute(CreateTable(applied, if_not_exists=True))
+    conn.execute(CreateTable(applied_versions, if_not_exists=True))
     # Deletes nothing, but acquires SQLite's write lock.
-    conn.execute(delete(applied).where(applied.c.version < 0))
+    conn.execute(delete(applied_versions).where(applied_versions.c.version < 0))
     found = read_usable_schema(conn, tables).version
     if found >= tables.newest:
         return found
@@ -158,7 +158,7 @@ def _apply_missing(conn: Connection, tables: TableSet) -> int:
         for step in tables.steps[found - 1 :]:
             step(conn)
     conn.execute(
-        insert(applied).values(
+        insert(applied_versions).values(
             tables=tables.name, version=tables.newest, oldest_compatible=tables.oldest_compatible
         )
     )
@@ -180,12 +180,14 @@ def _prefer_unique_indexes(conn: Connection, tables: TableSet) -> None:
                 index.create(conn, checkfirst=False)
 
 
-def version(conn: Connection, tables: TableSet = CORE) -> int:
+def read_version(conn: Connection, tables: TableSet = CORE) -> int:
     """Return the schema version of Landed's tables, or 0 if they do not exist."""
     use_main_schema(conn.dialect)
-    if not inspect(conn).has_table(applied.name, schema_on(conn)):
+    if not inspect(conn).has_table(applied_versions.name, schema_on(conn)):
         return 0
-    newest = select(func.max(applied.c.version)).where(applied.c.tables == tables.name)
+    newest = select(func.max(applied_versions.c.version)).where(
+        applied_versions.c.tables == tables.name
+    )
     return conn.execute(newest).scalar() or 0
 
 
@@ -203,14 +205,14 @@ def read_usable_schema(conn: Connection, tables: TableSet) -> StoredSchema:
         IncompatibleStorageError: They are from a pre-release, or from an incompatible newer release.
     """
     use_main_schema(conn.dialect)
-    if not inspect(conn).has_table(applied.name, schema_on(conn)):
+    if not inspect(conn).has_table(applied_versions.name, schema_on(conn)):
         return StoredSchema()
     if conn.exec_driver_sql(_HAS_COMPATIBILITY[conn.dialect.name]).first() is None:
         raise prerelease_error()
     latest = conn.execute(
-        select(applied.c.version, applied.c.oldest_compatible)
-        .where(applied.c.tables == tables.name)
-        .order_by(applied.c.version.desc())
+        select(applied_versions.c.version, applied_versions.c.oldest_compatible)
+        .where(applied_versions.c.tables == tables.name)
+        .order_by(applied_versions.c.version.desc())
     ).first()
     stored = StoredSchema() if latest is None else StoredSchema(*latest)
     stored.check_not_too_new(tables.name, tables.newest)
@@ -239,7 +241,7 @@ def _migrate_command(conn: Connection) -> str:
 _MISSING_PRIVILEGES: Final = text(f"""
 SELECT pg_catalog.quote_ident(current_user), 'USAGE', 'SCHEMA {SCHEMA}'
 FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_class c ON c.relnamespace = n.oid
-WHERE n.nspname = '{SCHEMA}' AND c.relname = '{applied.name}'
+WHERE n.nspname = '{SCHEMA}' AND c.relname = '{applied_versions.name}'
   AND NOT pg_catalog.has_schema_privilege(n.oid, 'USAGE')
 UNION ALL
 SELECT pg_catalog.quote_ident(current_user), needed.privilege, '{SCHEMA}.' || c.relname
@@ -268,7 +270,7 @@ def check_privileges(conn: Connection, tables: TableSet, *, is_writing: bool = T
         return
     needed = ",".join(
         f"{table.name} {privilege}"
-        for table in (applied, *tables.metadata.tables.values())
+        for table in (applied_versions, *tables.metadata.tables.values())
         for privilege in (privileges_of(table) if is_writing else ["SELECT"])
     )
     function = "landed_(claim|begin.*|has_.*)" if is_writing and tables is CORE else ""
@@ -288,7 +290,7 @@ def check_privileges(conn: Connection, tables: TableSet, *, is_writing: bool = T
 # --- The checks at startup
 
 
-def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = True) -> None:
+def prepare_database(engine: Engine, app_context: AppContext, *, auto_migrate: bool = True) -> None:
     """Migrate the database if ``auto_migrate`` is true, and check that this application can use it.
 
     The first call stores the application's name and a checksum of its hashing secret (the digest
@@ -304,7 +306,7 @@ def prepare(engine: Engine, app_context: AppContext, *, auto_migrate: bool = Tru
     run_at_startup(engine, lambda conn: check_database(app_context.on(conn)))
 
 
-def digest_key(engine: Engine) -> bytes:
+def fetch_digest_key(engine: Engine) -> bytes:
     """Read the digest key, the secret that Landed uses to hash payloads, from the database.
 
     Raises:

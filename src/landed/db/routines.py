@@ -317,7 +317,7 @@ DUPLICATE_FUNCTIONS: Final = [
 # These are the transaction's last locks. A deferred foreign key, as Django declares them, may wait for a
 # transaction that needs the same bucket.
 _HEAD_KEY: Final = "left(encode(sha256(convert_to(NEW.order_key, 'UTF8')), 'hex'), 32)"
-"""The SQL equivalent of ``landed.db.types.hashed``."""
+"""The SQL equivalent of ``landed.db.types.hash_text``."""
 ORDER_FUNCTION: Final = f"""
 CREATE OR REPLACE FUNCTION landed.landed_take_position() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER

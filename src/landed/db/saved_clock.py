@@ -59,7 +59,7 @@ def resume_clock(db: AppConnection) -> int:
     stored_us = max(
         [_read_saved_us(db.conn), *(_creation_time_us(id) for id in newest if id is not None)]
     )
-    return db.context.not_below(stored_us)
+    return db.context.advance_clock_to(stored_us)
 
 
 def _read_saved_us(conn: Connection) -> int:

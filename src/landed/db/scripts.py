@@ -20,7 +20,7 @@ ROLE: Final = ':"role"'
 _ROLE_BYTES_MAX: Final = 63
 
 
-def changes(dialect: str, group: str, version: int) -> list[str]:
+def read_changes(dialect: str, group: str, version: int) -> list[str]:
     """Return the statements that bring a group of tables from the previous version to ``version``.
 
     Raises:
@@ -29,7 +29,7 @@ def changes(dialect: str, group: str, version: int) -> list[str]:
     return _read(dialect, group, version, dialect)
 
 
-def grants(dialect: str, group: str, version: int, role: str) -> list[str]:
+def read_grants(dialect: str, group: str, version: int, role: str) -> list[str]:
     """Return the statements that give ``role`` all that it needs to use the tables of ``version``.
 
     Raises:

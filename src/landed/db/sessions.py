@@ -59,7 +59,7 @@ _UNCOMMITTED: Final = "landed.uncommitted"
 _LOGGER: Final = logging.getLogger("landed")
 
 
-class Uncommitted:
+class UncommittedCalls:
     """The calls such as ``later`` that a session has yet to commit or roll back (rule K19).
 
     If its transaction ends in any other way, their lines are logged.
@@ -91,14 +91,14 @@ class Uncommitted:
             frame = frame.f_back
         line = f"{frame.f_code.co_filename}:{frame.f_lineno}"
         if session.in_transaction():  # an AsyncSession's work may never be awaited
-            self.calls[call] = _innermost(session), line
+            self.calls[call] = _innermost_transaction(session), line
 
         def tracked(session: Session) -> T:
             within = self.calls.pop(call, (None,))[0]
             result = work(session)
             is_change = result is not False and getattr(result, "created", True)
             if is_change and not _is_joined(session):
-                self.calls[call] = within or _innermost(session), line
+                self.calls[call] = within or _innermost_transaction(session), line
             return result
 
         return tracked
@@ -108,7 +108,7 @@ class Uncommitted:
             self.calls.clear()
 
     def _on_rollback(self, session: Session) -> None:
-        if (ended := _innermost(session)) is not None:
+        if (ended := _innermost_transaction(session)) is not None:
             calls = self.calls.items()
             self.calls = {call: at for call, at in calls if not _is_within(at[0], ended)}
 
@@ -140,7 +140,7 @@ def _is_joined(session: Session) -> bool:
 _DEFERRED: Final = "landed.soon"
 
 
-def within(db: Any, work: Callable[[Session], T]) -> Any:
+def run_in_sync_session(db: Any, work: Callable[[Session], T]) -> Any:
     """Call ``work`` with the SQLAlchemy session ``db``, and return its result.
 
     If ``db`` is an ``AsyncSession``, return an awaitable of the result.
@@ -151,7 +151,7 @@ def within(db: Any, work: Callable[[Session], T]) -> Any:
     if session is not db and not session.in_transaction():
         session.begin()
     if HANDLER_TX not in session.info:
-        work = Uncommitted.of(session).track(session, work)
+        work = UncommittedCalls.of(session).track(session, work)
     return work(db) if session is db else DeferredEnqueue(db, work)
 
 
@@ -167,13 +167,13 @@ class DeferredEnqueue(Awaitable[T]):
         session = db.sync_session
         self._db = db
         self._work = work
-        self._within = _innermost(session)
+        self._within = _innermost_transaction(session)
         self._done_within: SessionTransaction | None = None
         if _DEFERRED not in session.info:
             session.info[_DEFERRED] = []
             event.listen(session, "before_commit", run_deferred)
-            event.listen(session, "after_soft_rollback", _forget)
-            event.listen(session, "after_transaction_end", _forget_at_close)
+            event.listen(session, "after_soft_rollback", _discard_deferred)
+            event.listen(session, "after_transaction_end", _discard_deferred_at_close)
         session.info[_DEFERRED].append(self)
 
     def __await__(self) -> Generator[Any, None, T]:
@@ -198,7 +198,7 @@ class DeferredEnqueue(Awaitable[T]):
         """
         if self._done_within is None:
             self._result = self._work(session)
-            self._done_within = _innermost(session)
+            self._done_within = _innermost_transaction(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:
         """Return whether this postponed database write is still needed after a rollback.
@@ -211,7 +211,7 @@ class DeferredEnqueue(Awaitable[T]):
         return not _is_within(self._within, rolled_back)
 
 
-def _innermost(session: Session) -> SessionTransaction | None:
+def _innermost_transaction(session: Session) -> SessionTransaction | None:
     return session.get_nested_transaction() or session.get_transaction()
 
 
@@ -227,14 +227,14 @@ def run_deferred(session: Session) -> None:
         one.do_at_commit(session)
 
 
-def _forget(session: Session, rolled_back: SessionTransaction) -> None:
+def _discard_deferred(session: Session, rolled_back: SessionTransaction) -> None:
     session.info[_DEFERRED] = [one for one in session.info[_DEFERRED] if one.outlives(rolled_back)]
 
 
-def _forget_at_close(session: Session, ended: SessionTransaction) -> None:
+def _discard_deferred_at_close(session: Session, ended: SessionTransaction) -> None:
     """Discard a session's deferred writes when its outermost transaction ends.
 
     This is needed because ``Session.close`` emits no rollback event.
     """
     if ended.parent is None:
-        _forget(session, ended)
+        _discard_deferred(session, ended)

@@ -3,7 +3,7 @@
 Building a statement costs several times more than executing it, which matters for the statements
 that run for every event and effect.
 
-``Prepared`` executes a statement with one set of values. ``Each`` executes one for many rows, each
+``Prepared`` executes a statement with one set of values. ``BulkStatement`` executes one for many rows, each
 with its own conditions. It passes all rows as one JSON document, which the statement reads as a
 table. The PostgreSQL driver needs several times longer to encode the same rows as arrays, and with
 one statement per row SQLite would rebuild its temporary tables for every ``IN`` and ``RETURNING``.
@@ -149,7 +149,7 @@ class StatementParts:
         self._by_key = by_key
         self._suffix = suffix
         self._insert_if = insert_if
-        self.at: ColumnElement[int] = (
+        self.now: ColumnElement[int] = (
             DATABASE_CLOCK if is_postgres else bindparam(_AT, type_=NUMBER)
         )
         """The current time on the database clock (see ``AppConnection.now``)."""
@@ -247,7 +247,7 @@ def _rows_for_sqlite(
     blobs = bytearray(1)  # ``substr`` of an empty blob is NULL
     columns: list[Sequence[Any]] = []
     for name, kind in types.items():
-        values = _stored([row[name] for row in rows], kind)
+        values = _encrypt_if_payload([row[name] for row in rows], kind)
         if kind is BYTES or kind is PAYLOAD:
             starts = []
             for value in values:
@@ -280,10 +280,10 @@ class Prepared:
         """Execute the statement with ``values`` as its parameters.
 
         ``db`` must be an ``AppConnection`` if the statement uses the current time
-        (``StatementParts.at``).
+        (``StatementParts.now``).
         """
         conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
-        given = _parameters(conn.dialect, values)
+        given = _bind_parameters(conn.dialect, values)
         if context is not None and not is_postgres(conn.dialect):
             given[_AT] = context.now_us()
         return conn.execute(self._statement(conn), given)
@@ -299,7 +299,7 @@ class Prepared:
         return self._built[form]
 
 
-def _parameters(dialect: Dialect, values: Values, suffix: str = "") -> dict[str, Any]:
+def _bind_parameters(dialect: Dialect, values: Values, suffix: str = "") -> dict[str, Any]:
     return {
         f"its_{name}{suffix}": _ids_for(dialect, value) if isinstance(value, list) else value
         for name, value in values.items()
@@ -320,12 +320,14 @@ def _rows_for_postgres(
     written = [dict(row) for row in rows]
     for name, kind in types.items():
         if kind is BYTES or kind is PAYLOAD or kind is PAYLOAD_TEXT:
-            for row, value in zip(written, _stored([row[name] for row in rows], kind), strict=True):
+            for row, value in zip(
+                written, _encrypt_if_payload([row[name] for row in rows], kind), strict=True
+            ):
                 row[name] = value if value is None or kind is PAYLOAD_TEXT else f"\\x{value.hex()}"
     return {_ROWS: _ENCODER.encode(written).decode()}
 
 
-def _stored(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
+def _encrypt_if_payload(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
     """Encrypt ``values`` if ``kind`` is an encrypted column type, or else return them unchanged.
 
     Bulk writes send their rows as JSON, which bypasses the column type's own encryption.
@@ -338,7 +340,7 @@ def _stored(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
     return [None if value is None else protect(value) for value in values]
 
 
-def _plain(value: object) -> object:
+def _to_base_type(value: object) -> object:
     """Convert a subclass of ``str`` or ``int`` to its base type."""
     match value:
         case str():
@@ -351,12 +353,12 @@ def _plain(value: object) -> object:
             )
 
 
-_ENCODER: Final = msgspec.json.Encoder(enc_hook=_plain)
+_ENCODER: Final = msgspec.json.Encoder(enc_hook=_to_base_type)
 # as SQLite stores UUIDs
-_FOR_SQLITE: Final = msgspec.json.Encoder(enc_hook=_plain, uuid_format="hex")
+_FOR_SQLITE: Final = msgspec.json.Encoder(enc_hook=_to_base_type, uuid_format="hex")
 
 
-class Each(Prepared):
+class BulkStatement(Prepared):
     """A cached statement that is executed for many rows at once.
 
     Args:
@@ -371,7 +373,7 @@ class Each(Prepared):
         """
         return sum(result.rowcount for result in self._results(db, rows))
 
-    def returned(self, db: AppConnection, rows: Sequence[Values]) -> list[Any]:
+    def run_returning(self, db: AppConnection, rows: Sequence[Values]) -> list[Any]:
         """Execute the statement for all rows, and return its RETURNING rows in no particular order."""
         return [row for result in self._results(db, rows) for row in result.all()]
 
@@ -391,10 +393,10 @@ class Each(Prepared):
         yield db.conn.execute(self._statement(db.conn, is_each=True), given)
 
 
-class Step(NamedTuple):
+class WriteStep(NamedTuple):
     """An SQL write statement and its parameters, one set per row, to pass to ``run_steps``.
 
-    The statement is skipped if ``rows`` is empty. Only bulk statements (class ``Each``) accept more
+    The statement is skipped if ``rows`` is empty. Only bulk statements (class ``BulkStatement``) accept more
     than one row.
     """
 
@@ -402,20 +404,20 @@ class Step(NamedTuple):
     rows: Sequence[Values]
 
 
-def run_steps(db: AppConnection, *steps: Step) -> None:
+def run_steps(db: AppConnection, *steps: WriteStep) -> None:
     """Execute several independent SQL writes. On PostgreSQL, combine them into one statement."""
     steps = tuple(step for step in steps if step.rows)
     if len(steps) > 1 and is_postgres(db.conn.dialect):
         _execute_combined(db, steps, is_conditional=False)
         return
     for statement, rows in steps:
-        if isinstance(statement, Each):
+        if isinstance(statement, BulkStatement):
             statement.run(db, rows)
         else:
             statement.execute(db, **rows[0])
 
 
-def insert_and_run(db: AppConnection, first: Step, *inserts: Step) -> bool:
+def insert_and_run(db: AppConnection, first: WriteStep, *inserts: WriteStep) -> bool:
     """Execute the INSERT ``first``, and then ``inserts`` only if ``first`` inserted a row.
 
     Return whether a row was inserted. ``first`` must have a RETURNING clause.
@@ -429,14 +431,14 @@ def insert_and_run(db: AppConnection, first: Step, *inserts: Step) -> bool:
 
 
 def _execute_combined(
-    db: AppConnection, steps: Sequence[Step], *, is_conditional: bool
+    db: AppConnection, steps: Sequence[WriteStep], *, is_conditional: bool
 ) -> CursorResult[Any]:
     given: dict[str, Any] = {}
     for index, (statement, rows) in enumerate(steps):
-        if isinstance(statement, Each):
+        if isinstance(statement, BulkStatement):
             given[f"{_ROWS}_{index}"] = _rows_for_postgres(rows, statement._types)[_ROWS]
         else:
-            given |= _parameters(db.conn.dialect, rows[0], f"_{index}")
+            given |= _bind_parameters(db.conn.dialect, rows[0], f"_{index}")
     statements = tuple(step.statement for step in steps)
     combined = _combine(statements, is_conditional=is_conditional, by_key=_is_by_key(db.conn))
     return db.conn.execute(combined, given)
@@ -449,7 +451,7 @@ def _combine(statements: tuple[Prepared, ...], *, is_conditional: bool, by_key: 
         parts = StatementParts(
             statement._types,
             is_postgres=True,
-            is_each=isinstance(statement, Each),
+            is_each=isinstance(statement, BulkStatement),
             by_key=by_key,
             suffix=f"_{index}",
             insert_if=exists().select_from(ctes[0]) if is_conditional and ctes else None,

@@ -35,10 +35,10 @@ from landed.db.types import (
     insert_random,
     metadata,
     number,
-    only,
+    partial_index,
     payload,
     payload_text,
-    store,
+    set_storage_parameters,
     string,
     time,
     uuid,
@@ -118,26 +118,28 @@ receipts: Final = Table(
 Index(
     PREFIX + "receipts_unfinished",
     receipts.c.received_at,
-    **only("finished_at IS NULL"),
+    **partial_index("finished_at IS NULL"),
 )
-Index(PREFIX + "receipts_finished", receipts.c.finished_at, **only("finished_at IS NOT NULL"))
+Index(
+    PREFIX + "receipts_finished", receipts.c.finished_at, **partial_index("finished_at IS NOT NULL")
+)
 # Finds the events of one source and type that may prove an effect's outcome.
 Index(PREFIX + "receipts_type", receipts.c.source, receipts.c.type, receipts.c.received_at)
 
 Index(PREFIX + "receipts_event", receipts.c.event_id)
-Index(PREFIX + "receipts_subject", receipts.c.subject, **only("subject IS NOT NULL"))
+Index(PREFIX + "receipts_subject", receipts.c.subject, **partial_index("subject IS NOT NULL"))
 UNHANDLED_RECEIPTS: Final = "disposition IN ('ignored','quarantined','rejected')"
 """Events without handler tasks. The dashboard lists the other events by their tasks."""
 Index(
     PREFIX + "receipts_activity",
     receipts.c.disposition,
     receipts.c.receipt_id,
-    **only(UNHANDLED_RECEIPTS),
+    **partial_index(UNHANDLED_RECEIPTS),
 )
 Index(
     PREFIX + "receipts_tenant_activity",
     *receipts.c["tenant", "disposition", "receipt_id"],
-    **only(f"tenant IS NOT NULL AND {UNHANDLED_RECEIPTS}"),
+    **partial_index(f"tenant IS NOT NULL AND {UNHANDLED_RECEIPTS}"),
 )
 forbid_column_updates(
     receipts, [], erasable=["body"], when="OLD.disposition IN ('quarantined','rejected')"
@@ -181,7 +183,7 @@ quarantine: Final = Table(
 Index(
     PREFIX + "quarantine_open",
     quarantine.c.opened_at,
-    **only("decision = 'open'"),
+    **partial_index("decision = 'open'"),
 )
 forbid_deletes(quarantine, when="OLD.decision = 'open'")
 forbid_column_updates(
@@ -292,7 +294,7 @@ def _task_columns() -> list[Column[Any]]:
     ]
 
 
-KEPT_TASK_COLUMNS: Final = [column.name for column in _task_columns()]
+COMMON_TASK_COLUMNS: Final = [column.name for column in _task_columns()]
 _TASK_KINDS: Final = "'job','handler','done','message','alert'"
 
 tasks: Final = Table(
@@ -324,24 +326,24 @@ Index(
     PREFIX + "tasks_key",
     *tasks.c["kind", "function", "key"],
     unique=True,
-    **only("key IS NOT NULL"),
+    **partial_index("key IS NOT NULL"),
 )
 Index(PREFIX + "tasks_due", *tasks.c["queue", "function", "ready_at"])
 Index(
     PREFIX + "tasks_tenant_due",
     *tasks.c["queue", "function", "tenant", "ready_at"],
-    **only("tenant IS NOT NULL"),
+    **partial_index("tenant IS NOT NULL"),
 )
 Index(
     PREFIX + "tasks_order",
     *tasks.c["order_key", "order_domain", "queue", "order_seq"],
-    **only("order_key IS NOT NULL"),
+    **partial_index("order_key IS NOT NULL"),
 )
 # NULLs are excluded, because with many of them SQLite's planner would ignore the index.
-Index(PREFIX + "tasks_cause", tasks.c.cause_id, **only("cause_id IS NOT NULL"))
-Index(PREFIX + "tasks_run_lock", tasks.c.run_lock, **only("run_lock IS NOT NULL"))
+Index(PREFIX + "tasks_cause", tasks.c.cause_id, **partial_index("cause_id IS NOT NULL"))
+Index(PREFIX + "tasks_run_lock", tasks.c.run_lock, **partial_index("run_lock IS NOT NULL"))
 FAILING_TASKS: Final = "state = 'queued' AND last_error IS NOT NULL"
-Index(PREFIX + "tasks_failing", tasks.c.created_at, **only(FAILING_TASKS))
+Index(PREFIX + "tasks_failing", tasks.c.created_at, **partial_index(FAILING_TASKS))
 # These serve every filter of the dashboard, which merges the newest rows of each function and state.
 # Their conditions keep a plan that PostgreSQL has cached from using them to look up a key.
 Index(
@@ -352,10 +354,10 @@ Index(
 Index(
     PREFIX + "tasks_tenant_activity",
     *tasks.c["tenant", "kind", "function", "state", "task_id"],
-    **only("tenant IS NOT NULL AND state IS NOT NULL"),
+    **partial_index("tenant IS NOT NULL AND state IS NOT NULL"),
 )
 # Rows are claimed, updated and deleted within moments, so vacuum aggressively.
-store(
+set_storage_parameters(
     tasks,
     "fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000,"
     " autovacuum_analyze_scale_factor = 0, autovacuum_analyze_threshold = 5000,"
@@ -377,10 +379,16 @@ finished_tasks: Final = Table(
     CheckConstraint("state IN ('done','cancelled')", name=PREFIX + "finished_tasks_state"),
 )
 """The history of tasks. Its unique key guarantees that a task commits at most once."""
-Index(PREFIX + "finished_tasks_cause", finished_tasks.c.cause_id, **only("cause_id IS NOT NULL"))
+Index(
+    PREFIX + "finished_tasks_cause",
+    finished_tasks.c.cause_id,
+    **partial_index("cause_id IS NOT NULL"),
+)
 FINISHED_STATES: Final = "state IN ('done','cancelled')"
 """True of every row. Only retention states it, so no other query walks this index for its order."""
-Index(PREFIX + "finished_tasks_oldest", finished_tasks.c.finished_at, **only(FINISHED_STATES))
+Index(
+    PREFIX + "finished_tasks_oldest", finished_tasks.c.finished_at, **partial_index(FINISHED_STATES)
+)
 Index(
     PREFIX + "finished_tasks_activity",
     *finished_tasks.c["kind", "function", "state", "finished_at", "task_id"],
@@ -389,10 +397,10 @@ Index(
 Index(
     PREFIX + "finished_tasks_tenant_activity",
     *finished_tasks.c["tenant", "kind", "function", "state", "finished_at", "task_id"],
-    **only("tenant IS NOT NULL"),
+    **partial_index("tenant IS NOT NULL"),
 )
 finished_tasks.add_is_dependent_on(tasks)
-for _statement in finishing_routines(KEPT_TASK_COLUMNS):
+for _statement in finishing_routines(COMMON_TASK_COLUMNS):
     create_function(finished_tasks, _statement)
 
 effects: Final = Table(
@@ -470,7 +478,7 @@ Index(
     effects.c.order_domain,
     effects.c.order_key,
     effects.c.version,
-    **only("order_domain IS NOT NULL AND state IN ('confirmed')"),
+    **partial_index("order_domain IS NOT NULL AND state IN ('confirmed')"),
 )
 # Only queries that need it state this condition, so no other prefers it to the two above, which
 # leave out most of an order key's history.
@@ -478,37 +486,43 @@ Index(
     PREFIX + "effects_version",
     *effects.c["order_domain", "order_key", "version"],
     unique=True,
-    **only("order_policy IS NOT NULL"),
+    **partial_index("order_policy IS NOT NULL"),
 )
 Index(
     PREFIX + "effects_sending",
     effects.c.send_deadline,
-    **only("state = 'sending'"),
+    **partial_index("state = 'sending'"),
 )
 Index(
     PREFIX + "effects_unknown",
     effects.c.api,
     effects.c.key_known_since,
-    **only("state IN ('unknown','accepted')"),
+    **partial_index("state IN ('unknown','accepted')"),
 )
 Index(
-    PREFIX + "effects_unknown_ids", effects.c.effect_id, **only("state IN ('unknown','accepted')")
+    PREFIX + "effects_unknown_ids",
+    effects.c.effect_id,
+    **partial_index("state IN ('unknown','accepted')"),
 )
 # Finds an effect by the key that a provider shows, if a restore has changed that key.
-Index(PREFIX + "effects_pinned_key", effects.c.pinned_key, **only("pinned_key IS NOT NULL"))
-Index(PREFIX + "effects_retry", effects.c.created_at, **only("state = 'retry'"))
+Index(
+    PREFIX + "effects_pinned_key", effects.c.pinned_key, **partial_index("pinned_key IS NOT NULL")
+)
+Index(PREFIX + "effects_retry", effects.c.created_at, **partial_index("state = 'retry'"))
 Index(PREFIX + "effects_business_key", effects.c.effect_key)
 Index(
     PREFIX + "effects_deadline",
     effects.c.not_after,
-    **only("not_after IS NOT NULL AND state IN ('pending','retry','parked')"),
+    **partial_index("not_after IS NOT NULL AND state IN ('pending','retry','parked')"),
 )
-Index(PREFIX + "effects_finished", effects.c.finished_at, **only("finished_at IS NOT NULL"))
+Index(
+    PREFIX + "effects_finished", effects.c.finished_at, **partial_index("finished_at IS NOT NULL")
+)
 Index(PREFIX + "effects_activity", *effects.c["function", "state", "finished_at", "effect_id"])
 Index(
     PREFIX + "effects_tenant_activity",
     *effects.c["tenant", "function", "state", "finished_at", "effect_id"],
-    **only("tenant IS NOT NULL"),
+    **partial_index("tenant IS NOT NULL"),
 )
 forbid_column_updates(
     effects,
@@ -524,7 +538,7 @@ forbid_column_updates(
     ],
     erasable=["payload", "effect_key"],
 )
-store(effects, "fillfactor = 85")
+set_storage_parameters(effects, "fillfactor = 85")
 create_function(tasks, claim_function(tasks, receipts, effects))
 
 effect_causes: Final = Table(
@@ -656,7 +670,7 @@ incidents: Final = Table(
 
 The state ``retrying`` means that an operator has requested a retry, which has not finished yet.
 """
-_NOT_CLOSED: Final = only("state <> 'closed'")
+_NOT_CLOSED: Final = partial_index("state <> 'closed'")
 Index(
     PREFIX + "incidents_open", incidents.c.subject_id, incidents.c.kind, unique=True, **_NOT_CLOSED
 )
@@ -673,7 +687,7 @@ Index(PREFIX + "incidents_subject", incidents.c.subject_id)
 Index(
     PREFIX + "incidents_closed",
     *incidents.c["closed_at", "incident_id"],
-    **only("state = 'closed'"),
+    **partial_index("state = 'closed'"),
 )
 
 alerts: Final = Table(

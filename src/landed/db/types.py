@@ -49,11 +49,11 @@ class Id(Uuid[UUID]):
 
     def result_processor(self, dialect: Dialect, _coltype: object) -> Callable[[Any], Any] | None:
         """Return a function that parses stored UUIDs, or ``None`` if the driver parses them."""
-        return None if dialect.supports_native_uuid else _id_of
+        return None if dialect.supports_native_uuid else _parse_id
 
 
 @lru_cache(2048)  # an effect's steps read the same ids repeatedly
-def _id_of(text: str | None) -> UUID | None:
+def _parse_id(text: str | None) -> UUID | None:
     return None if text is None else convert(text, UUID)
 
 
@@ -62,10 +62,10 @@ def _id_of(text: str | None) -> UUID | None:
 
 def is_storable(text: str) -> bool:
     """Return whether PostgreSQL and SQLite can store a string: valid Unicode without NULs."""
-    return text == storable(text)
+    return text == to_storable(text)
 
 
-def storable(text: str) -> str:
+def to_storable(text: str) -> str:
     """Replace each character that a database cannot store with a question mark.
 
     Use this for external text, such as an error message, which must be stored even if it is
@@ -111,7 +111,7 @@ class PayloadText(TypeDecorator[str]):
         return None if value is None else get_encryption_keys().read_text(value)
 
 
-def hashed(text: str) -> str:
+def hash_text(text: str) -> str:
     """Return the form in which a ``HashedText`` column stores a string."""
     return sha256(text.encode()).hexdigest()[:32]
 
@@ -127,7 +127,7 @@ class HashedText(TypeDecorator[str]):
 
     def process_bind_param(self, value: str | None, dialect: Dialect) -> str | None:  # noqa: ARG002
         """Hash a value before it is stored or compared."""
-        return None if value is None else hashed(value)
+        return None if value is None else hash_text(value)
 
 
 PAYLOAD: Final = Payload()
@@ -142,7 +142,7 @@ def bind_to_row(column: Column[Any], id: object, payload: Any) -> Any:
     """
     if payload is None or get_encryption_keys().newest is None:
         return payload
-    return BoundPayload.of(bytes(payload), _place(column, id))
+    return BoundPayload.of(bytes(payload), _digest_place(column, id))
 
 
 def check_row(column: Column[Any], id: object, payload: Any) -> Any:
@@ -155,13 +155,13 @@ def check_row(column: Column[Any], id: object, payload: Any) -> Any:
     if not isinstance(payload, BoundPayload):
         why = "it is not encrypted. If it was stored before the key was set, run `landed admin encrypt`"
         return UnreadablePayload(payload, why)
-    if payload.place != _place(column, id):
+    if payload.place != _digest_place(column, id):
         why = "it was encrypted for another row. Restore it from a backup"
         return UnreadablePayload(keys.protect(payload), why)
     return payload
 
 
-def _place(column: Column[Any], id: object) -> bytes:
+def _digest_place(column: Column[Any], id: object) -> bytes:
     name = f"{column.table.name}.{column.name}/{id}"
     return blake2b(name.encode(), digest_size=PLACE_BYTES).digest()
 
@@ -226,7 +226,7 @@ def create_function(table: Table, definition: str) -> None:
     _add_ddl(table, "after_create", "postgresql", definition)
 
 
-def store(table: Table, settings: str) -> None:
+def set_storage_parameters(table: Table, settings: str) -> None:
     """Set PostgreSQL storage parameters for a table when it is created."""
     _add_ddl(table, "after_create", "postgresql", f"ALTER TABLE %(fullname)s SET ({settings})")
 
@@ -252,7 +252,7 @@ def privileges_of(table: Table) -> tuple[str, ...]:
     return tuple(one for one in ("SELECT", "INSERT", "UPDATE", "DELETE") if one not in withheld)
 
 
-def withhold(table: Table, *privileges: str) -> None:
+def withhold_privileges(table: Table, *privileges: str) -> None:
     """Record that an application does not need these privileges on a table."""
     table.info["withheld"] = (*table.info.get("withheld", ()), *privileges)
 
@@ -263,7 +263,7 @@ def forbid_deletes(table: Table, *, when: str | None = None) -> None:
         _add_trigger(table, "no_delete", "DELETE", f"WHEN ({when})", "open rows are never deleted")
         return
     _add_trigger(table, "no_delete", "DELETE", "", "rows are never deleted")
-    withhold(table, "DELETE")
+    withhold_privileges(table, "DELETE")
 
 
 def forbid_column_updates(
@@ -338,7 +338,7 @@ metadata: Final = MetaData(SCHEMA)
 register_trigger_function(metadata)
 
 
-def only(where: str) -> dict[str, Any]:
+def partial_index(where: str) -> dict[str, Any]:
     """Return the ``Index`` arguments that restrict an index to the rows that match ``where``.
 
     The arguments cover both PostgreSQL and SQLite.

@@ -33,7 +33,7 @@ class CreateTables(Operation):  # type: ignore[misc]
         if not editor.collect_sql:
             migrate(wrapper)
         elif wrapper.vendor in VENDORS:
-            statements = scripts.changes(wrapper.vendor, "application", 1)
+            statements = scripts.read_changes(wrapper.vendor, "application", 1)
             editor.collected_sql += [f"{statement};" for statement in statements]
 
     def database_backwards(self, app_label: str, editor: Any, *_: object) -> None:
@@ -64,7 +64,7 @@ def drop(wrapper: Wrapper) -> None:
         with transaction.atomic(wrapper.alias), borrow(wrapper.alias) as conn:
             for table_set in TABLE_SETS:
                 table_set.metadata.drop_all(conn, checkfirst=False)
-            migrations.applied.drop(conn)
+            migrations.applied_versions.drop(conn)
 
 
 def flush_statements(wrapper: Wrapper) -> list[str]:
@@ -75,14 +75,14 @@ def flush_statements(wrapper: Wrapper) -> list[str]:
         names = [
             table.name
             for table_set in TABLE_SETS
-            if migrations.version(conn, table_set)
+            if migrations.read_version(conn, table_set)
             for table in reversed(table_set.metadata.sorted_tables)
             if not _describes_installation(table)
         ]
         # A feed's position is a record of its stored events, so it goes with them.
         table = meta.fullname if wrapper.vendor == "postgresql" else meta.name
         forget = f"DELETE FROM {table} WHERE substr(name, 1, {len(FEED_CURSOR)}) = '{FEED_CURSOR}'"  # noqa: S608
-        cursors = [forget] if migrations.version(conn) else []
+        cursors = [forget] if migrations.read_version(conn) else []
         if wrapper.vendor == "postgresql":
             truncate = f"TRUNCATE {', '.join(f'{SCHEMA}.{name}' for name in names)}"
             return [truncate, *cursors] if names else []

@@ -21,7 +21,7 @@ from landed._internal.errors import ConfigurationError
 from landed.effects.network.sdk_recording import Observer, observe
 from landed.effects.network.transport import ConnectionPools, parse_url
 from landed.effects.rules.contracts import Contract, KeySupport, StatusMap
-from landed.worker.definitions.signatures import Limits
+from landed.worker.definitions.signatures import FunctionLimits
 
 C = TypeVar("C")
 
@@ -337,7 +337,7 @@ def apply_limits(
         raise ConfigurationError(
             f"Api {name}: rate_limit={rate_limit!r} is invalid. Pass requests per second, more than 0."
         )
-    Limits.parse(f"Api {name}", {"concurrency": concurrency})
+    FunctionLimits.parse(f"Api {name}", {"concurrency": concurrency})
     given: dict[str, Any] = {"rate_limit": rate_limit, "concurrency": concurrency}
     changes = {field: value for field, value in given.items() if value is not None}
     for field, value in changes.items():

@@ -81,15 +81,15 @@ from landed.worker.definitions.signatures import (
     LimitOptions,
     TaskOptions,
     check_strings,
-    comparable,
     inspect_function,
     list_names,
+    to_comparable,
 )
 from landed.worker.definitions.tenants import ActivationError
 from landed.worker.jobs import CallOptions, Enqueued, ResultState, Task
 from landed.worker.runtime import Runtime
 from landed.worker.store.subscriptions import Subscription, effect_topic
-from landed.worker.transaction.sessions import Tx, is_open, running_effect
+from landed.worker.transaction.sessions import Tx, is_in_managed_transaction, running_effect
 
 _LOG: Final = logging.getLogger("landed")
 _MICROSECOND: Final = timedelta(microseconds=1)
@@ -291,7 +291,7 @@ class Effect(Task[Result], Generic[P]):
         tenant = self._tenant("later", db)
         order = self._order_of(document, tenant)
         enqueue = partial(self._enqueue, key=key, document=document, tenant=tenant, order=order)
-        return self._runtime.within(db, enqueue)
+        return self._runtime.run_within(db, enqueue)
 
     def _enqueue(
         self,
@@ -310,7 +310,7 @@ class Effect(Task[Result], Generic[P]):
             function=self.name,
             effect_key=key,
             payload=payload,
-            fingerprint=fingerprint_canonical(comparable(payload)),
+            fingerprint=fingerprint_canonical(to_comparable(payload)),
             contract_digest=self._digest,
             cause=tx.cause,
             order=order
@@ -367,7 +367,7 @@ class Effect(Task[Result], Generic[P]):
                 f"{self.name}.now takes only the option wait=. For after=, deadline= or replaces=, "
                 "call later."
             )
-        if is_open():
+        if is_in_managed_transaction():
             raise ConfigurationError(
                 f"{self.name}.now waits for another system, but a transaction is open here. "
                 f"Use `{self.name}.later(db, ...)`, or call it outside the transaction."

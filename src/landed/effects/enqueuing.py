@@ -18,7 +18,7 @@ from landed.effects.store import records, state_changes
 from landed.effects.store.records import EffectRequest, EffectView, view_by_key
 from landed.worker.definitions.signatures import FunctionSpec
 from landed.worker.jobs import Enqueued
-from landed.worker.transaction.derived_ids import Call
+from landed.worker.transaction.derived_ids import EnqueuedCall
 from landed.worker.transaction.sessions import Tx, is_repeatable
 
 
@@ -98,7 +98,7 @@ def add_without_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enq
         )
         if found is None:
             return Enqueued(key=_key_of(id), created=True, state="pending")
-        call = Call(name, scoped(_key_of(id), request.tenant), request.payload)
+        call = EnqueuedCall(name, scoped(_key_of(id), request.tenant), request.payload)
         if found.state not in TERMINAL or not ids.replaces_cancelled(db, call):
             if found.state is EffectState.CANCELLED:
                 ids.check_not_lost(db, name, call.key)
@@ -112,7 +112,9 @@ def cancel(tx: Tx, api: str, name: str, key: str, tenant: str | None) -> bool:
     before = None if ids is None else view_by_key(tx.db, api, name, key, tenant)
     is_cancelled = state_changes.cancel(tx.db, api, name, key, tenant=tenant)
     if ids and before and is_cancelled and before.state not in TERMINAL:
-        ids.record_cancelled(tx.db, Call(name, scoped(key, tenant), if_readable(before.payload)))
+        ids.record_cancelled(
+            tx.db, EnqueuedCall(name, scoped(key, tenant), if_readable(before.payload))
+        )
     return is_cancelled
 
 

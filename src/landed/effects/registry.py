@@ -10,7 +10,7 @@ from landed._internal.errors import ConfigurationError
 from landed.effects.api import Api
 from landed.effects.rules.contracts import Contract
 from landed.worker.definitions.registry import Registry
-from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 
 
 class Definition(Protocol):
@@ -19,7 +19,7 @@ class Definition(Protocol):
     name: str
     api_name: str
     contract: Contract
-    limits: Limits
+    limits: FunctionLimits
     function: FunctionSpec
     api: Api | None
     done_handlers: dict[str, Callable[..., object]]

@@ -20,7 +20,7 @@ from landed.effects.store.records import EffectView, effect_queue, is_not_termin
 from landed.worker.definitions.tenants import choose_tenant
 from landed.worker.runtime import Runtime
 from landed.worker.store.tasks import HANDLE_QUEUE
-from landed.worker.transaction.sessions import is_open
+from landed.worker.transaction.sessions import is_in_managed_transaction
 
 R = TypeVar("R")
 
@@ -108,7 +108,7 @@ def _unfinished(subjects: list[Subject], db: AppConnection) -> set[Subject]:
 
 def check_no_transaction(name: str) -> None:
     """Raise ``ConfigurationError`` if the call ``name`` would hold a connection while it waits."""
-    if is_open():
+    if is_in_managed_transaction():
         raise ConfigurationError(
             f"{name} waits for another system, but Landed's transaction is open here. Wait in the "
             "route, after `landed.run(...)` has returned. See docs/guides/payments.md."

@@ -11,12 +11,12 @@ from sqlalchemy import Connection
 
 from landed.app import Landed
 from landed.frameworks.fastapi.keys import depend_on
-from landed.idempotency.contract import WELL_KNOWN, Capabilities, describe
+from landed.idempotency.contract import WELL_KNOWN, Capabilities, describe_capabilities
 from landed.idempotency.key_store import reporting_outages
 from landed.idempotency.keys import is_anonymous
 from landed.idempotency.once import Caller
-from landed.idempotency.problems import Code, key_problem
-from landed.idempotency.records import KeyState, KeyStatus, Operation, key_status, tombstone
+from landed.idempotency.problems import ProblemCode, key_problem
+from landed.idempotency.records import KeyedOperation, KeyState, KeyStatus, key_status, tombstone
 
 _FORWARDED: Final = ("content-type", "content-encoding", "landed-response-erased")
 _OF_LOOKUP: Final = {KeyState.ABSENT: 404, KeyState.REJECTED: 404, KeyState.UNKNOWN: 500}
@@ -51,13 +51,13 @@ def key_router(
     store = landed._resources.keys
 
     async def respond(
-        act: Callable[[Connection, Operation], KeyStatus],
+        act: Callable[[Connection, KeyedOperation], KeyStatus],
         user: object,
         key: str,
         statuses: dict[KeyState, int],
     ) -> Response:
         if is_anonymous(user):
-            raise key_problem(Code.UNAUTHENTICATED)
+            raise key_problem(ProblemCode.UNAUTHENTICATED)
         operation = store.operation_of(key, user)
         with reporting_outages():
             result = await store.commit(lambda conn: act(conn, operation))
@@ -83,7 +83,7 @@ def key_router(
 
     async def get_capabilities() -> Response:
         """Return the guarantees that this service gives its clients."""
-        return JSONResponse(describe(capabilities))
+        return JSONResponse(describe_capabilities(capabilities))
 
     router.get(WELL_KNOWN)(get_capabilities)
     if capabilities.has_lookup:

@@ -15,7 +15,7 @@ from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Problem
 from landed._internal.operators import check_auth
 from landed.app import Landed
 from landed.frameworks.fastapi.keys import describe_keys
-from landed.frameworks.fastapi.middleware import Middleware
+from landed.frameworks.fastapi.middleware import OnceMiddleware
 from landed.frameworks.fastapi.routes import check_app
 from landed.worker.definitions.signatures import parse_seconds
 
@@ -92,7 +92,7 @@ def install(
         has_dashboard = landed._resources.has_dashboard(has_auth=auth is not None)
         return landed.asgi(auth=auth) if has_dashboard else None
 
-    app.add_middleware(Middleware, check=check)
+    app.add_middleware(OnceMiddleware, check=check)
     if Problem not in app.exception_handlers:
         app.add_exception_handler(Problem, _send_problem)
     app.openapi = lambda: describe_keys(own_openapi())  # type: ignore[method-assign]  # as FastAPI advises

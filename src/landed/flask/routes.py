@@ -119,7 +119,7 @@ class _Extension:
         path = (request.view_args or {}).get("path", "")
         if request.endpoint == _EXTENSION and path.strip("/") in probes.PATHS:
             return self._serve_early(path)
-        runtime = self._store.unprepared()
+        runtime = self._store.find_unprepared_runtime()
         if runtime is not None and runtime.sessions.kw["bind"].dialect.name == "sqlite":
             # Later, the request may hold the write lock. If the database matters, later() reports a failure.
             with suppress(StorageError):

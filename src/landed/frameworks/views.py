@@ -21,8 +21,8 @@ from landed.idempotency.once import (
     DECORATED,
     FASTAPI_PARAMETER,
     WRAPPERS,
-    Attempt,
     Caller,
+    RequestAttempt,
     Route,
     misplaced_decorator,
 )
@@ -80,7 +80,7 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
         elif (keyed := _take_request(kwargs)) is not None:
             begun, request = keyed
             begun.claim_sync(route, request)
-        if isinstance(begun, Attempt):
+        if isinstance(begun, RequestAttempt):
             return begun.call_sync(lambda: function(*args, **kwargs))
         return function(*args, **kwargs) if begun is None else begun
 
@@ -92,7 +92,7 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
         elif (keyed := _take_request(kwargs)) is not None:
             begun, request = keyed
             await begun.claim(route, request)
-        if isinstance(begun, Attempt):
+        if isinstance(begun, RequestAttempt):
             return await begun.call(lambda: function(*args, **kwargs))
         return await function(*args, **kwargs) if begun is None else begun
 
@@ -107,9 +107,9 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
     return wrapper  # type: ignore[no-any-return]
 
 
-def _take_request(kwargs: dict[str, Any]) -> tuple[Attempt, KeyedRequest] | None:
+def _take_request(kwargs: dict[str, Any]) -> tuple[RequestAttempt, KeyedRequest] | None:
     """Remove what FastAPI's dependency has added, and return it unless the function has started already."""
-    keyed: tuple[Attempt, KeyedRequest] | None = kwargs.pop(FASTAPI_PARAMETER)
+    keyed: tuple[RequestAttempt, KeyedRequest] | None = kwargs.pop(FASTAPI_PARAMETER)
     return None if keyed is None or keyed[0].has_started else keyed
 
 
@@ -149,7 +149,7 @@ def _find_begin(
 ) -> Callable[[], Any] | None:
     """Return the blocking call that claims a Django or Flask request's key.
 
-    That call returns the ``Attempt`` that has claimed it, ``None`` if no claim is needed, or the response
+    That call returns the ``RequestAttempt`` that has claimed it, ``None`` if no claim is needed, or the response
     to send instead of starting the view.
     """
     if "django" in sys.modules:
@@ -190,7 +190,7 @@ def find_key(request: object, caller: Caller, *, is_required: bool) -> Any:
     )
 
 
-def find_attempt(request: Any) -> Attempt | None:
+def find_attempt(request: Any) -> RequestAttempt | None:
     """Return the attempt of a Django or Starlette request, or of the current Flask request."""
     if request is None and not _has_flask_request():
         raise ConfigurationError(

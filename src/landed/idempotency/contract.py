@@ -47,7 +47,7 @@ class Capabilities:
         store_seconds(self, "timeout", minimum=POSITIVE)
 
 
-def describe(capabilities: Capabilities) -> dict[str, Any]:
+def describe_capabilities(capabilities: Capabilities) -> dict[str, Any]:
     """Convert a service's idempotency guarantees to the JSON document that its clients fetch.
 
     The document is served at ``/.well-known/landed-api``.

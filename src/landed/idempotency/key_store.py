@@ -30,11 +30,11 @@ from landed.db.journal import explain_lock
 from landed.db.pools import Priority
 from landed.db.roles import as_login_role, restricted_role
 from landed.db.sessions import DeferredEnqueue, write_bind, write_connection
-from landed.db.types import schema_on, storable
+from landed.db.types import schema_on, to_storable
 from landed.idempotency import records
-from landed.idempotency.keys import KeyedRequest, name_of
-from landed.idempotency.problems import Code, key_problem
-from landed.idempotency.records import Claim, Operation, Timing
+from landed.idempotency.keys import KeyedRequest, format_caller
+from landed.idempotency.problems import ProblemCode, key_problem
+from landed.idempotency.records import KeyClaim, KeyedOperation, Timing
 from landed.idempotency.tables import (
     are_tables_known,
     check_tables,
@@ -84,7 +84,7 @@ def reporting_outages() -> Iterator[None]:
         cause = getattr(e, "orig", e)  # without the statement's parameters
         reason = explain_lock(prepare_error(cause), cause)
         _LOG.warning("An idempotency key could not be checked or stored: %s", reason)
-        raise key_problem(Code.TEMPORARILY_UNAVAILABLE) from e
+        raise key_problem(ProblemCode.TEMPORARILY_UNAVAILABLE) from e
 
 
 def commit_on(bind: Engine | Connection, work: Work[T]) -> T:
@@ -174,44 +174,44 @@ class KeyStore:
 
     def claim_for_request(
         self, request: KeyedRequest, db: object = None, *, is_repeatable: bool = False
-    ) -> Claim:
+    ) -> KeyClaim:
         """Return the claim of a request's key. The application may read the tenant from ``db``."""
         identity = request.identity
         tenant = self.find_tenant("An idempotency key", db)
-        operation = Operation(
+        operation = KeyedOperation(
             scope_of(self.name, identity.caller, tenant),
             identity.key,
             self.protect(request.fingerprint),
-            route=storable(request.route),
-            path=storable(request.path[:_PATH_MAX]),
-            caller=storable(identity.label),
+            route=to_storable(request.route),
+            path=to_storable(request.path[:_PATH_MAX]),
+            caller=to_storable(identity.label),
             tenant=tenant,
             expires_us=identity.expires_us,
         )
-        return Claim(operation, self.timing, is_repeatable=is_repeatable)
+        return KeyClaim(operation, self.timing, is_repeatable=is_repeatable)
 
-    def claim_for_call(self, key: str, fingerprint: bytes, name: str, db: object) -> Claim:
+    def claim_for_call(self, key: str, fingerprint: bytes, name: str, db: object) -> KeyClaim:
         """Return the claim of a shared key, for a call of the function ``name``."""
         tenant = self.find_tenant("An idempotency key", db)
         scope = scope_of(self.name, None, tenant)
-        return Claim(
-            Operation(scope, key, self.protect(fingerprint), name, tenant=tenant), self.timing
+        return KeyClaim(
+            KeyedOperation(scope, key, self.protect(fingerprint), name, tenant=tenant), self.timing
         )
 
-    def operation_of(self, key: str, caller: object) -> Operation:
+    def operation_of(self, key: str, caller: object) -> KeyedOperation:
         """Return the identity of a caller's key, for a lookup. ``key`` may be quoted as in a header.
 
         Raises:
             KeyProblem: The key is invalid.
         """
-        scope = scope_of(self.name, name_of(caller), self.find_tenant("An idempotency key"))
+        scope = scope_of(self.name, format_caller(caller), self.find_tenant("An idempotency key"))
         try:
-            return Operation(scope, key_in_path(key))
+            return KeyedOperation(scope, key_in_path(key))
         except ValueError as e:
-            raise key_problem(Code.KEY_INVALID, str(e)) from None
+            raise key_problem(ProblemCode.KEY_INVALID, str(e)) from None
 
     def commit_for_key(
-        self, act: Callable[[Connection, Operation], T], key: str, caller: object
+        self, act: Callable[[Connection, KeyedOperation], T], key: str, caller: object
     ) -> T:
         """Look up or block a caller's key with ``act``, in a transaction of Landed's own."""
         operation = self.operation_of(key, caller)
@@ -249,7 +249,7 @@ class KeyStore:
             ensure_tables(conn, auto_migrate=self.auto_migrate, is_inline=True)
             records.advance_fence(conn, (scope, resource), version)
 
-    def unprepared(self) -> Runtime | None:
+    def find_unprepared_runtime(self) -> Runtime | None:
         """Return the application's ``Runtime`` if its job and webhook tables still need setting up.
 
         Call ``prepare()`` on the result to set them up. Returns ``None`` if that was already done,

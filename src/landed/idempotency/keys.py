@@ -19,8 +19,8 @@ import msgspec
 from landed._internal.errors import ConfigurationError
 from landed._internal.fences import FenceText
 from landed._internal.fingerprint import digest_parts
-from landed.idempotency.problems import Code, key_problem
-from landed.idempotency.requests import HEADER, Form, read_expiry, read_fence, read_key
+from landed.idempotency.problems import ProblemCode, key_problem
+from landed.idempotency.requests import HEADER, HtmlForm, read_expiry, read_fence, read_key
 
 _LABEL_MAX: Final = 12
 """A longer string that names a caller may be a token, so an operator sees only its beginning."""
@@ -66,13 +66,13 @@ class Key:
                 f"Key.shared takes a string that names one operation, not {name!r}. Write "
                 'Key.shared(f"refund/{order.id}").'
             )
-        return _create(name, None, None)
+        return _create_key(name, None, None)
 
     def __repr__(self) -> str:
         return f"<Key {self.value!r} of {self.caller or 'all callers'}>"
 
 
-def _create(value: str, caller: str | None, request: KeyedRequest | None) -> Key:
+def _create_key(value: str, caller: str | None, request: KeyedRequest | None) -> Key:
     key = object.__new__(Key)
     key.value = value
     key.caller = caller
@@ -98,7 +98,7 @@ def is_anonymous(caller: object) -> bool:
     return caller is None
 
 
-def name_of(caller: object, *, is_label: bool = False) -> str:
+def format_caller(caller: object, *, is_label: bool = False) -> str:
     """Return a string that identifies the user who made a request, and is the same on a retry.
 
     Examples are ``7`` for an id, and ``user,7`` for a tuple. With ``is_label``, long strings are
@@ -109,7 +109,7 @@ def name_of(caller: object, *, is_label: bool = False) -> str:
     """
     # A named tuple is an object: only its class tells Staff(7) from Customer(7).
     if type(caller) is tuple and caller:
-        return ",".join(name_of(part, is_label=is_label) for part in caller)
+        return ",".join(format_caller(part, is_label=is_label) for part in caller)
     if not _is_identifier(caller):
         # The value is not shown, because it may contain credentials.
         kind = "a blank string" if isinstance(caller, str) else caller.__class__.__name__
@@ -128,7 +128,7 @@ def name_of(caller: object, *, is_label: bool = False) -> str:
 # --- The key of a request
 
 
-class Identity(NamedTuple):
+class RequestIdentity(NamedTuple):
     """What the headers of a request say. The body has not been read yet."""
 
     caller: str
@@ -142,7 +142,7 @@ class Identity(NamedTuple):
 class KeyedRequest(NamedTuple):
     """A request with an idempotency key."""
 
-    identity: Identity
+    identity: RequestIdentity
     fingerprint: bytes
     route: str
     """The method and the route's template, such as ``POST /orders/{id}``."""
@@ -150,20 +150,20 @@ class KeyedRequest(NamedTuple):
 
 
 def identify(
-    caller: object, headers: Iterable[tuple[str, str]], form: Form | None = None
-) -> Identity:
+    caller: object, headers: Iterable[tuple[str, str]], form: HtmlForm | None = None
+) -> RequestIdentity:
     """Check a request's caller and key. Call it first, so that a stranger's body is not read.
 
     Raises:
         KeyProblem: The request has no caller (401), or a header is missing or invalid (400).
     """
     if is_anonymous(caller):
-        raise key_problem(Code.UNAUTHENTICATED)
-    name = name_of(caller)
+        raise key_problem(ProblemCode.UNAUTHENTICATED)
+    name = format_caller(caller)
     lines = [(header.lower(), value) for header, value in headers]
     key = read_key(lines, form)
-    return Identity(
-        name, name_of(caller, is_label=True), key, read_fence(lines), read_expiry(lines)
+    return RequestIdentity(
+        name, format_caller(caller, is_label=True), key, read_fence(lines), read_expiry(lines)
     )
 
 
@@ -181,7 +181,7 @@ def mint_request(
 
 def create_key(request: KeyedRequest) -> Key:
     """Return the ``Key`` of a request."""
-    return _create(request.identity.key, request.identity.caller, request)
+    return _create_key(request.identity.key, request.identity.caller, request)
 
 
 def request_of(key: Key) -> KeyedRequest | None:

@@ -1,6 +1,6 @@
 """``@landed.once``: the life of one request, in any framework (rules K15 to K18, and K23 to K26).
 
-The outermost middleware creates an ``Attempt`` and finishes it. In between, the decorator claims the key
+The outermost middleware creates an ``RequestAttempt`` and finishes it. In between, the decorator claims the key
 and starts the function. Only its end is observed, and nothing that it does.
 """
 
@@ -27,15 +27,21 @@ from landed.db.pools import Priority
 from landed.idempotency import records
 from landed.idempotency.key_store import KeyStore, reporting_outages
 from landed.idempotency.keys import Key, KeyedRequest, create_key
-from landed.idempotency.problems import Code, key_problem
-from landed.idempotency.records import STORED_BYTES_MAX, Claim, Outcome, State, StoredResponse
+from landed.idempotency.problems import ProblemCode, key_problem
+from landed.idempotency.records import (
+    STORED_BYTES_MAX,
+    CallOutcome,
+    KeyClaim,
+    RowState,
+    StoredResponse,
+)
 from landed.idempotency.requests import SAFE_METHODS
 from landed.idempotency.route_errors import RouteError, describe_error
 
 Caller = Callable[..., Any] | str
 """A function that returns the request's caller, or one name for all callers."""
 ATTEMPT: Final = "landed.attempt"
-"""The key of a request's ``Attempt`` in its ASGI scope or WSGI environment."""
+"""The key of a request's ``RequestAttempt`` in its ASGI scope or WSGI environment."""
 FASTAPI_PARAMETER: Final = "landed_once"
 """The parameter that the decorator adds to a FastAPI route. It receives the attempt and its request."""
 DECORATED: Final[WeakSet[Any]] = WeakSet()
@@ -68,7 +74,7 @@ class _Stage(enum.Enum):
     FINISHED = enum.auto()
 
 
-class Attempt:
+class RequestAttempt:
     """The idempotency state of one HTTP request."""
 
     def __init__(self) -> None:
@@ -77,7 +83,7 @@ class Attempt:
         self._stage = _Stage.IDLE
         # The thread of a cancelled request must not start the function after its key was deleted.
         self._lock = threading.Lock()
-        self._claimed: tuple[Route, Claim] | None = None
+        self._claimed: tuple[Route, KeyClaim] | None = None
         self._keys: dict[str, Key] = {}
         self._head: StoredResponse | None = None
         self._body: bytearray | None = bytearray()
@@ -113,7 +119,7 @@ class Attempt:
     def key_of(self, request: KeyedRequest) -> Key:
         """Return one ``Key`` however often the request asks, so that a second use of it is noticed."""
         if self.is_claimed:
-            raise _key_used_twice()
+            raise _key_used_twice_error()
         return self._keys.setdefault(request.identity.caller, create_key(request))
 
     # --- Before the function
@@ -146,16 +152,16 @@ class Attempt:
 
     def _begin(self, route: Route, request: KeyedRequest) -> KeyStore:
         if self._keys:
-            raise _key_used_twice()
+            raise _key_used_twice_error()
         if request.identity.fence is not None:  # its sender would rely on it
             raise key_problem(
-                Code.MALFORMED, "This route does not support the Landed-Fence header."
+                ProblemCode.MALFORMED, "This route does not support the Landed-Fence header."
             )
         route = route._replace(store=route.store.for_request())
         claim = route.store.claim_for_request(request, is_repeatable=route.is_repeatable)
         with self._lock:
             if self._stage is not _Stage.IDLE:
-                raise key_problem(Code.KEY_IN_USE)
+                raise key_problem(ProblemCode.KEY_IN_USE)
             self._stage = _Stage.CLAIMED
             self._claimed = (route, claim)
         return route.store
@@ -163,7 +169,7 @@ class Attempt:
     def _take(self, conn: Connection) -> float:
         assert self._claimed is not None
         claim = self._claimed[1]
-        pause_s = claim.take(conn, (State.RESPONSE,))
+        pause_s = claim.take(conn, (RowState.RESPONSE,))
         with self._lock:
             has_ended = self._stage is _Stage.FINISHED
         # The request may have been cancelled while this waited for a connection.
@@ -178,16 +184,18 @@ class Attempt:
     def _look(self, conn: Connection) -> float:
         assert self._claimed is not None
         claim = self._claimed[1]
-        pause_s = claim.look(conn, (State.RESPONSE,))
+        pause_s = claim.look(conn, (RowState.RESPONSE,))
         return pause_s if claim.is_running_elsewhere else 0
 
     def _start(self) -> None:
         assert self._claimed is not None
         if not self._claimed[1].is_owned:
-            raise key_problem(Code.KEY_IN_USE)  # the middleware may replace its response
+            raise key_problem(ProblemCode.KEY_IN_USE)  # the middleware may replace its response
         with self._lock:
             if self._stage is _Stage.FINISHED:
-                raise key_problem(Code.TEMPORARILY_UNAVAILABLE, "The request has been cancelled.")
+                raise key_problem(
+                    ProblemCode.TEMPORARILY_UNAVAILABLE, "The request has been cancelled."
+                )
             self._stage = _Stage.STARTED
             self._is_running = True
 
@@ -336,7 +344,7 @@ class Attempt:
         if not keeps_key:
             return [(route.store, claim.discard)] * 2 if claim.may_own else []
         if route.is_repeatable and (outcome.is_unresolved or outcome.status in _RETRY_STATUSES):
-            outcome = outcome._replace(state=State.STARTED, content=None)
+            outcome = outcome._replace(state=RowState.STARTED, content=None)
         elif outcome.is_unresolved:
             message = "The outcome of %s is unknown. Its key needs an operator: %s"
             _LOG.error(message, claim.operation.route, claim.digest.hex())
@@ -352,16 +360,16 @@ class Attempt:
         # Twice, because the connection may have been closed while the function ran.
         return [(route.store, complete)] * 2
 
-    def _outcome(self) -> Outcome:
+    def _outcome(self) -> CallOutcome:
         if self._head is None:
             return records.NO_RESPONSE
         # A framework turns an unhandled exception into a 500 before the middleware sees it.
         if not self._is_complete or self._head.status == 500:
-            return Outcome(State.STARTED, self._head.status, None)
+            return CallOutcome(RowState.STARTED, self._head.status, None)
         if self._body is None:
-            return Outcome(State.RESPONSE, self._head.status, None)
+            return CallOutcome(RowState.RESPONSE, self._head.status, None)
         content = records.encode_response(replace(self._head, body=bytes(self._body)))
-        return Outcome(State.RESPONSE, self._head.status, content)
+        return CallOutcome(RowState.RESPONSE, self._head.status, content)
 
     def _log_failure(self, error: Exception) -> None:
         assert self._claimed is not None
@@ -375,7 +383,7 @@ def _is_cors(header: tuple[str, str]) -> bool:
     return header[0].lower().startswith("access-control-")
 
 
-def _key_used_twice() -> ConfigurationError:
+def _key_used_twice_error() -> ConfigurationError:
     return ConfigurationError(
         "This route has @landed.once, which uses the request's key. Remove the decorator, or give the "
         'operation a key of its own, such as Key.shared(f"refund/{order.id}").'

@@ -6,7 +6,7 @@ from html import escape
 from typing import Final
 
 from landed._internal.errors import Problem
-from landed.idempotency.problems import Code
+from landed.idempotency.problems import ProblemCode
 
 TEMPLATE: Final = "landed/rejected.html"
 """The application's template that replaces the default page."""
@@ -15,10 +15,10 @@ _PAGE: Final = (
     '<meta name="viewport" content="width=device-width"><title>{0}</title><main><h1>{0}</h1><p>{1}</p></main>'
 )
 _MESSAGES: Final[dict[str, str]] = {
-    Code.KEY_REUSED: "This form was already submitted. To submit it again, go back and reload it.",
-    Code.KEY_IN_USE: "Your submission is still being processed. Reload this page in a moment.",
-    Code.OUTCOME_UNKNOWN: "Your submission may have been processed. Contact us before you submit it again.",
-    Code.TEMPORARILY_UNAVAILABLE: "The server is busy. Reload this page in a moment.",
+    ProblemCode.KEY_REUSED: "This form was already submitted. To submit it again, go back and reload it.",
+    ProblemCode.KEY_IN_USE: "Your submission is still being processed. Reload this page in a moment.",
+    ProblemCode.OUTCOME_UNKNOWN: "Your submission may have been processed. Contact us before you submit it again.",
+    ProblemCode.TEMPORARILY_UNAVAILABLE: "The server is busy. Reload this page in a moment.",
 }
 
 

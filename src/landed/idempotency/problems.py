@@ -8,7 +8,7 @@ from typing import Final
 from landed._internal.errors import KeyProblem
 
 
-class Code(StrEnum):
+class ProblemCode(StrEnum):
     """The ``code`` of a problem document."""
 
     UNAUTHENTICATED = "unauthenticated"
@@ -25,42 +25,42 @@ class Code(StrEnum):
 
 
 STATUS_OF: Final = {
-    Code.UNAUTHENTICATED: 401,
-    Code.KEY_INVALID: 400,
-    Code.MALFORMED: 400,
+    ProblemCode.UNAUTHENTICATED: 401,
+    ProblemCode.KEY_INVALID: 400,
+    ProblemCode.MALFORMED: 400,
     # Neither of these is 410, which promises that no request with the key was executed.
-    Code.EXPIRED: 408,
-    Code.RESPONSE_EXPIRED: 409,
-    Code.TOMBSTONED: 410,
-    Code.KEY_REUSED: 422,
-    Code.FENCED: 412,
-    Code.KEY_IN_USE: 409,
+    ProblemCode.EXPIRED: 408,
+    ProblemCode.RESPONSE_EXPIRED: 409,
+    ProblemCode.TOMBSTONED: 410,
+    ProblemCode.KEY_REUSED: 422,
+    ProblemCode.FENCED: 412,
+    ProblemCode.KEY_IN_USE: 409,
     # Not a 4xx, which a sender takes as proof that nothing was executed.
-    Code.OUTCOME_UNKNOWN: 500,
-    Code.TEMPORARILY_UNAVAILABLE: 503,
+    ProblemCode.OUTCOME_UNKNOWN: 500,
+    ProblemCode.TEMPORARILY_UNAVAILABLE: 503,
 }
 _DETAILS: Final = {
-    Code.UNAUTHENTICATED: "Authentication is required.",
-    Code.EXPIRED: "The deadline in the request's Landed-Expires header has passed, so it was not run.",
-    Code.RESPONSE_EXPIRED: "The operation has completed, but its result has been erased.",
-    Code.TOMBSTONED: "This idempotency key was permanently blocked, so no request with it can run.",
-    Code.KEY_REUSED: (
+    ProblemCode.UNAUTHENTICATED: "Authentication is required.",
+    ProblemCode.EXPIRED: "The deadline in the request's Landed-Expires header has passed, so it was not run.",
+    ProblemCode.RESPONSE_EXPIRED: "The operation has completed, but its result has been erased.",
+    ProblemCode.TOMBSTONED: "This idempotency key was permanently blocked, so no request with it can run.",
+    ProblemCode.KEY_REUSED: (
         "This idempotency key was used for a different request. Use a new key for each operation."
     ),
-    Code.KEY_IN_USE: (
+    ProblemCode.KEY_IN_USE: (
         "A request with this idempotency key is still in progress. Retry with the same key."
     ),
-    Code.OUTCOME_UNKNOWN: (
+    ProblemCode.OUTCOME_UNKNOWN: (
         "A request with this idempotency key was started. It may have taken effect, or may still be "
         "running. Do not send it with a new key."
     ),
-    Code.TEMPORARILY_UNAVAILABLE: "The database is busy. Retry with the same idempotency key.",
+    ProblemCode.TEMPORARILY_UNAVAILABLE: "The database is busy. Retry with the same idempotency key.",
 }
 
 
-def key_problem(code: Code, detail: str = "", **extensions: str) -> KeyProblem:
+def key_problem(code: ProblemCode, detail: str = "", **extensions: str) -> KeyProblem:
     """Build the error with ``code``. A ``detail`` replaces the default, and must not quote the request."""
-    is_retryable = code in (Code.KEY_IN_USE, Code.TEMPORARILY_UNAVAILABLE)
+    is_retryable = code in (ProblemCode.KEY_IN_USE, ProblemCode.TEMPORARILY_UNAVAILABLE)
     return KeyProblem(
         code.value,
         detail or _DETAILS[code],

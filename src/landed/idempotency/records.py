@@ -46,7 +46,7 @@ from landed._internal.keys import if_readable
 from landed.db.connection import DATABASE_CLOCK, DURABLE, insert_into, is_among, is_postgres
 from landed.db.deadlines import limit_idle_time
 from landed.db.markers import FINGERPRINT_BYTES
-from landed.idempotency.problems import STATUS_OF, Code, key_problem
+from landed.idempotency.problems import STATUS_OF, ProblemCode, key_problem
 from landed.idempotency.route_errors import RouteError
 from landed.idempotency.tables import fences, keys
 from landed.worker.store.incidents import cause_digest
@@ -58,7 +58,7 @@ _PAGE: Final = 500
 _US: Final = 1_000_000
 
 
-class State(StrEnum):
+class RowState(StrEnum):
     """The state of a key's row."""
 
     STARTED = "started"
@@ -172,7 +172,7 @@ _RESOLVED: Final[dict[str, Any]] = {
 
 
 @cache
-def _build(template: str, idle_limit: str | None) -> TextClause:
+def _build_statement(template: str, idle_limit: str | None) -> TextClause:
     if idle_limit is None:
         sql = template.format(keys=f"main.{keys.name}", now=":now", is_unlocked=1, settings=1)
     else:
@@ -195,7 +195,7 @@ def _host_us() -> int:
     return time.time_ns() // 1_000
 
 
-class Operation(NamedTuple):
+class KeyedOperation(NamedTuple):
     """The identity of one keyed call, and what an operator sees if its outcome is unknown."""
 
     scope: str
@@ -218,10 +218,10 @@ class Timing(NamedTuple):
     unknown_after_s: float = 60.0
 
 
-class Outcome(NamedTuple):
+class CallOutcome(NamedTuple):
     """How a call ended. ``STARTED`` means unknown. ``content`` is ``None`` if it has been erased."""
 
-    state: State
+    state: RowState
     status: int | None
     content: bytes | None
     error: RouteError | None = None
@@ -231,18 +231,18 @@ class Outcome(NamedTuple):
     @property
     def is_unresolved(self) -> bool:
         """Whether the outcome is unknown. A 5xx is replayed, but may have taken effect."""
-        is_error = self.state is State.RESPONSE and (self.status or 0) >= 500
-        return self.state is State.STARTED or is_error
+        is_error = self.state is RowState.RESPONSE and (self.status or 0) >= 500
+        return self.state is RowState.STARTED or is_error
 
 
-NO_RESPONSE: Final = Outcome(State.STARTED, None, None)
+NO_RESPONSE: Final = CallOutcome(RowState.STARTED, None, None)
 
 
-class Claim:
+class KeyClaim:
     """One call's view of its key's row."""
 
     def __init__(
-        self, operation: Operation, timing: Timing, *, is_repeatable: bool = False
+        self, operation: KeyedOperation, timing: Timing, *, is_repeatable: bool = False
     ) -> None:
         self.operation = operation
         self.is_repeatable = is_repeatable
@@ -254,7 +254,7 @@ class Claim:
         """This call has inserted the row or taken it over, so it may run the function."""
         self.may_own = False
         """It may have, because the insert's result was lost."""
-        self.found: tuple[State, StoredResponse] | None = None
+        self.found: tuple[RowState, StoredResponse] | None = None
         """The outcome of an earlier call."""
         self.found_subclass: str | None = None
         self.is_running_elsewhere = False
@@ -273,7 +273,7 @@ class Claim:
             # Keyed, because a request with few possible values could be guessed from a plain digest.
             "fingerprint": keyed_digest(key, operation.fingerprint),
             "lock": int.from_bytes(self.digest[:8], signed=True),
-            "state": State.STARTED.value,
+            "state": RowState.STARTED.value,
             "status": None,
             "outcome": None,
             "token": self._token,
@@ -286,7 +286,7 @@ class Claim:
             **{name: getattr(operation, name) for name in ("route", "path", "caller", "tenant")},
         }
 
-    def take(self, conn: Connection, replayable: Collection[State]) -> float:
+    def take(self, conn: Connection, replayable: Collection[RowState]) -> float:
         """Insert the row, or read an outcome in one of the states ``replayable``, and return 0.
 
         While another call has the key, return the seconds to sleep before the next try.
@@ -300,7 +300,7 @@ class Claim:
         # After the insert, so that a key which is absent after its deadline stays absent (rule K8).
         expires_us = self.operation.expires_us
         if expires_us is not None and conn.execute(select(_now(conn))).scalar_one() > expires_us:
-            raise key_problem(Code.EXPIRED)
+            raise key_problem(ProblemCode.EXPIRED)
         if self.is_owned:
             return 0
         row = self._find(conn)
@@ -313,36 +313,41 @@ class Claim:
             row = self._find(conn)
         return self._read(row, replayable)
 
-    def look(self, conn: Connection, replayable: Collection[State]) -> float:
+    def look(self, conn: Connection, replayable: Collection[RowState]) -> float:
         """Read the row of another call like ``take``, without inserting one."""
         return self._read(self._find(conn), replayable)
 
-    def _read(self, row: Row[Any] | None, replayable: Collection[State]) -> float:
+    def _read(self, row: Row[Any] | None, replayable: Collection[RowState]) -> float:
         self.is_running_elsewhere = False
         if row is not None:
-            if row.state == State.TOMBSTONED:
-                raise key_problem(Code.TOMBSTONED)
+            if row.state == RowState.TOMBSTONED:
+                raise key_problem(ProblemCode.TOMBSTONED)
             # Erasure leaves a prefix.
             if not self._values["fingerprint"].startswith(row.fingerprint):
-                raise key_problem(Code.KEY_REUSED)
+                raise key_problem(ProblemCode.KEY_REUSED)
             if self.is_repeatable and row.is_unknown:
-                raise key_problem(Code.KEY_IN_USE)  # it has just failed, and the next retry runs
+                raise key_problem(
+                    ProblemCode.KEY_IN_USE
+                )  # it has just failed, and the next retry runs
             if row.state in replayable:
                 self.found_subclass = row.error_type
-                self.found = State(row.state), decode_response(row.status, if_readable(row.outcome))
+                self.found = (
+                    RowState(row.state),
+                    decode_response(row.status, if_readable(row.outcome)),
+                )
                 return 0
-            if row.state != State.STARTED or row.is_unknown:
+            if row.state != RowState.STARTED or row.is_unknown:
                 self.needs_escalation = bool(row.is_repeatable)
-                raise key_problem(Code.OUTCOME_UNKNOWN, request_id=self.digest.hex())
+                raise key_problem(ProblemCode.OUTCOME_UNKNOWN, request_id=self.digest.hex())
             self.is_running_elsewhere = True
         if time.monotonic() >= self._until_s:
-            raise key_problem(Code.KEY_IN_USE)
+            raise key_problem(ProblemCode.KEY_IN_USE)
         self._pause_s = min(self._pause_s * 2, 0.25)
         return self._pause_s
 
-    def complete(self, conn: Connection, outcome: Outcome) -> bool:
+    def complete(self, conn: Connection, outcome: CallOutcome) -> bool:
         """Store the outcome. Return ``False`` if the row is not this call's."""
-        is_success = outcome.state is State.RESPONSE and (outcome.status or 0) < 400
+        is_success = outcome.state is RowState.RESPONSE and (outcome.status or 0) < 400
         # The first success stands, even if a retry has taken the key since.
         template = _COMPLETE_LATE if self.is_repeatable and is_success else _COMPLETE
         return self._execute(conn, template, **self._values_of(outcome))
@@ -351,7 +356,7 @@ class Claim:
         """Leave a repeatable key to an operator. Without an incident, its client would wait forever."""
         self._execute(conn, _ESCALATE)
 
-    def insert(self, conn: Connection, outcome: Outcome) -> bool:
+    def insert(self, conn: Connection, outcome: CallOutcome) -> bool:
         """Insert the row with its outcome. Return ``False`` if another call has the key."""
         return self._execute(conn, _INSERT, **self._values_of(outcome))
 
@@ -381,7 +386,7 @@ class Claim:
             self.await_standby(conn)
         return row
 
-    def _values_of(self, outcome: Outcome) -> dict[str, Any]:
+    def _values_of(self, outcome: CallOutcome) -> dict[str, Any]:
         values: dict[str, Any] = {
             "state": outcome.state.value,
             "status": outcome.status,
@@ -399,7 +404,9 @@ class Claim:
         return values
 
     def _execute(self, conn: Connection, template: str, **changes: Any) -> bool:
-        statement = _build(template, limit_idle_time(conn) if is_postgres(conn.dialect) else None)
+        statement = _build_statement(
+            template, limit_idle_time(conn) if is_postgres(conn.dialect) else None
+        )
         values = {**self._values, **changes, "now": _host_us()}
         return conn.execute(statement, values).first() is not None
 
@@ -449,17 +456,19 @@ class KeyStatus:
     response: StoredResponse | None = None
 
 
-def tombstone(conn: Connection, operation: Operation) -> KeyStatus:
+def tombstone(conn: Connection, operation: KeyedOperation) -> KeyStatus:
     """Block a key unless a request has it, and return its status (rule K10)."""
-    claim = Claim(operation, Timing())
-    if claim.insert(conn, Outcome(State.TOMBSTONED, STATUS_OF[Code.TOMBSTONED], None)):
+    claim = KeyClaim(operation, Timing())
+    if claim.insert(
+        conn, CallOutcome(RowState.TOMBSTONED, STATUS_OF[ProblemCode.TOMBSTONED], None)
+    ):
         return KeyStatus(KeyState.TOMBSTONED)
     return _status_of(claim._find(conn))
 
 
-def key_status(conn: Connection, operation: Operation) -> KeyStatus:
+def key_status(conn: Connection, operation: KeyedOperation) -> KeyStatus:
     """Return a key's status, which is never ``ABSENT`` while a request has the key (rule K11)."""
-    claim = Claim(operation, Timing())
+    claim = KeyClaim(operation, Timing())
     if claim.insert(conn, NO_RESPONSE):  # a SELECT would miss an uncommitted row
         conn.execute(delete(keys).where(keys.c.key_digest == claim.digest))
         return KeyStatus(KeyState.ABSENT)
@@ -469,12 +478,12 @@ def key_status(conn: Connection, operation: Operation) -> KeyStatus:
 def _status_of(row: Row[Any] | None) -> KeyStatus:
     if row is not None and row.is_unknown:
         return KeyStatus(KeyState.UNKNOWN)
-    if row is None or row.state == State.STARTED:
+    if row is None or row.state == RowState.STARTED:
         return KeyStatus(KeyState.IN_PROGRESS)
-    if row.state == State.TOMBSTONED:
+    if row.state == RowState.TOMBSTONED:
         return KeyStatus(KeyState.TOMBSTONED)
     response = decode_response(row.status, if_readable(row.outcome))
-    is_rejected = row.state == State.REJECTED
+    is_rejected = row.state == RowState.REJECTED
     return KeyStatus(KeyState.REJECTED if is_rejected else KeyState.COMPLETED, response)
 
 
@@ -486,7 +495,9 @@ def advance_fence(conn: Connection, resource: Sequence[str], version: int) -> No
         KeyProblem: The version is not from 0 to 2**63 - 1.
     """
     if not 0 <= version <= _VERSION_MAX:
-        raise key_problem(Code.MALFORMED, f"The fence version must be from 0 to {_VERSION_MAX}.")
+        raise key_problem(
+            ProblemCode.MALFORMED, f"The fence version must be from 0 to {_VERSION_MAX}."
+        )
     digest = digest_parts(*(part.encode(errors="surrogatepass") for part in resource))
     upsert = (
         insert_into(conn, fences)
@@ -500,10 +511,10 @@ def advance_fence(conn: Connection, resource: Sequence[str], version: int) -> No
     if conn.execute(upsert.returning(fences.c.version)).first() is None:
         current = conn.scalar(select(fences.c.version).where(fences.c.resource_digest == digest))
         raise Rejected(
-            Code.FENCED.value,
+            ProblemCode.FENCED.value,
             f"The request is out of date. Version {version} is not higher than the current "
             f"version, {current}.",
-            status=STATUS_OF[Code.FENCED],
+            status=STATUS_OF[ProblemCode.FENCED],
             current_version=current,
         )
 
@@ -528,7 +539,7 @@ def resolve(conn: Connection, digest: bytes, response: StoredResponse) -> bool:
     statement = update(keys).where(keys.c.key_digest == digest, is_unresolved(conn))
     values = {"status": response.status, "outcome": encode_response(response), **_RESOLVED}
     statement = statement.values(
-        state=State.RESPONSE.value,
+        state=RowState.RESPONSE.value,
         unknown_at=None,
         recorded_at=_now(conn),
         erased_at=None,
@@ -551,7 +562,7 @@ def erase_expired(conn: Connection, ttl_us: int, *, rows_max: int) -> int:
         .limit(rows_max)
         .with_for_update(skip_locked=True)
     )
-    erasing = _erasing(conn).values(**_NO_DETAILS)
+    erasing = _build_erasure(conn).values(**_NO_DETAILS)
     return conn.execute(erasing.where(is_among(conn, keys.c.key_digest, due))).rowcount
 
 
@@ -565,11 +576,11 @@ def find_responses(conn: Connection, scopes: Collection[str]) -> Sequence[bytes]
 def erase_responses(conn: Connection, digests: Sequence[bytes]) -> int:
     """Erase the outcomes and callers of these keys, and return the count."""
     pages = (digests[start : start + _PAGE] for start in range(0, len(digests), _PAGE))
-    erasing = _erasing(conn)
+    erasing = _build_erasure(conn)
     return sum(conn.execute(erasing.where(keys.c.key_digest.in_(page))).rowcount for page in pages)
 
 
-def _erasing(conn: Connection) -> Update:
+def _build_erasure(conn: Connection) -> Update:
     return update(keys).values(
         outcome=None,
         path=None,

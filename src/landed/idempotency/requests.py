@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple, TypeVar
 from landed._internal.fences import FenceText, parse_expires, parse_fence
 from landed._internal.fingerprint import NotExactError, canonical_json, digest_parts, parse_json
 from landed._internal.idempotency_key import BadKeyError, parse_key_header
-from landed.idempotency.problems import Code, key_problem
+from landed.idempotency.problems import ProblemCode, key_problem
 
 T = TypeVar("T")
 
@@ -28,7 +28,7 @@ _JSON_BYTES_MAX: Final = 64 * 1024
 """Larger JSON is compared byte for byte, because parsing it can take 100 times its size in memory."""
 
 
-class Form(NamedTuple):
+class HtmlForm(NamedTuple):
     """A submitted HTML form, which a browser cannot send with an ``Idempotency-Key`` header."""
 
     tag: str
@@ -37,7 +37,7 @@ class Form(NamedTuple):
     """Returns the values of that field. It may parse the body."""
 
 
-def read_key(lines: list[tuple[str, str]], form: Form | None = None) -> str:
+def read_key(lines: list[tuple[str, str]], form: HtmlForm | None = None) -> str:
     """Read the idempotency key from headers with lowercase names, or else from ``form``.
 
     Raises:
@@ -46,14 +46,14 @@ def read_key(lines: list[tuple[str, str]], form: Form | None = None) -> str:
     values = [value for name, value in lines if name == HEADER]
     if form and not values and not (values := form.read_keys()):
         raise key_problem(
-            Code.KEY_INVALID,
+            ProblemCode.KEY_INVALID,
             f"The form has no idempotency key. Its template needs {form.tag} inside the form, which "
             f"adds the hidden field {FORM_FIELD}. Other clients send an Idempotency-Key header.",
         )
     try:
         return parse_key_header(values)
     except BadKeyError as e:
-        raise key_problem(Code.KEY_INVALID, str(e)) from None
+        raise key_problem(ProblemCode.KEY_INVALID, str(e)) from None
 
 
 def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
@@ -61,12 +61,12 @@ def read_fence(lines: list[tuple[str, str]]) -> FenceText | None:
 
     The header names a resource and its version, so that out-of-order requests can be rejected.
     """
-    return _parse(lines, "landed-fence", parse_fence)
+    return _parse_header(lines, "landed-fence", parse_fence)
 
 
 def read_expiry(lines: list[tuple[str, str]]) -> int | None:
     """Return the ``Landed-Expires`` header's deadline in microseconds since 1970, or ``None``."""
-    return _parse(lines, "landed-expires", parse_expires)
+    return _parse_header(lines, "landed-expires", parse_expires)
 
 
 def hash_request(
@@ -121,12 +121,12 @@ class RecordedStream(io.RawIOBase):
         return len(chunk)
 
 
-def _parse(lines: list[tuple[str, str]], name: str, parse: Callable[[str], T]) -> T | None:
+def _parse_header(lines: list[tuple[str, str]], name: str, parse: Callable[[str], T]) -> T | None:
     value = _single_header(lines, name)
     try:
         return None if value is None else parse(value)
     except ValueError as e:
-        raise key_problem(Code.MALFORMED, str(e)) from None
+        raise key_problem(ProblemCode.MALFORMED, str(e)) from None
 
 
 def _single_header(lines: list[tuple[str, str]], name: str) -> str | None:
@@ -137,7 +137,7 @@ def _single_header(lines: list[tuple[str, str]], name: str) -> str | None:
     values = [value for found, value in lines if found == name]
     if len(values) > 1:
         raise key_problem(
-            Code.MALFORMED,
+            ProblemCode.MALFORMED,
             f"The request has more than one {name} header. Send it only once.",
         )
     return values[0] if values else None

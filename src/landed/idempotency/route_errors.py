@@ -7,8 +7,8 @@ import traceback
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from landed.db.types import storable
-from landed.worker.execution.failures import is_application
+from landed.db.types import to_storable
+from landed.worker.execution.failures import is_application_frame
 
 _LOCATION_CHARS: Final = 1_000
 _CAUSES_MAX: Final = 3
@@ -39,7 +39,7 @@ def describe_error(error: BaseException, function: str) -> RouteError:
         error = cause
         types.append(type(error).__name__)
         source_at |= calls
-    location = storable(" > ".join(source_at)[:_LOCATION_CHARS])
+    location = to_storable(" > ".join(source_at)[:_LOCATION_CHARS])
     return RouteError(" from ".join(types), location or None, "\n".join(source_at.values()))
 
 
@@ -49,7 +49,7 @@ def _find_calls(error: BaseException, package: str) -> dict[str, str]:
     for frame, number in traceback.walk_tb(error.__traceback__):
         module = str(frame.f_globals.get("__name__"))
         # An application that is installed like a library is recognized by its route's package.
-        if is_application(frame) or module.partition(".")[0] == package:
+        if is_application_frame(frame) or module.partition(".")[0] == package:
             code = frame.f_code
             place = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
             line = linecache.getline(code.co_filename, number).strip()

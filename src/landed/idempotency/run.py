@@ -33,11 +33,11 @@ from landed.db.sessions import write_bind
 from landed.idempotency import records
 from landed.idempotency.key_store import KeyStore, Work, commit_on, reporting_outages
 from landed.idempotency.keys import Key, bind_call, check_key, full_name, mark_decided, request_of
-from landed.idempotency.problems import Code, key_problem
-from landed.idempotency.records import STORED_BYTES_MAX, Outcome, State, StoredResponse
+from landed.idempotency.problems import ProblemCode, key_problem
+from landed.idempotency.records import STORED_BYTES_MAX, CallOutcome, RowState, StoredResponse
 from landed.idempotency.tables import are_tables_known, ensure_tables, remember_tables
-from landed.worker.definitions.signatures import Codec, Encoded
-from landed.worker.transaction.sessions import in_managed_transaction, is_open
+from landed.worker.definitions.signatures import ArgumentCodec, EncodedArgument
+from landed.worker.transaction.sessions import in_managed_transaction, is_in_managed_transaction
 
 _FIXES: Final = (
     "landed.run commits the function's writes with its key. Write db.flush() to get ids, and enqueue a "
@@ -49,7 +49,7 @@ _EXTRA: Final = "landed-python"
 _LOG: Final = logging.getLogger("landed")
 
 
-class Call:
+class KeyedCall:
     """One call of ``landed.run``, in any kind of transaction.
 
     Args:
@@ -104,14 +104,14 @@ class Call:
         try:
             while True:
                 with reporting_outages(), self.store.using(conn):
-                    if not (pause_s := claim.take(conn, (State.VALUE, State.REJECTED))):
+                    if not (pause_s := claim.take(conn, (RowState.VALUE, RowState.REJECTED))):
                         if claim.is_owned and fence:
                             resource = claim.operation.scope, fence.domain, fence.key
                             records.advance_fence(conn, resource, fence.version)
                         return claim.is_owned
                 sleep(pause_s)
         except KeyProblem as e:
-            if e.code == Code.KEY_IN_USE:  # an application may have no worker to do this
+            if e.code == ProblemCode.KEY_IN_USE:  # an application may have no worker to do this
                 with suppress(DBAPIError), self.store.using(conn):
                     end_stuck_sessions(conn)
             raise
@@ -146,7 +146,7 @@ class Call:
                 "Annotate its return type, as in `-> tuple[dict, int]`."
             )
         with self.store.using(conn):
-            outcome = Outcome(State.VALUE, 200, records.encode_response(response))
+            outcome = CallOutcome(RowState.VALUE, 200, records.encode_response(response))
             is_stored = self.claim.complete(conn, outcome)
         if not is_stored:
             raise ConfigurationError(
@@ -160,15 +160,15 @@ class Call:
         assert self.claim.found is not None
         self.store.count_replay(self.name)
         state, response = self.claim.found
-        if state is State.REJECTED:
+        if state is RowState.REJECTED:
             raise _decode_rejection(response, self.claim.found_subclass)
         if not response.body:
-            raise key_problem(Code.RESPONSE_EXPIRED)
+            raise key_problem(ProblemCode.RESPONSE_EXPIRED)
         try:
             return self._decode(response)
         except ValueError as e:
             raise key_problem(
-                Code.OUTCOME_UNKNOWN,
+                ProblemCode.OUTCOME_UNKNOWN,
                 "The operation has completed, but its stored result has an older type. Do not send it "
                 "with a new key.",
             ) from e
@@ -187,14 +187,14 @@ class Call:
             return
         with reporting_outages():
             if claim.is_owned:
-                outcome = Outcome(
-                    State.REJECTED,
+                outcome = CallOutcome(
+                    RowState.REJECTED,
                     error.status,
                     _encode_rejection(error),
                     subclass=subclass_name(error),
                 )
                 if not commit(lambda conn: claim.insert(conn, outcome)):
-                    raise key_problem(Code.KEY_IN_USE) from error
+                    raise key_problem(ProblemCode.KEY_IN_USE) from error
             elif claim.has_standby:
                 commit(claim.await_standby)
         mark_decided(self._key)
@@ -210,10 +210,10 @@ class Call:
 
     def _decode(self, response: StoredResponse) -> Any:
         unset = json.loads(dict(response.headers).get(_EXTRA, "null"))
-        return self._codec.decode(Encoded(json.loads(response.body), unset))
+        return self._codec.decode(EncodedArgument(json.loads(response.body), unset))
 
 
-def _codec_of(name: str, annotation: Any, function: Callable[..., Any]) -> Codec:
+def _codec_of(name: str, annotation: Any, function: Callable[..., Any]) -> ArgumentCodec:
     try:
         annotation = resolve_annotation(function, annotation, include_extras=True)
     except NameError as e:
@@ -226,8 +226,8 @@ def _codec_of(name: str, annotation: Any, function: Callable[..., Any]) -> Codec
 
 
 @functools.lru_cache(1024)
-def _create_codec(annotation: Any) -> Codec:
-    return Codec(annotation, keeps_order=True)
+def _create_codec(annotation: Any) -> ArgumentCodec:
+    return ArgumentCodec(annotation, keeps_order=True)
 
 
 def _encode_rejection(error: Rejected) -> bytes:
@@ -263,7 +263,7 @@ async def run(
     """Do the work of ``Landed.run``."""
     db, args = split_session(args)
     if isinstance(db, AsyncSession):
-        call = Call(store, function, key, args, kwargs, db)
+        call = KeyedCall(store, function, key, args, kwargs, db)
         return await db.run_sync(lambda session: run_in_session(call, session, is_async=True))
     if db is not None or not store.uses_orm:
         raise ConfigurationError(
@@ -285,7 +285,7 @@ def run_sync(
     """Do the work of ``Landed.run_sync``."""
     db, args = split_session(args)
     if db is None and store.uses_orm:
-        return store.run_implicitly(Call(store, function, key, args, kwargs))  # type: ignore[attr-defined]
+        return store.run_implicitly(KeyedCall(store, function, key, args, kwargs))  # type: ignore[attr-defined]
     if db is None and store.is_session_optional and store.scoped is not None:
         db = store.scoped()
     if not isinstance(db, Session):
@@ -293,7 +293,7 @@ def run_sync(
             "landed.run_sync takes a Session after the key: landed.run_sync(function, key, db, ...). "
             "With an AsyncSession, write `await landed.run(function, key, db, ...)`."
         )
-    return run_in_session(Call(store, function, key, args, kwargs, db), db)
+    return run_in_session(KeyedCall(store, function, key, args, kwargs, db), db)
 
 
 def fence(store: KeyStore, args: tuple[Any, ...]) -> Any:
@@ -314,7 +314,7 @@ def split_session(args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
     return (db, (db, *args[1:])) if isinstance(db, Session | AsyncSession) else (None, args)
 
 
-def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> Any:
+def run_in_session(call: KeyedCall, session: Session, *, is_async: bool = False) -> Any:
     """Run a call in the transaction of ``session``, and end that transaction.
 
     With ``is_async``, this runs within ``AsyncSession.run_sync``, and the function is awaited.
@@ -322,7 +322,9 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
     bind = write_bind(session)
     store = call.store
     # On SQLite, a second session would wait for the write lock that the caller holds.
-    is_inner = is_guarded(session) or (is_open() and bind.dialect.name == "sqlite")
+    is_inner = is_guarded(session) or (
+        is_in_managed_transaction() and bind.dialect.name == "sqlite"
+    )
     if is_inner or session.in_nested_transaction():
         raise ConfigurationError(
             f"landed.run commits its session, so it cannot run {call.name} in a savepoint, or in the "
@@ -332,7 +334,7 @@ def run_in_session(call: Call, session: Session, *, is_async: bool = False) -> A
     _reject_begin_block(session, call.name)
     sleep = (lambda seconds: await_only(asyncio.sleep(seconds))) if is_async else time.sleep
     commit = functools.partial(_commit_beside, store, bind)
-    if (runtime := store.unprepared()) is not None and bind.dialect.name == "sqlite":
+    if (runtime := store.find_unprepared_runtime()) is not None and bind.dialect.name == "sqlite":
         runtime.prepare_for(session)  # `later` could not do that while the key holds the write lock
     try:
         with reporting_outages(), Deadline(bind.engine) as deadline:

@@ -25,9 +25,15 @@ from landed._internal.keys import get_encryption_keys
 from landed.db.connection import failure_of
 from landed.db.deadlines import Deadline, server_of
 from landed.db.journal import warn_about_journal
-from landed.db.migrations import TableSet, check_privileges, check_version, migrate_within, version
+from landed.db.migrations import (
+    TableSet,
+    check_privileges,
+    check_version,
+    migrate_within,
+    read_version,
+)
 from landed.db.pools import Allowance, Priority
-from landed.db.types import PAYLOAD, PAYLOAD_TEXT, SCHEMA, only
+from landed.db.types import PAYLOAD, PAYLOAD_TEXT, SCHEMA, partial_index
 
 metadata: Final = MetaData(SCHEMA)
 
@@ -64,11 +70,11 @@ keys: Final = Table(
     sqlite_with_rowid=False,
 )
 """One row for each key. Erasing its outcome reduces a row to a marker, which is permanent."""
-Index("landed_idempotency_keys_to_erase", keys.c.recorded_at, **only("erased_at IS NULL"))
+Index("landed_idempotency_keys_to_erase", keys.c.recorded_at, **partial_index("erased_at IS NULL"))
 Index(
     "landed_idempotency_keys_unresolved",
     keys.c.unknown_at,
-    **only("unknown_at IS NOT NULL AND is_repeatable IS NULL"),
+    **partial_index("unknown_at IS NOT NULL AND is_repeatable IS NULL"),
 )
 
 fences: Final = Table(
@@ -122,7 +128,7 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
         warn_about_journal(conn)  # an application that has only `run` has no other startup
         return
     check_privileges(conn, TABLES)  # without them, reading the version would fail
-    if version(conn, TABLES) >= TABLES.newest or not auto_migrate:
+    if read_version(conn, TABLES) >= TABLES.newest or not auto_migrate:
         check_tables(conn)
         return
     with _CREATION.hold(Priority.NORMAL, server_of(engine).timeout_s):

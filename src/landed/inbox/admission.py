@@ -15,7 +15,7 @@ from landed._internal.times import to_datetime, to_unix_us
 from landed.db import key_values
 from landed.db.connection import AppConnection
 from landed.db.database import Database
-from landed.db.types import is_storable, storable
+from landed.db.types import is_storable, to_storable
 from landed.inbox.classification import (
     Paths,
     SourceConfig,
@@ -65,7 +65,7 @@ def read_provider_events(
     A part that cannot be parsed is returned too, with ``parse_error`` set, so that it can be stored
     for review. See rule H45 in docs/development/rules.
     """
-    content_type = next(map(storable, headers.get("content-type", ())), None)
+    content_type = next(map(to_storable, headers.get("content-type", ())), None)
 
     def convert(event: ProviderEvent) -> DeliveredEvent:
         data = body if event.data is None else event.data

@@ -30,7 +30,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.fingerprint import digest_parts
 from landed._internal.task_errors import InvalidOptionError
 from landed._internal.times import EPOCH, to_unix_us
-from landed.db.types import is_storable, storable
+from landed.db.types import is_storable, to_storable
 from landed.effects.call.sdk_errors import iter_causes, status_of_error
 from landed.inbox import events as cloudevents
 from landed.inbox.classification import (
@@ -284,7 +284,7 @@ class Inbox(Source):
                     key = self._key_of(salvaged)
                     tenant = config.tenant and config.tenant(salvaged)
                     receipt = replace(receipt, order_key=key, tenant=tenant)
-            position = message.position and storable(message.position)
+            position = message.position and to_storable(message.position)
             receipts.append(replace(receipt, transport="broker", transport_ref=position))
         return receipts
 

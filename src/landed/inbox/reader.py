@@ -139,7 +139,7 @@ class ReaderLoop:
         self._progress = asyncio.Event()
         self._is_idle = False
         self._stored = 0
-        self._status: broker_status.Status | None = None
+        self._status: broker_status.BrokerStatus | None = None
         """``None`` while this loop does not read, and until its first attempt has a result."""
 
     async def run_once(self) -> int:
@@ -240,7 +240,7 @@ class ReaderLoop:
                 # With a lag, the reader may still be starting. Or the messages belong to another worker.
                 empty_batches = 0 if messages else empty_batches + 1
                 is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if batch.lag else 1)
-                self._report(broker_status.Status(lag=batch.lag), is_idle=is_idle)
+                self._report(broker_status.BrokerStatus(lag=batch.lag), is_idle=is_idle)
                 if messages and batch.lag != 0:
                     await self._wait_for_handlers()
 
@@ -292,10 +292,10 @@ class ReaderLoop:
         if self._status is None or self._status.error is None:
             _LOG.warning("%s is not being read, and will be retried: %s", self.name, error)
         self._report(
-            broker_status.Status(error=error, is_misconfigured=is_misconfigured), is_idle=True
+            broker_status.BrokerStatus(error=error, is_misconfigured=is_misconfigured), is_idle=True
         )
 
-    def _report(self, status: broker_status.Status | None, *, is_idle: bool) -> None:
+    def _report(self, status: broker_status.BrokerStatus | None, *, is_idle: bool) -> None:
         self._status = status
         self._is_idle = is_idle
         self._progress.set()

@@ -24,9 +24,9 @@ from landed._internal.keys import if_readable
 from landed._internal.tenants import scoped_order_key
 from landed.db import key_values, markers
 from landed.db.connection import AppConnection, insert_into
-from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, Each, StatementParts
+from landed.db.statements import BYTES, FLAG, ID, NUMBER, TEXT, BulkStatement, StatementParts
 from landed.db.tables import FEED_CURSOR, meta, quarantine, receipt_conflicts, receipts
-from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, storable
+from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, to_storable
 from landed.inbox import compacted
 from landed.inbox.classification import (
     TEST_IGNORED,
@@ -139,7 +139,7 @@ def new_receipt(
         case QuarantinedEvent(reason, detail):
             disposition = QuarantinedEvent(reason, prepare_error(detail)[:500])
         case IgnoredEvent(why):
-            disposition = IgnoredEvent(storable(why))
+            disposition = IgnoredEvent(to_storable(why))
         case AcceptedEvent():
             pass
     order_key = object_id = routing_error = None
@@ -315,7 +315,7 @@ def _insert_receipts(
     rows = [_values_of(db, *one) for one in zip(arrivals, digests, ids, strict=True)]
     # A consistent order prevents a deadlock between two groups that share events.
     rows.sort(key=lambda row: str(row["identity_digest"]))
-    return {row.receipt_id for row in _RECEIVE.returned(db, rows)}
+    return {row.receipt_id for row in _RECEIVE.run_returning(db, rows)}
 
 
 def _values_of(db: AppConnection, a: NewReceipt, digest: bytes, receipt_id: UUID) -> dict[str, Any]:
@@ -358,8 +358,8 @@ def _receiving(each: StatementParts, *conditions: Any) -> ReturningInsert[Any]:
         each.insert(
             receipts,
             *conditions,
-            received_at=each.at,
-            finished_at=case((is_over, each.at), else_=null()),
+            received_at=each.now,
+            finished_at=case((is_over, each.now), else_=null()),
         )
         .on_conflict_do_nothing(index_elements=["identity_digest"])
         .returning(receipts.c.receipt_id)
@@ -397,11 +397,11 @@ _COLUMNS: Final[Mapping[str, Any]] = {
     "is_over": FLAG,
     "marker": BYTES,
 }
-_RECEIVE: Final = Each(
+_RECEIVE: Final = BulkStatement(
     lambda each: _receiving(each, markers.is_new(each, "receipt", each["identity_digest"])),
     **_COLUMNS,
 )
-_RESTORE: Final = Each(_receiving, erased_level=NUMBER, **_COLUMNS)
+_RESTORE: Final = BulkStatement(_receiving, erased_level=NUMBER, **_COLUMNS)
 
 
 def _known(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _Known]:
@@ -474,7 +474,7 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
         receipt_id: (
             order_domain(a.verified.source),
             db.context.identity_digest(
-                "order key", storable(scoped_order_key(a.order_key, a.tenant))
+                "order key", to_storable(scoped_order_key(a.order_key, a.tenant))
             ).hex(),
         )
         for receipt_id, a in stored
@@ -500,7 +500,7 @@ def first_attempt_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Po
     counts: Counter[str] = Counter()
     for receipt_id, arrival in stored:
         if arrival.object_id is not None:
-            parts = arrival.verified.source, arrival.tenant or "", storable(arrival.object_id)
+            parts = arrival.verified.source, arrival.tenant or "", to_storable(arrival.object_id)
             key = db.context.identity_digest("object", *parts)[:_OBJECT_KEY_BYTES].hex()
             positions[receipt_id] = Position(tasks.FIRST_ATTEMPTS, key, counts[key])
             counts[key] += 1
@@ -795,7 +795,7 @@ def _classify_deleted(
     }
     if row["erased_level"] > 1:
         row |= ERASED_NAMES
-    _RESTORE.returned(db, [row])
+    _RESTORE.run_returning(db, [row])
     return _classify_redelivery(db, arrival, _known(db.conn, [identity])[identity])
 
 
@@ -817,7 +817,7 @@ def _conflict_incident(
 ) -> incidents.NewIncident:
     """Describe a conflict. Those of one source share a cause if the same fields differ."""
     source = arrival.verified.source
-    causes = [storable(field) for field in fields if field]
+    causes = [to_storable(field) for field in fields if field]
     description = f"{source} repeated an event with other content"
     # During an API upgrade the provider sends every event in two versions.
     if is_upgrade := arrival.event.schema_version != known.schema_version:

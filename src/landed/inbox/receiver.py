@@ -56,7 +56,7 @@ from landed.inbox.receipts import (
 )
 from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Registry
-from landed.worker.dispatch.loops import Notify, silent
+from landed.worker.dispatch.loops import Notify, notify_nobody
 from landed.worker.dispatch.stalls import RECEIPTS, Progress
 
 __all__ = ["Acknowledged", "DeliveryResponse", "Receiver", "ReceiverLimits", "disposition_name"]
@@ -129,7 +129,7 @@ class Receiver:
         on_event: EventCallback = ignore_event,
         bounds: ReceiverLimits | None = None,
         is_grouping: bool = True,
-        notify: Notify = silent,
+        notify: Notify = notify_nobody,
         progress: Progress | None = None,
     ) -> None:
         self.bounds = bounds or ReceiverLimits()
@@ -451,7 +451,7 @@ class ReceiptGroups:
         on_event: EventCallback,
         limits: GroupLimits,
         is_grouping: bool = True,
-        notify: Notify = silent,
+        notify: Notify = notify_nobody,
         progress: Progress,
     ) -> None:
         self._database = database

@@ -62,7 +62,7 @@ from landed.worker.definitions.signatures import (
     TaskOptions,
     calling_module,
     check_strings,
-    describe,
+    describe_conversion_error,
 )
 from landed.worker.runtime import Runtime, Secrets
 from landed.worker.store.counters import REJECTION
@@ -115,7 +115,7 @@ def _pydantic(validate: Any) -> SchemaCheck:
         try:
             return validate(document)
         except ValueError as e:
-            raise Invalid(describe(e)) from None
+            raise Invalid(describe_conversion_error(e)) from None
 
     return _convert
 
@@ -463,7 +463,7 @@ class Source:
                 return respond(receiver, self.name, receive())
             except StorageError as e:  # the first delivery also stores the source's settings
                 return self._intake.report_outage(e)
-        return respond(receiver, self.name, runtime.within(db, lambda tx: receive(tx.conn)))
+        return respond(receiver, self.name, runtime.run_within(db, lambda tx: receive(tx.conn)))
 
     @property
     def types(self) -> list[str]:

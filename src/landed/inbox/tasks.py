@@ -24,7 +24,7 @@ from landed.inbox.receipts import stored_headers
 from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Handler, ReceivedEvent, Registry, TransportRef
 from landed.worker.dispatch.restore_detection import Recovery, read_recoveries
-from landed.worker.execution.failures import Call
+from landed.worker.execution.failures import HandlerCall
 from landed.worker.execution.runner import CallBuilder
 from landed.worker.store import tasks
 from landed.worker.store.claims import Claim
@@ -165,7 +165,7 @@ def load_events(
 ) -> CallBuilder:
     """Load the received events that a batch of queued handler tasks refers to.
 
-    Returns a function ``build(task, handler)``. That function returns a ``Call``, which describes
+    Returns a function ``build(task, handler)``. That function returns a ``HandlerCall``, which describes
     how to run the handler with the task's event.
     """
     events: Mapping[UUID, StoredEvent]
@@ -179,10 +179,10 @@ def load_events(
         if any(_sent_us(event) is None for event in events.values()):
             recoveries = read_recoveries(db.conn)
 
-    def build(row: tasks.TaskRow, handler: Handler) -> Call:
+    def build(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
         assert row.cause_id is not None, "a handler's task refers to its receipt"
         event = event_of(events[row.cause_id], registry, handler, row.origin)
-        return Call(
+        return HandlerCall(
             argument=event,
             event=event,
             cause=Cause(

@@ -294,7 +294,7 @@ class Activity:
     @cached_property
     def _running(self) -> set[UUID]:
         """The tasks that a worker holds. Only due entries are read, because only they are claimed."""
-        names = claims.functions(self._db)
+        names = claims.list_functions(self._db)
         query = select(tasks.c.task_id).where(
             tasks.c.queue.in_({name for name, _ in names}),
             tasks.c.function.in_({name for _, name in names}),
@@ -469,7 +469,7 @@ class Activity:
 
     @cached_property
     def _prefixes(self) -> Mapping[str, str]:
-        return subscriptions.abouts(self._conn)
+        return subscriptions.load_key_prefixes(self._conn)
 
     @cached_property
     def _restores(self) -> Sequence[lineage.Restore]:

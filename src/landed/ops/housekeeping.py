@@ -31,7 +31,7 @@ from landed.ops.data.retention import policy_of
 from landed.ops.triage import unknown_requests
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
-from landed.worker.dispatch.stalls import excused
+from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.execution.cron import forget_removed_schedules
 from landed.worker.store.tasks import HANDLE_QUEUE, queue_of
 
@@ -63,7 +63,7 @@ class Housekeeper(ConditionalLoop):
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if an effect is past its deadline."""
-        return exists().where(state_changes.is_expired(parts.at))
+        return exists().where(state_changes.is_expired(parts.now))
 
     async def run_once(self) -> int:
         """Run the database maintenance tasks that are due, and return how many rows changed."""
@@ -77,7 +77,9 @@ class Housekeeper(ConditionalLoop):
             await self._gauge()
             changed += await unknown_requests.sweep(self._worker_context.database)
         if self._is_due(self._erased_ms, self._worker_context.worker_settings.erase_every_s):
-            with excused():  # a sweep may be long, and each of its batches has a deadline
+            with (
+                excluding_from_round()
+            ):  # a sweep may be long, and each of its batches has a deadline
                 changed += await self._erase()
         return changed
 

@@ -35,7 +35,7 @@ from landed.inbox.registry import sources_of
 from landed.worker.definitions.registry import Registry
 from landed.worker.runtime import Runtime
 from landed.worker.store import incidents, subscriptions, tasks
-from landed.worker.store.claims import functions
+from landed.worker.store.claims import list_functions
 from landed.worker.store.incidents import UNREADABLE, report_unrunnable
 from landed.worker.store.pauses import read_pauses, scope_of
 from landed.worker.store.tasks import HANDLE_QUEUE
@@ -326,7 +326,7 @@ def report_unclaimed(db: AppConnection, known: Collection[tuple[str, str]], *, l
     """
     unknown = [
         (of, name)
-        for of, name in functions(db)
+        for of, name in list_functions(db)
         if (of == HANDLE_QUEUE or of.startswith("publish:")) and name and (of, name) not in known
     ]
     if not unknown:
@@ -369,7 +369,7 @@ def report_unclaimed_effects(db: AppConnection, known: Collection[str], *, limit
     ``known`` has the names of the APIs that it defines. Its workers never make calls to other APIs,
     so those calls would wait unnoticed. Returns the number of calls reported.
     """
-    queues = {name for name, _ in functions(db) if name.startswith(effect_queue(""))}
+    queues = {name for name, _ in list_functions(db) if name.startswith(effect_queue(""))}
     queues -= {effect_queue(name) for name in known}
     if not queues:
         return 0

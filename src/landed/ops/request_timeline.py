@@ -7,7 +7,7 @@ from typing import Any
 from sqlalchemy import Row
 
 from landed.db.connection import AppConnection
-from landed.idempotency.records import State
+from landed.idempotency.records import RowState
 from landed.ops.timeline import BAD, TimelineEntry
 from landed.ops.triage import unknown_requests
 from landed.ops.triage.incidents import resolve_command
@@ -52,9 +52,9 @@ def _explain(row: Row[Any], now_us: int) -> dict[str, Any]:
 def _describe_state(row: Row[Any], now_us: int) -> tuple[str, str]:
     if row.unknown_at is not None and row.unknown_at <= now_us:
         return "unknown", "the route started, and may have taken effect"
-    if row.state == State.STARTED:
+    if row.state == RowState.STARTED:
         return "in_progress", "the route started, and has not responded yet"
-    state = row.state if row.state in (State.REJECTED, State.TOMBSTONED) else "completed"
+    state = row.state if row.state in (RowState.REJECTED, RowState.TOMBSTONED) else "completed"
     return state, f"its stored status is {row.status}, and a retry does not run"
 
 

@@ -40,7 +40,7 @@ class Recorded(NamedTuple):
 
     restores: tuple[Restore, ...]
     sighting: Sighting
-    """Pass it to ``lineage.remember`` once the transaction has committed."""
+    """Pass it to ``lineage.remember_sighting`` once the transaction has committed."""
     result: ActionResult
 
 
@@ -58,7 +58,7 @@ def confirm(
             the last time that a worker ran before the backup.
         suspect_us: For how long from now every new effect is suspect.
     """
-    sighting = restores.check(db).sighting
+    sighting = restores.check_for_restore(db).sighting
 
     def work() -> tuple[Details, Details]:
         row = restores.lock_row(db)
@@ -94,7 +94,7 @@ def confirm(
 
 def dismiss(db: AppConnection, action: Action) -> Recorded:
     """Record that a detected change of the database lost no transaction, and end the pause."""
-    sighting = restores.check(db).sighting
+    sighting = restores.check_for_restore(db).sighting
 
     def work() -> tuple[Details, Details]:
         row = restores.lock_row(db)

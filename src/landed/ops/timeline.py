@@ -217,7 +217,7 @@ class _TimelineLoader:
     def __init__(self, db: AppConnection, ids: Collection[UUID]) -> None:
         self._conn = db.conn
         self._now_us = db.now_us()
-        self._abouts = subscriptions.abouts(db.conn)
+        self._abouts = subscriptions.load_key_prefixes(db.conn)
         self._rows: dict[ColumnElement[Any], Mapping[object, list[RowMapping]]] = {}
         self._contracts: dict[bytes, Contract | None] = {}
         self._ids = set(ids)

@@ -34,7 +34,7 @@ from landed.outbox.publisher import publishers
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
-from landed.worker.dispatch.loops import POLL_S, Grace, Loop, Wakeup, WorkerRun, silent
+from landed.worker.dispatch.loops import POLL_S, Grace, Loop, Wakeup, WorkerRun, notify_nobody
 from landed.worker.dispatch.restore_detection import RestoreWatcher
 from landed.worker.dispatch.stalls import Progress
 from landed.worker.execution.cron import Scheduler
@@ -233,7 +233,7 @@ class Worker:
             self._database,
             self._worker_run,
             on_event=self._on_event,
-            notify_remote=silent if self._runtime is None else self._runtime.notify_finished,
+            notify_remote=notify_nobody if self._runtime is None else self._runtime.notify_finished,
         )
         heartbeat = asyncio.create_task(self._send_heartbeats(), name="landed heartbeat")
         try:

@@ -20,7 +20,7 @@ from landed._internal.errors import StorageError
 from landed._internal.instrumentation import EventCallback, continue_trace, ignore_event
 from landed._internal.keys import UnreadablePayload
 from landed._internal.times import to_datetime
-from landed.db.connection import AppConnection, jittered_us
+from landed.db.connection import AppConnection, jittered_delay_us
 from landed.db.database import Database
 from landed.outbox.sinks import (
     AllSinks,
@@ -33,7 +33,7 @@ from landed.outbox.sinks import (
     kind_of,
 )
 from landed.worker.definitions.registry import Registry
-from landed.worker.definitions.signatures import Limits
+from landed.worker.definitions.signatures import FunctionLimits
 from landed.worker.dispatch.dispatcher import LEASE_S, QueueRunner
 from landed.worker.execution.failures import format_traceback
 from landed.worker.store import broker_status, failed_attempts, incidents, pauses, tasks
@@ -94,7 +94,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
         on_event: EventCallback = ignore_event,
         settings: PublishingSettings | None = None,
         is_skipping: bool = False,
-        limits: Limits | None = None,
+        limits: FunctionLimits | None = None,
     ) -> None:
         defaults = settings or PublishingSettings()
         super().__init__(
@@ -103,7 +103,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
         self.queue = queue
         self._sink = sink
         self._rng = rng
-        self._limits = limits = limits or Limits()
+        self._limits = limits = limits or FunctionLimits()
         self.limits = self.create_limits({queue: limits.concurrency})
         concurrency = limits.concurrency or defaults.concurrency
         self._settings = replace(
@@ -297,7 +297,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
         )
         if has_recovered or outage is not None:
             broker_status.record(
-                db, self.queue, broker_status.Status(error=None if delivered else outage)
+                db, self.queue, broker_status.BrokerStatus(error=None if delivered else outage)
             )
         for claim, row, result, _, failure in sent:
             if failure is not None:
@@ -333,7 +333,9 @@ class Publisher(QueueRunner[task_queue.Claim]):
         settings = self._settings
         delay = self._limits.retry_delay_us(tries, self._rng)
         if delay is None:
-            delay = jittered_us(settings.backoff_us, tries, settings.backoff_max_us, self._rng)
+            delay = jittered_delay_us(
+                settings.backoff_us, tries, settings.backoff_max_us, self._rng
+            )
         return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
 
     def _park(self, db: AppConnection, row: tasks.TaskRow, error: str) -> None:

@@ -23,7 +23,7 @@ from landed._internal.json_values import dump_model, is_model
 from landed._internal.signing_keys import SigningKey
 from landed._internal.task_errors import InvalidOptionError
 from landed._internal.tenants import scoped_order_key
-from landed.db.types import storable
+from landed.db.types import to_storable
 from landed.outbox.publisher import PublishingSettings
 from landed.outbox.sinks import (
     AsyncSink,
@@ -35,8 +35,8 @@ from landed.outbox.sinks import (
     Sink,
 )
 from landed.worker.definitions.batches import ItemCause
-from landed.worker.definitions.registry import Destination, Registry
-from landed.worker.definitions.signatures import LimitOptions, Limits, calling_module
+from landed.worker.definitions.registry import OutboxDestination, Registry
+from landed.worker.definitions.signatures import FunctionLimits, LimitOptions, calling_module
 from landed.worker.definitions.tenants import resolve_tenant
 from landed.worker.runtime import Runtime
 from landed.worker.store import tasks
@@ -117,7 +117,7 @@ class Topic:
         self._on_failure = on_failure
         self._secrets = [secret] if isinstance(secret, str) else secret
         self._url = url_or_sink if isinstance(url_or_sink, str) else None
-        self._limits = Limits.parse(f"Outbox {name}", limits)
+        self._limits = FunctionLimits.parse(f"Outbox {name}", limits)
         self.sink: AsyncSink | None = None
         """Where messages go. For a URL, ``load`` sets it. Tests and development mode replace it."""
         if url_or_sink is not None and not isinstance(url_or_sink, str):
@@ -160,7 +160,7 @@ class Topic:
         """
         db, args = self._runtime.split_session(f"{self.name}.publish", args)
         message = self._encode(f"{self.name}.publish", db, *args, **kwargs)
-        return self._runtime.within(db, partial(self._store, message, None))
+        return self._runtime.run_within(db, partial(self._store, message, None))
 
     @overload
     def publish_many(self, db: AsyncSession, messages: Messages, /) -> Awaitable[list[UUID]]: ...
@@ -202,7 +202,7 @@ class Topic:
             tx.run(partial(_insert_pending, tx, pending))
             return ids
 
-        return self._runtime.within_transaction(db, store_all)
+        return self._runtime.run_within_transaction(db, store_all)
 
     def _encode(
         self, subject: str, db: Any, /, type: str, data: object, key: object = None
@@ -216,7 +216,7 @@ class Topic:
             raise TypeError(
                 f"{subject}: key must be a string, an integer or a UUID. Got {key.__class__.__name__}."
             )
-        if storable(text := f"{type}{key}") != text:
+        if to_storable(text := f"{type}{key}") != text:
             raise TypeError(f"{subject}: type and key cannot contain a NUL or a lone surrogate.")
         try:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
@@ -327,7 +327,7 @@ class Topic:
 
         :meta private:
         """
-        registry.destinations[self.name] = Destination(
+        registry.destinations[self.name] = OutboxDestination(
             name=self.name,
             sink=_CurrentSink(self),
             blocks_on_failure=self._on_failure == "block",

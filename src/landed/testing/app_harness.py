@@ -49,7 +49,7 @@ from landed.ops.housekeeping import Housekeeper
 from landed.outbox.sinks import Delivered, OutgoingMessage
 from landed.outbox.topic import Topic
 from landed.testing.checks import is_database_port, watch_network
-from landed.worker.dispatch.loops import Loop, shielded
+from landed.worker.dispatch.loops import Loop, run_shielded
 from landed.worker.execution.failures import FailureLogEntry
 from landed.worker.store import subscriptions
 from landed.worker.store.incidents import ALERT_QUEUE
@@ -497,7 +497,7 @@ class _SavepointDatabase(Database):
     async def transact(self, work: Work[R], **_: Unpack[Options]) -> R:
         async with self.write_lock:
             # Cancelling a statement, such as a lease renewal, would invalidate the connection.
-            return await shielded(_run(self._conn, lambda _: self.transact_sync(work)))
+            return await run_shielded(_run(self._conn, lambda _: self.transact_sync(work)))
 
     def transact_sync(self, work: Work[R], **_: Unpack[Options]) -> R:
         if threading.current_thread() is not self._thread and self._loop.is_running():

@@ -38,15 +38,15 @@ from landed._internal.idempotency_key import key_in_path
 from landed.db.engines import open_engine
 from landed.effects.rules.contracts import Contract
 from landed.idempotency import records
-from landed.idempotency.contract import Capabilities, describe
-from landed.idempotency.keys import Identity, identify
+from landed.idempotency.contract import Capabilities, describe_capabilities
+from landed.idempotency.keys import RequestIdentity, identify
 from landed.idempotency.records import (
-    Claim,
+    CallOutcome,
+    KeyClaim,
+    KeyedOperation,
     KeyState,
     KeyStatus,
-    Operation,
-    Outcome,
-    State,
+    RowState,
     StoredResponse,
     Timing,
 )
@@ -180,7 +180,7 @@ class FaultyApi:
         Pass it to ``Api(contract=...)``, so that Landed knows when a retry is safe.
         """
         return Contract.from_document(
-            describe(self.capabilities), source="landed.testing.FaultyApi"
+            describe_capabilities(self.capabilities), source="landed.testing.FaultyApi"
         )
 
     # --- Fault injection
@@ -246,28 +246,30 @@ class FaultyApi:
             self.requests.append(seen)
             return self._faults.popleft() if self._faults else None
 
-    def _handle(self, request: Identity, body: bytes) -> StoredResponse:
+    def _handle(self, request: RequestIdentity, body: bytes) -> StoredResponse:
         """Execute a request, unless it is a duplicate or outdated and the server is set to detect that."""
 
         def _work(conn: Connection) -> StoredResponse:
             if not self.has_keys:
                 return self._execute(conn, request, body)
-            claim = Claim(
-                Operation(SCOPE, request.key, body, expires_us=request.expires_us), Timing()
+            claim = KeyClaim(
+                KeyedOperation(SCOPE, request.key, body, expires_us=request.expires_us), Timing()
             )
-            claim.take(conn, (State.RESPONSE,))
+            claim.take(conn, (RowState.RESPONSE,))
             if claim.found is not None:
                 return claim.found[1]
             if request.fence is not None and self.capabilities.has_fence:
                 records.advance_fence(conn, request.fence[:2], request.fence.version)
             response = self._execute(conn, request, body)
-            claim.complete(conn, Outcome(State.RESPONSE, 200, records.encode_response(response)))
+            claim.complete(
+                conn, CallOutcome(RowState.RESPONSE, 200, records.encode_response(response))
+            )
             return response
 
         return self._transact(_work)
 
     @staticmethod
-    def _execute(conn: Connection, request: Identity, body: bytes) -> StoredResponse:
+    def _execute(conn: Connection, request: RequestIdentity, body: bytes) -> StoredResponse:
         conn.execute(
             insert(_effects).values(
                 key=request.key,
@@ -281,7 +283,7 @@ class FaultyApi:
     def _look_up(self, key: str) -> KeyStatus:
         def _work(conn: Connection) -> KeyStatus:
             if self.has_keys:
-                return records.key_status(conn, Operation(SCOPE, key))
+                return records.key_status(conn, KeyedOperation(SCOPE, key))
             # Without deduplication, the key is still stored and can be looked up.
             executed = conn.execute(select(_effects.c.id).where(_effects.c.key == key)).first()
             return KeyStatus(KeyState.ABSENT if executed is None else KeyState.COMPLETED)
@@ -289,7 +291,7 @@ class FaultyApi:
         return self._transact(_work)
 
     def _tombstone(self, key: str) -> KeyStatus:
-        return self._transact(lambda conn: records.tombstone(conn, Operation(SCOPE, key)))
+        return self._transact(lambda conn: records.tombstone(conn, KeyedOperation(SCOPE, key)))
 
     def _transact(self, work: Callable[[Connection], T]) -> T:
         with self._engine.begin() as conn:

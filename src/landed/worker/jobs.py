@@ -45,16 +45,16 @@ from landed.worker.definitions.signatures import (
     FunctionSpec,
     TaskOptions,
     changed_arguments,
-    comparable,
     list_names,
     normalize_key,
+    to_comparable,
 )
 from landed.worker.definitions.tenants import resolve_tenant
 from landed.worker.dispatch.debounce import DebounceLoop
 from landed.worker.runtime import Runtime
 from landed.worker.store import incidents, tasks
 from landed.worker.store.claims import WORKER_DIED, Claim, is_running, lock_held
-from landed.worker.transaction.derived_ids import Call
+from landed.worker.transaction.derived_ids import EnqueuedCall
 from landed.worker.transaction.sessions import Tx, reject_iterator
 
 P = ParamSpec("P")
@@ -174,7 +174,7 @@ class Task(ABC, Generic[S]):
                 tx.cause.cancelled.add((self.name, stored))
             return is_cancelled
 
-        return self._runtime.within(db, cancel)
+        return self._runtime.run_within(db, cancel)
 
     @overload
     def reschedule(
@@ -208,7 +208,7 @@ class Task(ABC, Generic[S]):
                 tx.cause.ids.record_rescheduled(self.name, stored, tenant, wait)
             return is_rescheduled
 
-        return self._runtime.within(db, reschedule)
+        return self._runtime.run_within(db, reschedule)
 
     async def get(self, key: object, /) -> S | None:
         """Return the status of the job or effect with this key, or ``None`` if there is none.
@@ -415,7 +415,7 @@ class Job(Task[JobStatus], Generic[P]):
                 partial(self._add, _NewJob(tx, self.name, arguments, after_us, tenant), key)
             )
 
-        return self._runtime.within(db, enqueue)
+        return self._runtime.run_within(db, enqueue)
 
     @overload
     def later_many(self, db: AsyncSession, calls: Calls, /) -> Awaitable[list[Enqueued]]: ...
@@ -470,7 +470,7 @@ class Job(Task[JobStatus], Generic[P]):
                 raise KeyEndedError.of_keys(self.name, ended)
             return [handle for _, handle in sorted(zip(order, handles, strict=True))]
 
-        return self._runtime.within(db, enqueue)
+        return self._runtime.run_within(db, enqueue)
 
     def _encode(self, args: Sequence[Any], kwargs: dict[str, Any]) -> tuple[str, bytes]:
         """Return a call's key, which is empty without ``key=``, and its stored arguments."""
@@ -635,7 +635,7 @@ class _NewJob:
 
     def digest(self) -> bytes:
         """Return the hash by which a repeated call is recognized."""
-        return self.tx.db.context.content_digest(comparable(self.arguments))
+        return self.tx.db.context.content_digest(to_comparable(self.arguments))
 
     def add(self) -> Enqueued:
         """Create a job without a key, unless an earlier run of the same handler has created it."""
@@ -654,7 +654,9 @@ class _NewJob:
             if (
                 found is None
                 or found.state in ("queued", "parked")
-                or not ids.replaces_cancelled(db, Call(self.name, found.key, self.arguments))
+                or not ids.replaces_cancelled(
+                    db, EnqueuedCall(self.name, found.key, self.arguments)
+                )
             ):
                 state = "pending" if found is None else _STATES[found.state]
                 if found is not None and found.state == "cancelled":
@@ -797,5 +799,5 @@ def _cancel(tx: Tx, job: str, key: str) -> bool:
             return False
         incidents.close_subjects(tx.db, ids)
         if tx.cause.ids is not None:
-            tx.cause.ids.record_cancelled(tx.db, Call(job, key, found.body))
+            tx.cause.ids.record_cancelled(tx.db, EnqueuedCall(job, key, found.body))
     return True

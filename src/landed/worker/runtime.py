@@ -43,7 +43,7 @@ from landed.db.migrations import migrate, run_at_startup
 from landed.db.notifications import Notifier
 from landed.db.pools import in_greenlet, read_pool_size
 from landed.db.roles import as_login_role, restricted_role
-from landed.db.sessions import within, write_bind, write_connection
+from landed.db.sessions import run_in_sync_session, write_bind, write_connection
 from landed.worker.definitions.attempt_scope import AroundHook
 from landed.worker.definitions.registry import Registry
 from landed.worker.definitions.signatures import (
@@ -57,7 +57,7 @@ from landed.worker.dispatch.loops import Wakeup
 from landed.worker.dispatch.stalls import Progress
 from landed.worker.dispatch.waiters import Waiters
 from landed.worker.startup import Startup
-from landed.worker.store.counters import Counters
+from landed.worker.store.counters import ProcessCounters
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 from landed.worker.transaction.other_databases import (
     check_has_tables,
@@ -69,9 +69,9 @@ from landed.worker.transaction.sessions import (
     Sessions,
     Tx,
     attached_tx,
-    in_transaction,
     local_cause,
     with_item_cause,
+    wrap_in_transaction,
 )
 
 R = TypeVar("R")
@@ -147,7 +147,7 @@ class Runtime:
         self.wakeup = Wakeup(self._notify_remote)
         self.waiters = Waiters()
         self.progress = Progress()
-        self.counters = Counters(
+        self.counters = ProcessCounters(
             lambda: Database(self.engine).in_background(), lambda: not self.is_in_test
         )
         self.declarations: list[Callable[[Registry], object]] = []
@@ -259,7 +259,7 @@ class Runtime:
     @cached_property
     def app_context(self) -> AppContext:
         """The application's name, its clock, and the secret key with which payloads are hashed."""
-        key = load_digest_key(None) or migrations.digest_key(self.engine)
+        key = load_digest_key(None) or migrations.fetch_digest_key(self.engine)
         return AppContext(self.name, key, self.clock)
 
     def load_secrets(self, environ: Mapping[str, str], *, is_sending: bool = True) -> None:
@@ -317,7 +317,7 @@ class Runtime:
                 migrate(engine)
             else:  # before app_context reads from the tables
                 run_at_startup(engine, migrations.check_version)
-            migrations.prepare(engine, self.app_context, auto_migrate=False)
+            migrations.prepare_database(engine, self.app_context, auto_migrate=False)
             run_at_startup(engine, partial(self._run_callbacks, self.on_open))
             behind_us = run_at_startup(
                 engine, lambda conn: saved_clock.resume_clock(self.app_context.on(conn))
@@ -359,7 +359,7 @@ class Runtime:
             return
         if in_greenlet():
             # Called from an AsyncSession. Blocking here would stop the loop that the connections need.
-            await_only(self.off_loop(self.prepare))
+            await_only(self.run_off_loop(self.prepare))
             return
         self._prepare_on_own_connection()
 
@@ -398,7 +398,7 @@ class Runtime:
             return
         with connect() as conn, self._own_rights(conn):
             migrations.check_privileges(conn, migrations.CORE)
-            if migrations.version(conn) >= migrations.CORE.newest or not self.auto_migrate:
+            if migrations.read_version(conn) >= migrations.CORE.newest or not self.auto_migrate:
                 self._open_within(conn, self.on_open, self.on_enqueue_early)
                 return
         attempt.wait()  # only the startup can create the tables
@@ -500,7 +500,7 @@ class Runtime:
         self, function: FunctionSpec, call: Callable[[Any, Any], Any]
     ) -> Callable[..., Any]:
         """Wrap ``call(session, argument)`` so that a worker can run it in a transaction."""
-        return in_transaction(function, self.sessions, call, self.tenants)
+        return wrap_in_transaction(function, self.sessions, call, self.tenants)
 
     def default_timezone(self) -> str | None:
         """Return the name of the framework's time zone for cron jobs, or ``None`` for UTC."""
@@ -545,16 +545,18 @@ class Runtime:
             raise TypeError(f"{name} takes the session as its first argument: {name}(db, …).")
         return args[0], args[1:]
 
-    def within(self, db: Any, work: Callable[[Tx], R]) -> Any:
+    def run_within(self, db: Any, work: Callable[[Tx], R]) -> Any:
         """Call ``work`` in the transaction of the application's session ``db``; return its result.
 
         With an ``AsyncSession``, return an awaitable. In a batch, ``work`` gets the current item's cause.
         """
-        return self.within_transaction(db, with_item_cause(work))
+        return self.run_within_transaction(db, with_item_cause(work))
 
-    def within_transaction(self, db: Any, work: Callable[[Tx], R]) -> Any:
-        """Call ``work`` like ``within``. In a batch, it must apply ``with_item_cause`` to its own parts."""
-        return within(db, lambda session: self._run_with_own_rights(work, self.join(session)))
+    def run_within_transaction(self, db: Any, work: Callable[[Tx], R]) -> Any:
+        """Call ``work`` like ``run_in_sync_session``. In a batch, it must apply ``with_item_cause`` to its own parts."""
+        return run_in_sync_session(
+            db, lambda session: self._run_with_own_rights(work, self.join(session))
+        )
 
     def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:
         """Call ``work``, and suspend a tenant's role meanwhile if it cannot use Landed's tables."""
@@ -673,7 +675,7 @@ class Runtime:
         else:
             self.prepare()
 
-    async def off_loop(self, function: Callable[[], R]) -> R:
+    async def run_off_loop(self, function: Callable[[], R]) -> R:
         """Call a function that blocks on the database in a thread, and return its result."""
         self.use_running_loop()
         return await blocking.to_thread(function)

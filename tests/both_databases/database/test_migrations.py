@@ -20,7 +20,7 @@ from landed.db import migrations
 from landed.db import migrations as meta
 from landed.db.connection import AppContext
 from landed.db.engines import open_engine
-from landed.idempotency.records import Operation, tombstone
+from landed.idempotency.records import KeyedOperation, tombstone
 from landed.idempotency.tables import create_tables
 from tests.both_databases import worker_lives
 from tests.both_databases.aggregates.shop import Card, evolve_card, issue
@@ -88,7 +88,7 @@ def start_concurrently(empty_url):
         assert (process.returncode, out, err) == (0, "", "")
     engine = open_engine(empty_url)
     with engine.connect() as conn:
-        assert migrations.version(conn) == migrations.CORE.newest
+        assert migrations.read_version(conn) == migrations.CORE.newest
     engine.dispose()
 
 
@@ -117,11 +117,11 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
     with engine.begin() as conn:
         for name in planted:
             conn.exec_driver_sql(f"CREATE TABLE public.{name} (only_here text)")
-    meta.prepare(engine, CONTEXT)
+    meta.prepare_database(engine, CONTEXT)
     with engine.begin() as conn:
         worker_lives.confirmed(CONTEXT.on(conn), "k")
         create_tables(conn)
-        tombstone(conn, Operation("s", "k"))
+        tombstone(conn, KeyedOperation("s", "k"))
         for name in planted:
             assert conn.exec_driver_sql(f"SELECT count(*) FROM public.{name}").scalar() == 0
         assert "landed_receipts" in inspect(conn).get_table_names("landed")
@@ -130,14 +130,14 @@ def test_tables_that_another_user_planted_in_the_search_path_are_never_touched(e
 
 def test_startup_fails_if_the_database_belongs_to_another_application_name(app_db):
     with pytest.raises(ConfigurationError, match="belongs to the application 'tests'"):
-        meta.prepare(app_db.engine, AppContext("renamed", app_db.app_context.digest_key))
+        meta.prepare_database(app_db.engine, AppContext("renamed", app_db.app_context.digest_key))
 
 
 def test_startup_fails_if_the_secret_hashing_key_is_not_the_one_the_database_was_set_up_with(
     app_db,
 ):
     with pytest.raises(ConfigurationError, match="digest key"):
-        meta.prepare(app_db.engine, AppContext("tests", b"lost and made anew"))
+        meta.prepare_database(app_db.engine, AppContext("tests", b"lost and made anew"))
 
 
 @pytest.mark.parametrize(

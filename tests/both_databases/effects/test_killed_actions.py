@@ -11,7 +11,7 @@ from sqlalchemy import func, inspect, select
 
 from landed.db import migrations
 from landed.db.engines import open_engine
-from landed.db.migrations import prepare
+from landed.db.migrations import prepare_database
 from landed.db.types import PREFIX, SCHEMA
 from landed.inbox import quarantine as quarantines
 from landed.inbox import receipts
@@ -119,9 +119,9 @@ def test_a_migration_is_atomic_when_killed_at_any_statement(empty: str):
         assert names == [], "a step and its number commit together"
     assert statement > 30, "there were statements to be killed at"
     with engine.connect() as conn:
-        assert migrations.version(conn) == migrations.CORE.newest
+        assert migrations.read_version(conn) == migrations.CORE.newest
     app_context = cut_short.AppContext(APP_NAME, DIGEST_KEY)
-    prepare(engine, app_context)
+    prepare_database(engine, app_context)
     with engine.connect() as conn:
         assert invariants.check(app_context.on(conn)) == []
     engine.dispose()

@@ -19,8 +19,8 @@ from typing import NamedTuple
 
 from landed.db.commit_guard import CommitGuard
 from landed.idempotency import once
-from landed.idempotency.once import Attempt
-from landed.idempotency.run import Call
+from landed.idempotency.once import RequestAttempt
+from landed.idempotency.run import KeyedCall
 from tests.both_databases.idempotency import programs
 from tests.both_databases.idempotency.programs import Program
 
@@ -214,12 +214,12 @@ def check_kill_points(program: Program) -> None:
             assert send(program, program.mode, case)[1] == world, f"changed after point {point}"
 
 
-def _release_after_error(attempt: Attempt, completions=Attempt._completions):
+def _release_after_error(attempt: RequestAttempt, completions=RequestAttempt._completions):
     attempt.is_released = attempt._outcome().is_unresolved
     return completions(attempt)
 
 
-def _commit_first(call: Call, conn, value, store=Call.store_value):
+def _commit_first(call: KeyedCall, conn, value, store=KeyedCall.store_value):
     conn.connection.commit()
     programs.pass_kill_point()  # a commit on the driver has no event, and so no kill point
     return store(call, conn, value)
@@ -228,9 +228,9 @@ def _commit_first(call: Call, conn, value, store=Call.store_value):
 BUGS = {
     "a repeatable route replays a 409": (once, "_RETRY_STATUSES", ()),
     "a commit is allowed": (CommitGuard, "_reject", lambda *_: None),
-    "a rejection is not stored": (Call, "end_in_error", lambda *_: None),
-    "an exception releases the key": (Attempt, "_completions", _release_after_error),
-    "the value is stored after the commit": (Call, "store_value", _commit_first),
+    "a rejection is not stored": (KeyedCall, "end_in_error", lambda *_: None),
+    "an exception releases the key": (RequestAttempt, "_completions", _release_after_error),
+    "the value is stored after the commit": (KeyedCall, "store_value", _commit_first),
 }
 
 if __name__ == "__main__":

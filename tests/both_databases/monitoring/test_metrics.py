@@ -109,9 +109,9 @@ async def test_every_prometheus_metric_has_the_expected_value_after_sample_reque
                 shop.pack.later(db, order)
             shop.pack.options(after=timedelta(days=1)).later(db, 13)
         with app_db.engine.begin() as conn:
-            broker_status.record(app_db.on(conn), "inbox:up", broker_status.Status(lag=12))
+            broker_status.record(app_db.on(conn), "inbox:up", broker_status.BrokerStatus(lag=12))
             broker_status.record(
-                app_db.on(conn), "inbox:down", broker_status.Status("refused", lag=3)
+                app_db.on(conn), "inbox:down", broker_status.BrokerStatus("refused", lag=3)
             )
             projection_cursors.lock_cursor(app_db.on(conn), "balances")
             for column in (
@@ -278,7 +278,9 @@ async def probe(client: httpx.AsyncClient, prefix: str = "/landed") -> tuple[int
 async def test_a_process_is_not_ready_with_the_schema_of_a_newer_release(app_db, caplog):
     async with serving(Shop(sessions_for(app_db.url)).landed) as client:
         assert await probe(client) == (200, "ready\n", 1)
-        app_db.transact(lambda conn: conn.execute(update(migrations.applied).values(version=0)))
+        app_db.transact(
+            lambda conn: conn.execute(update(migrations.applied_versions).values(version=0))
+        )
         assert (await probe(client))[:2] == (200, "not ready\n")
     assert "migrate" in caplog.text
 

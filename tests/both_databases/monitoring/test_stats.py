@@ -10,7 +10,7 @@ from landed import StorageError
 from landed.db.database import Database
 from landed.ops.monitoring import stats
 from landed.worker.store import counters
-from landed.worker.store.counters import Counters, Key
+from landed.worker.store.counters import CountKey, ProcessCounters
 from tests.both_databases.conftest import AppDb, on_sqlite
 
 
@@ -34,11 +34,11 @@ def test_a_failed_write_of_statistics_counters_is_retried_unless_it_may_have_com
 
     monkeypatch.setattr(Database, "transact_sync", fail_once)
     monkeypatch.setattr(counters, "FLUSH_S", 0.01)
-    process = Counters(lambda: Database(app_db.engine))
+    process = ProcessCounters(lambda: Database(app_db.engine))
     process.add("replay", "a")
     writer = process._thread
     assert failed.wait(30)
     if writer is not None:
         writer.join(30)
     monkeypatch.undo()
-    assert run(app_db, stats.totals) == {Key("replay", "a", ""): (1, 0)}
+    assert run(app_db, stats.totals) == {CountKey("replay", "a", ""): (1, 0)}

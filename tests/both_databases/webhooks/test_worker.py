@@ -27,7 +27,7 @@ from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch.context import WorkerContext, WorkerSettings
 from landed.worker.dispatch.loops import (
     report_failure,
-    shielded,
+    run_shielded,
 )
 from tests.both_databases import worker_lives, workers
 from tests.both_databases.conftest import on_sqlite
@@ -48,7 +48,7 @@ async def test_a_coroutine_shielded_from_cancellation_finishes_before_cancelled_
         await let_go.wait()
         finished.append(True)
 
-    task = asyncio.ensure_future(shielded(work()))
+    task = asyncio.ensure_future(run_shielded(work()))
     await started.wait()
     task.cancel()
     await asyncio.sleep(0)

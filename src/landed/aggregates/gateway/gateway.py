@@ -39,7 +39,7 @@ from landed.aggregates.model import Address, Names, Ref
 from landed.aggregates.shared_log import SharedLog, Work
 from landed.aggregates.states import Folded, Folder
 from landed.aggregates.values import Event
-from landed.idempotency.keys import is_anonymous, name_of
+from landed.idempotency.keys import format_caller, is_anonymous
 from landed.idempotency.once import Caller
 from landed.log.offline.protocol import BODY_BYTES_MAX, Upload, UploadResult
 
@@ -155,11 +155,11 @@ class Gateway:
         except (ValueError, RecursionError) as error:
             raise Problem("upload_unreadable", str(error), status=400) from None
         # A client states a string as it is, without the escapes of its name.
-        user = str(caller) if isinstance(caller, str) else name_of(caller)
+        user = str(caller) if isinstance(caller, str) else format_caller(caller)
         if upload.user != user:
             detail = f"You are signed in as {user!r}, but this queue belongs to {upload.user!r}."
             raise Problem("wrong_user", detail)
-        upload.user = name_of(caller)
+        upload.user = format_caller(caller)
         try:
             tenant = self._find_tenant()
         except TenantError:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from landed.db.connection import jittered_us
+from landed.db.connection import jittered_delay_us
 from landed.effects.registry import effects_of
 from landed.effects.store.records import EffectView
 from landed.effects.store.state_changes import Delays
@@ -20,7 +20,7 @@ def delays_of(context: WorkerContext, effect: EffectView) -> Delays:
         else definition.limits.retry_delay_us(previous_retries, context.rng)
     )
     if retry_us is None:
-        retry_us = jittered_us(
+        retry_us = jittered_delay_us(
             settings.retry_us, previous_retries, settings.retry_max_us, context.rng
         )
     lookup_us = None

@@ -9,7 +9,7 @@ from landed._internal.tenants import format_subject
 from landed.db.connection import AppConnection
 from landed.effects.store.records import claimed_views
 from landed.worker.definitions.registry import Handler, Registry
-from landed.worker.execution.failures import Call
+from landed.worker.execution.failures import HandlerCall
 from landed.worker.execution.runner import CallBuilder
 from landed.worker.store.claims import Claim
 from landed.worker.store.tasks import TaskRow
@@ -25,7 +25,7 @@ def load_results(
     """
     effects = claimed_views(db, claims)
 
-    def build(row: TaskRow, handler: Handler) -> Call:
+    def build(row: TaskRow, handler: Handler) -> HandlerCall:
         assert row.cause_id is not None, "a done task refers to its effect"
         effect = effects[row.cause_id]
         for content in (effect.result, effect.payload):
@@ -34,7 +34,7 @@ def load_results(
         since_us = effect.first_started_at or min(
             effect.triggered_at or row.created_at, row.created_at
         )
-        return Call(
+        return HandlerCall(
             argument=effect,
             cause=Cause(
                 kind="effect",

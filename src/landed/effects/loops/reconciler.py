@@ -53,7 +53,7 @@ from landed.effects.store.records import (
 )
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import ConditionalLoop
-from landed.worker.dispatch.loops import shielded
+from landed.worker.dispatch.loops import run_shielded
 from landed.worker.dispatch.shared_limits import NoPermitError
 from landed.worker.store import claims
 
@@ -270,7 +270,7 @@ class Reconciler(ApiLoop[claims.Claim]):
             worker_context.crash_point("before_lookup_commit")
             return check
 
-        check = await shielded(worker_context.database.transact(_work))
+        check = await run_shielded(worker_context.database.transact(_work))
         self._emit_checked(unresolved, evidence.method, type(outcome).__name__, check)
         return check
 
@@ -324,7 +324,7 @@ class Reconciler(ApiLoop[claims.Claim]):
                 delays=delays_of(worker_context, unresolved.effect),
             )
 
-        check = await shielded(worker_context.database.transact(_work))
+        check = await run_shielded(worker_context.database.transact(_work))
         self._emit_checked(unresolved, Method.TOMBSTONE, type(outcome).__name__, check)
 
     async def _run_tombstone(self, unresolved: UnresolvedEffect) -> TombstoneOutcome:
@@ -413,7 +413,7 @@ class AttemptRecovery(ConditionalLoop):
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if any attempt is past its deadline with no outcome."""
-        return exists().where(attempts.is_overdue(parts.at))
+        return exists().where(attempts.is_overdue(parts.now))
 
     async def run_once(self) -> int:
         """Mark attempts that passed their deadline as unknown, and return their number."""

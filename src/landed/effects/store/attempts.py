@@ -41,13 +41,13 @@ from landed.db.statements import (
     ID,
     NUMBER,
     TEXT,
-    Each,
+    BulkStatement,
     StatementParts,
     Values,
     sql_literals,
 )
 from landed.db.tables import attempts, effects
-from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, storable
+from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, to_storable
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import (
     TERMINAL,
@@ -125,7 +125,7 @@ def _sanitize_field(name: str, value: Any) -> Any:
         return None if math.isnan(seconds) else min(max(0.0, seconds), RETRY_AFTER_S_MAX)
     if name == "detail":
         return prepare_error(str(value))
-    return value if name in ("finality", "halt") else storable(str(value))
+    return value if name in ("finality", "halt") else to_storable(str(value))
 
 
 def outcome_of(outcome: AttemptOutcome) -> str:
@@ -284,7 +284,7 @@ def _open(db: AppConnection, rows: Sequence[Values]) -> list[_Opened]:
     """Set effects to ``sending``, skipping those that no longer meet the conditions to start."""
     # Lock the rows in a consistent order, so that two workers cannot deadlock.
     in_order = sorted(rows, key=lambda row: row["effect_id"].int)
-    return [_Opened(*row) for row in _OPEN.returned(db, in_order)]
+    return [_Opened(*row) for row in _OPEN.run_returning(db, in_order)]
 
 
 def _opening(each: StatementParts) -> Update:
@@ -306,9 +306,9 @@ def _opening(each: StatementParts) -> Update:
             effects.c.attempt_no == each["attempt_no"],
             effects.c.is_cancel_requested.is_(False),
             effects.c.awaits_operator.is_(False),
-            or_(effects.c.not_before.is_(None), effects.c.not_before <= each.at),
-            or_(effects.c.not_after.is_(None), effects.c.not_after > each.at),
-            or_(each["begin_before"].is_(None), each["begin_before"] > each.at),
+            or_(effects.c.not_before.is_(None), effects.c.not_before <= each.now),
+            or_(effects.c.not_after.is_(None), effects.c.not_after > each.now),
+            or_(each["begin_before"].is_(None), each["begin_before"] > each.now),
             ~func.coalesce(waits_for_older, False),
             ~lineage.has_changed(each, on_postgres=each.is_postgres, or_paused=True),
         )
@@ -318,10 +318,10 @@ def _opening(each: StatementParts) -> Update:
             pinned_key=each["pinned_key"],
             reason=None,
             is_absence_final=False,
-            first_started_at=func.coalesce(effects.c.first_started_at, each.at),
-            last_started_at=each.at,
-            key_known_since=func.coalesce(effects.c.key_known_since, each.at),
-            send_deadline=each.at + each["timeout_us"],
+            first_started_at=func.coalesce(effects.c.first_started_at, each.now),
+            last_started_at=each.now,
+            key_known_since=func.coalesce(effects.c.key_known_since, each.now),
+            send_deadline=each.now + each["timeout_us"],
         )
         .returning(*(effects.c[name] for name in _Opened.__struct_fields__))
     )
@@ -342,7 +342,7 @@ def _opening_and_recording(each: StatementParts) -> Executable:
     return select(*opened.c[_Opened.__struct_fields__]).add_cte(recorded.cte("recorded"))
 
 
-_OPEN: Final = Each(
+_OPEN: Final = BulkStatement(
     _opening_and_recording,
     effect_id=ID,
     state=TEXT,
@@ -353,7 +353,7 @@ _OPEN: Final = Each(
     pinned_key=ID,
     **lineage.SEEN_TYPES,
 )
-_RECORD: Final = Each(
+_RECORD: Final = BulkStatement(
     lambda each: each.insert(attempts),
     task_id=ID,
     attempt_no=NUMBER,
@@ -649,7 +649,7 @@ def _closing(each: StatementParts) -> Update:
             attempts.c.ended_at.is_(None),
         )
         .values(
-            ended_at=each.at,
+            ended_at=each.now,
             outcome=each["outcome"],
             response_code=each["response_code"],
             response_digest=each["response_digest"],
@@ -670,7 +670,7 @@ _CLOSING: Final[Mapping[str, Any]] = {
     "request": PAYLOAD_TEXT,
     "traceback": PAYLOAD_TEXT,
 }
-_CLOSE: Final = Each(_closing, **_CLOSING)
+_CLOSE: Final = BulkStatement(_closing, **_CLOSING)
 
 
 class _Target(Struct, frozen=True, gc=False):
@@ -753,7 +753,7 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
     ]
     if not is_postgres(db.conn.dialect):
         _CLOSE.run(db, [{name: row[name] for name in _CLOSING} for row in rows])
-    written = dict(_MOVE.returned(db, rows))
+    written = dict(_MOVE.run_returning(db, rows))
     moved = {effect_id: targets[effect_id].to for effect_id in targets if effect_id in written}
     state_changes.after_moves(
         db,
@@ -801,7 +801,7 @@ def _moving(each: StatementParts) -> Update:
             certainty=func.coalesce(each["certainty"], effects.c.certainty),
             result=func.coalesce(each["result"], effects.c.result),
             result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
-            finished_at=case((is_terminal, each.at), else_=effects.c.finished_at),
+            finished_at=case((is_terminal, each.now), else_=effects.c.finished_at),
         )
     )
     if not each.is_postgres:
@@ -811,7 +811,7 @@ def _moving(each: StatementParts) -> Update:
     return moving.returning(effects.c.effect_id, subscribers).add_cte(closed)
 
 
-_MOVE: Final = Each(
+_MOVE: Final = BulkStatement(
     _moving,
     **_CLOSING,
     has_late_success=FLAG,

@@ -8,9 +8,9 @@ from typing import Any, Final
 from sqlalchemy import Row, select, tuple_, update
 
 from landed.db.connection import AppConnection
-from landed.db.markers import Marker, digest_of, of_call
+from landed.db.markers import Marker, call_marker, digest_of
 from landed.db.tables import effect_causes, effects, order_heads
-from landed.db.types import hashed
+from landed.db.types import hash_text
 from landed.effects.rules.states import EffectState
 
 COLUMNS: Final = list(
@@ -51,7 +51,7 @@ def call_markers_of(db: AppConnection, rows: Sequence[Row[Any]]) -> list[Marker]
         effect_causes.c.effect_id.in_(keys), effect_causes.c.function.is_not(None)
     )
     found = db.conn.execute(causes) if keys else ()
-    return [of_call(keys[id].bytes, hashed(cause)) for id, cause in found]
+    return [call_marker(keys[id].bytes, hash_text(cause)) for id, cause in found]
 
 
 def version_markers_of(row: Row[Any]) -> Iterator[Marker]:
@@ -75,7 +75,7 @@ def release_order(db: AppConnection, rows: Sequence[Any]) -> Sequence[Any]:
         return rows
     key = order_heads.c["order_domain", "order_key"]
     heads = select(order_heads).where(tuple_(*key).in_(keys)).with_for_update(skip_locked=True)
-    plain = {hashed(name): name for _, name in keys}
+    plain = {hash_text(name): name for _, name in keys}
     confirmed = {
         (head.order_domain, plain[head.order_key]): head.confirmed_version
         for head in db.conn.execute(heads)

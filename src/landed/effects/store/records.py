@@ -40,17 +40,17 @@ from landed._internal.task_errors import (
 from landed.db import markers
 from landed.db.connection import AppConnection, insert_into, is_postgres
 from landed.db.deadlines import limit_idle_time
-from landed.db.key_values import installation
+from landed.db.key_values import read_installation_id
 from landed.db.statements import (
     BYTES,
     ID,
     NUMBER,
     TEXT,
-    Each,
+    BulkStatement,
     Insert,
     Prepared,
     StatementParts,
-    Step,
+    WriteStep,
     insert_and_run,
     sql_literals,
 )
@@ -242,7 +242,7 @@ def view_by_key(
     """
     return view_by_identity(
         db.conn,
-        idempotency_key(installation(db), api, function, effect_key, tenant),
+        idempotency_key(read_installation_id(db), api, function, effect_key, tenant),
     )
 
 
@@ -324,7 +324,7 @@ _VIEWS: Final = Prepared(
 )
 _LOCKED: Final = Prepared(
     lambda shape: (
-        select(*(effects.c[name] for name in _COLUMNS), shape.at.label("now"))
+        select(*(effects.c[name] for name in _COLUMNS), shape.now.label("now"))
         .where(shape.among(effects.c.effect_id, "ids"))
         .order_by(effects.c.effect_id)
         .with_for_update(key_share=True, of=effects)
@@ -509,7 +509,7 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
     )
     if not insert_and_run(
         db,
-        Step(_INSERT, [values]),
+        WriteStep(_INSERT, [values]),
         _cause_step(effect_id, intent.cause),
         queue.put_step([entry]),
     ):
@@ -619,7 +619,7 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
 def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
     if intent.after is not None:
         return key_after(intent.after.idempotency_key)
-    made_at = installation(db)
+    made_at = read_installation_id(db)
     return idempotency_key(made_at, intent.api, intent.function, intent.effect_key, intent.tenant)
 
 
@@ -643,8 +643,8 @@ def _inserting(shape: StatementParts) -> Insert:
         is_contradicted=literal(value=False),
         is_cancel_requested=literal(value=False),
         awaits_operator=literal(value=False),
-        not_before=shape.at + shape["after_us"],
-        created_at=shape.at,
+        not_before=shape.now + shape["after_us"],
+        created_at=shape.now,
     ).on_conflict_do_nothing()  # with its idempotency key, or with its version
 
 
@@ -680,8 +680,8 @@ _CAUSE_COLUMNS: Final[Mapping[str, TypeEngine[Any]]] = {
     "function": TEXT,
     "origin": TEXT,
 }
-_CAUSE: Final = Each(
-    lambda each: each.insert(effect_causes, requested_at=each.at).on_conflict_do_nothing(),
+_CAUSE: Final = BulkStatement(
+    lambda each: each.insert(effect_causes, requested_at=each.now).on_conflict_do_nothing(),
     **_CAUSE_COLUMNS,
 )
 
@@ -690,7 +690,7 @@ def _adding_cause(shape: StatementParts) -> Insert:
     # The lock keeps retention from deleting the effect without its new cause.
     effect = select(effects.c.effect_id).where(effects.c.effect_id == shape["effect_id"])
     is_stored = exists(effect.with_for_update(read=True, key_share=True))
-    return shape.insert(effect_causes, is_stored, requested_at=shape.at).on_conflict_do_nothing()
+    return shape.insert(effect_causes, is_stored, requested_at=shape.now).on_conflict_do_nothing()
 
 
 _LATER_CAUSE: Final = Prepared(_adding_cause, **_CAUSE_COLUMNS)
@@ -726,11 +726,11 @@ def _is_repeat(db: AppConnection, intent: EffectRequest, found: EffectView) -> b
         effect_causes.c.effect_id == effects.c.effect_id,
         effect_causes.c.cause_id == intent.cause.id,
     )
-    calls = [markers.of_call(key.bytes, digest).digest for key in keys]
+    calls = [markers.call_marker(key.bytes, digest).digest for key in keys]
     return bool(db.conn.scalar(known) or markers.find_all(db.conn, calls))
 
 
-def _cause_step(effect_id: UUID, cause: Cause) -> Step:
+def _cause_step(effect_id: UUID, cause: Cause) -> WriteStep:
     row = {
         "effect_id": effect_id,
         "cause_kind": cause.kind,
@@ -738,7 +738,7 @@ def _cause_step(effect_id: UUID, cause: Cause) -> Step:
         "function": cause.handler,
         "origin": cause.origin,
     }
-    return Step(_CAUSE, [row])
+    return WriteStep(_CAUSE, [row])
 
 
 # --- Stored contracts

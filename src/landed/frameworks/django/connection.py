@@ -24,7 +24,7 @@ from landed._internal.process import running_loop
 from landed._internal.task_errors import RetryTransactionError
 from landed.db.deadlines import connect_in_time, read_timeout_s
 from landed.db.drivers import CancellableConnection, CancellableCursor
-from landed.db.engines import adopt, allow_for_requests
+from landed.db.engines import adopt_engine, allow_for_requests
 from landed.db.migrations import MIGRATE_COMMAND
 from landed.db.pools import NO_LIMIT, ClosingPool
 from landed.db.types import use_main_schema
@@ -141,11 +141,11 @@ def borrowed_engine(alias: str) -> Engine:
 
 @functools.cache
 def _borrowed_engine(alias: str, driver: str) -> Engine:
-    def connect() -> _Borrowed:
+    def connect() -> _BorrowedConnection:
         wrapper = connections[alias]
         wrapper.close_if_health_check_failed()
         wrapper.ensure_connection()
-        return _Borrowed(wrapper.connection)
+        return _BorrowedConnection(wrapper.connection)
 
     return _create_engine(URL.create(driver), creator=connect, poolclass=NullPool)
 
@@ -202,13 +202,13 @@ def create_pool(alias: str, pool_size: int) -> Engine:
 
     engine = _create_engine(url, creator=connect, **options)
     event.listen(engine, "checkout", _replace_if_closed_by_application)
-    return allow_for_requests(adopt(engine), pool_size)
+    return allow_for_requests(adopt_engine(engine), pool_size)
 
 
 def wrapper_of(conn: Connection) -> Wrapper | None:
     """Return Django's database wrapper for a connection from ``create_pool``, or else ``None``."""
     found = conn.connection.dbapi_connection
-    return found.wrapper if isinstance(found, _Owned) else None
+    return found.wrapper if isinstance(found, _OwnedConnection) else None
 
 
 @contextmanager
@@ -260,7 +260,7 @@ def _create_engine(url: URL, **options: Any) -> Engine:
     return engine
 
 
-def _connect(alias: str) -> _Owned:
+def _connect(alias: str) -> _OwnedConnection:
     """Open a separate Django connection to the database ``alias``, for Landed's own transactions."""
     wrapper = connections.create_connection(alias)
     if is_in_memory(wrapper):
@@ -278,7 +278,7 @@ def _connect(alias: str) -> _Owned:
     with activate(wrapper):  # for receivers of connection_created
         wrapper.connect()
     _set_autocommit(wrapper, False)
-    return _Owned(wrapper)
+    return _OwnedConnection(wrapper)
 
 
 def _set_autocommit(wrapper: Wrapper, autocommit: bool) -> None:
@@ -287,7 +287,7 @@ def _set_autocommit(wrapper: Wrapper, autocommit: bool) -> None:
         wrapper.connection.autocommit = autocommit
 
 
-def _replace_if_closed_by_application(connection: _Owned, *_: object) -> None:
+def _replace_if_closed_by_application(connection: _OwnedConnection, *_: object) -> None:
     if connection.wrapper.connection is not connection.real:
         raise DisconnectionError
 
@@ -307,7 +307,7 @@ class _Proxy:
         setattr(self.real, name, value)
 
 
-class _Borrowed(_Proxy):
+class _BorrowedConnection(_Proxy):
     """A wrapper for Django's DBAPI connection that ignores ``commit``, ``rollback`` and ``close``.
 
     SQLAlchemy can use it without ending Django's transaction.
@@ -319,7 +319,7 @@ class _Borrowed(_Proxy):
     rollback = close = commit
 
 
-class _Owned(_Proxy):
+class _OwnedConnection(_Proxy):
     """A connection of Landed's pool, which runs Django's ``on_commit`` functions after each commit."""
 
     wrapper: Wrapper
@@ -354,9 +354,9 @@ class _SQLiteConnection(CancellableConnection):
     """
 
     def cursor(self, factory: Any = None) -> Any:
-        return super().cursor(factory and _cancellable(factory))
+        return super().cursor(factory and _cancellable_class(factory))
 
 
 @functools.cache
-def _cancellable(cursor_class: type) -> type:
+def _cancellable_class(cursor_class: type) -> type:
     return type(cursor_class.__name__, (cursor_class, CancellableCursor), {})

@@ -16,7 +16,7 @@ from landed.db.deadlines import Deadline
 from landed.db.pools import Priority
 from landed.frameworks.django.connection import borrow, django_errors, is_isolated
 from landed.idempotency.key_store import KeyStore, Work
-from landed.idempotency.run import Call
+from landed.idempotency.run import KeyedCall
 from landed.idempotency.tables import ensure_tables, remember_tables
 from landed.worker.runtime import Runtime
 from landed.worker.transaction.sessions import in_managed_transaction
@@ -33,7 +33,7 @@ class DjangoKeyStore(KeyStore):
         super().__init__(name, None, create_runtime, auto_migrate=False)
         self._alias = alias
 
-    def run_implicitly(self, call: Call) -> Any:
+    def run_implicitly(self, call: KeyedCall) -> Any:
         """Run a call in an ``atomic`` block. It commits with the outermost one."""
         wrapper = connections[self._alias]
         try:
@@ -51,7 +51,7 @@ class DjangoKeyStore(KeyStore):
         call.end(self._atomically)
         return result
 
-    def _invoke(self, call: Call) -> Any:
+    def _invoke(self, call: KeyedCall) -> Any:
         with in_managed_transaction():
             value = call.invoke()
         if transaction.get_rollback(self._alias):

@@ -13,7 +13,7 @@ from django.template import TemplateDoesNotExist, loader
 
 from landed._internal.errors import PROBLEM_TYPE, Problem
 from landed.idempotency import pages
-from landed.idempotency.once import Attempt
+from landed.idempotency.once import RequestAttempt
 from landed.idempotency.requests import SAFE_METHODS
 
 
@@ -36,7 +36,7 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         """Return the application's response, or the stored response of an earlier request."""
-        attempt = request.landed_attempt = Attempt()
+        attempt = request.landed_attempt = RequestAttempt()
         if request.method in SAFE_METHODS:
             return self._get_response(request)
         if self._is_async:
@@ -53,7 +53,7 @@ class Middleware:
         request.landed_attempt.record_error(error)  # it may be from the commit of ATOMIC_REQUESTS
         return problem_response(request, error) if isinstance(error, Problem) else None
 
-    async def _survive_disconnect(self, request: Any, attempt: Attempt) -> Any:
+    async def _survive_disconnect(self, request: Any, attempt: RequestAttempt) -> Any:
         """Django cancels a request whose client has left. If it has a key, its retry needs the response."""
         context = contextvars.copy_context()
         task = asyncio.create_task(self._serve(request, attempt), context=context)
@@ -68,7 +68,7 @@ class Middleware:
             for variable, value in context.items():  # a streamed body needs the language, for one
                 variable.set(value)
 
-    async def _serve(self, request: Any, attempt: Attempt) -> Any:
+    async def _serve(self, request: Any, attempt: RequestAttempt) -> Any:
         response = None
         try:
             response = await self._get_response(request)
@@ -88,7 +88,7 @@ class AsgiMiddleware(Middleware):
     )
 
 
-def _finish(attempt: Attempt, response: Any) -> Any:
+def _finish(attempt: RequestAttempt, response: Any) -> Any:
     if response is not None and attempt.is_claimed:
         attempt.record_head(response.status_code, response.items())
     if response is not None and attempt.keeps_key:

@@ -14,12 +14,12 @@ from landed._internal.errors import ConfigurationError, KeyProblem
 from landed._internal.fingerprint import digest_file, digest_parts
 from landed.frameworks.django.middleware import problem_response
 from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
-from landed.idempotency.once import Attempt, Caller, Route
+from landed.idempotency.once import Caller, RequestAttempt, Route
 from landed.idempotency.requests import (
     FORM_FIELD,
     HEADER,
     PREFIX_BYTES,
-    Form,
+    HtmlForm,
     RecordedStream,
     hash_request,
 )
@@ -38,7 +38,7 @@ def find_request(args: tuple[Any, ...], kwargs: Mapping[str, Any]) -> Any:
 def begin(route: Route, request: Any) -> Any:
     """Claim a request's key. Return its attempt, ``None`` if it needs no claim, or an error response."""
     raw = unwrap_request(request)
-    attempt = getattr(raw, "landed_attempt", None) or Attempt()
+    attempt = getattr(raw, "landed_attempt", None) or RequestAttempt()
     if attempt.needs_claim(route, raw.method, lambda: _has_key(raw, request)):
         try:
             _attempt_of(raw).claim_sync(route, _read_request(request, route.caller))
@@ -74,20 +74,22 @@ def find_key(request: Any, caller: Caller, *, is_required: bool) -> Key:
             "Flask, it takes no argument."
         )
     # `run` needs no middleware, so it also works with a test's RequestFactory.
-    attempt: Attempt = vars(raw).get("landed_attempt") or vars(raw).setdefault(_KEYS, Attempt())
+    attempt: RequestAttempt = vars(raw).get("landed_attempt") or vars(raw).setdefault(
+        _KEYS, RequestAttempt()
+    )
     if is_required or _has_key(raw, request):
         return attempt.key_of(_read_request(request, caller))
     user = caller(request) if callable(caller) else caller
     return attempt.key_of(mint_request(user, raw.headers.items(), _name_route(raw), raw.path))
 
 
-def _attempt_of(raw: Any) -> Attempt:
+def _attempt_of(raw: Any) -> RequestAttempt:
     if not hasattr(raw, "landed_attempt"):
         raise ConfigurationError(
             '@landed.once needs "landed.django.Middleware" as the first entry of MIDDLEWARE. In a '
             "test, use the test client, because RequestFactory skips all middleware."
         )
-    attempt: Attempt = raw.landed_attempt
+    attempt: RequestAttempt = raw.landed_attempt
     return attempt
 
 
@@ -108,11 +110,11 @@ def unwrap_request(request: Any) -> Any:
     return raw if isinstance(raw, HttpRequest) else None
 
 
-def find_form(request: Any) -> Form | None:
+def find_form(request: Any) -> HtmlForm | None:
     """Return the request as an HTML form, or ``None`` if it is not one."""
     if request.method != "POST" or _media_type(request) not in (_URLENCODED, _MULTIPART):
         return None
-    return Form("{% idempotency_key %}", lambda: list(request.POST.getlist(FORM_FIELD)))
+    return HtmlForm("{% idempotency_key %}", lambda: list(request.POST.getlist(FORM_FIELD)))
 
 
 def fingerprint_request(raw: Any, request: Any) -> bytes:

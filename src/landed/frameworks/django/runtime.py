@@ -51,7 +51,7 @@ from landed.frameworks.django.connection import (
     run_commit_hooks,
     wrapper_of,
 )
-from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import activate_tenant, read_tenant
 from landed.worker.runtime import Runtime
 from landed.worker.transaction.sessions import (
@@ -251,7 +251,7 @@ class DjangoRuntime(_ProjectRuntime):
         """Call ``before_wait`` on the thread that runs the request's async ORM queries."""
         await sync_to_async(self.before_wait)()
 
-    def within_transaction(self, db: Any, work: Callable[[Tx], R]) -> R:
+    def run_within_transaction(self, db: Any, work: Callable[[Tx], R]) -> R:
         """Call ``work`` in Django's current transaction, and return its result.
 
         Outside of ``atomic()``, ``work`` runs in a new transaction that commits when ``work``
@@ -343,7 +343,7 @@ class DjangoRuntime(_ProjectRuntime):
             ConfigurationError: The handler is async, or takes a SQLAlchemy session.
         """
         _check_uses_orm(function)
-        return _Handler(self, function.name, call, function.limits)
+        return _OrmHandler(self, function.name, call, function.limits)
 
     def check_effect(self, function: FunctionSpec) -> None:
         """Reject an async effect, lookup or function with ``atomic=False`` if the application has tenants."""
@@ -387,7 +387,7 @@ class _DjangoDatabase(Database):
 
 
 @dataclass(frozen=True)
-class _Handler:
+class _OrmHandler:
     """A wrapper that runs a job or event handler in ``atomic()``, on the worker's connection.
 
     The function's ORM writes therefore commit together with the record that it has run.
@@ -396,7 +396,7 @@ class _Handler:
     runtime: DjangoRuntime
     name: str
     call: Callable[[Any, Any], Any]
-    limits: Limits
+    limits: FunctionLimits
 
     def __call__(self, tx: Tx, argument: Any) -> None:
         test = self.runtime.test_connection
@@ -449,7 +449,7 @@ class _Handler:
         tenants = self.runtime.tenants
         with (
             CommitGuard(tx.conn, fixes=_FIXES),
-            _running(wrapper, tx),
+            _running_handler(wrapper, tx),
             in_managed_transaction(),
             transaction.atomic(wrapper.alias, savepoint=False, durable=True),
             nullcontext() if tenants is None else transaction_scoped_settings(tx.conn),
@@ -465,7 +465,7 @@ class _Handler:
 
 
 @contextmanager
-def _running(wrapper: Wrapper, tx: Tx) -> Iterator[None]:
+def _running_handler(wrapper: Wrapper, tx: Tx) -> Iterator[None]:
     def check_statement(execute: Any, sql: Any, params: Any, many: bool, context: Any) -> Any:
         # The worker's own checks: they reject COMMIT, and any statement after a timeout.
         listeners = tx.conn.dispatch.before_cursor_execute

@@ -14,7 +14,7 @@ from landed._internal.annotations import resolve_annotation, signature_of
 from landed._internal.errors import PROBLEM_TYPE, ConfigurationError, Problem
 from landed.frameworks.fastapi.middleware import AsgiAttempt
 from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
-from landed.idempotency.once import ATTEMPT, FASTAPI_PARAMETER, Attempt, Caller, Route
+from landed.idempotency.once import ATTEMPT, FASTAPI_PARAMETER, Caller, RequestAttempt, Route
 from landed.idempotency.requests import SAFE_METHODS, hash_request
 
 _HASHED: Final = ("host", "content-type", "content-length")
@@ -66,7 +66,7 @@ def add_dependency(function: Callable[..., Any], route: Route) -> inspect.Signat
         _idempotency_key: str = _describe_header(
             _OPTIONAL if route.is_key_optional else _DESCRIPTION
         ),
-    ) -> tuple[Attempt, KeyedRequest] | None:
+    ) -> tuple[RequestAttempt, KeyedRequest] | None:
         attempt = _attempt_of(request)
         if not attempt.needs_claim(route, request.method, lambda: attempt.has_key):
             return None

@@ -13,14 +13,14 @@ from starlette.exceptions import HTTPException
 from starlette.responses import Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from landed.idempotency.once import ATTEMPT, Attempt
+from landed.idempotency.once import ATTEMPT, RequestAttempt
 from landed.idempotency.requests import HEADER, PREFIX_BYTES
 from landed.worker.transaction.other_databases import FROM_TEST_CLIENT
 
 _HEADER: Final = HEADER.encode()
 
 
-class Middleware:
+class OnceMiddleware:
     """Stores a response after all application code has run, including a commit in a dependency.
 
     Args:
@@ -50,7 +50,7 @@ class Middleware:
         return None
 
 
-class AsgiAttempt(Attempt):
+class AsgiAttempt(RequestAttempt):
     """An attempt that sees the messages of an ASGI request."""
 
     def __init__(self, scope: Scope, receive: Receive, send: Send) -> None:

@@ -10,11 +10,11 @@ from starlette.routing import Host, Mount
 from landed._internal.annotations import signature_of
 from landed._internal.errors import ConfigurationError, Problem
 from landed.frameworks.fastapi.keys import missing_install
-from landed.frameworks.fastapi.middleware import Middleware
+from landed.frameworks.fastapi.middleware import OnceMiddleware
 from landed.idempotency.once import FASTAPI_PARAMETER, check_order, is_protected
 
 
-def outermost(apps: Iterable[Any]) -> list[Any]:
+def find_outermost(apps: Iterable[Any]) -> list[Any]:
     """Return the applications that are not mounted in another one of them."""
 
     def mounted_in(app: Any) -> Iterator[Any]:
@@ -53,7 +53,7 @@ def check_app(app: object) -> None:
         if Problem not in app.exception_handlers:
             raise missing_install()
         # Only this diagnostic reads the undocumented attribute, and it passes if that is gone.
-        if any(one.cls is not Middleware for one in getattr(app, "user_middleware", [])[:1]):
+        if any(one.cls is not OnceMiddleware for one in getattr(app, "user_middleware", [])[:1]):
             raise ConfigurationError(
                 "Call install(landed, app) after adding all other middleware. A response must be stored "
                 "after every commit, including one in middleware."

@@ -20,7 +20,7 @@ from landed.db.sessions import COMMITTED
 
 
 @dataclass
-class _Shared:
+class _SharedSession:
     session: Session
     registry: Any
     context: Any
@@ -29,7 +29,9 @@ class _Shared:
     """``None`` after the block, which a copy of the context variable may outlive."""
 
 
-_SHARED: Final[ContextVar[_Shared | None]] = ContextVar("landed_shared_session", default=None)
+_SHARED: Final[ContextVar[_SharedSession | None]] = ContextVar(
+    "landed_shared_session", default=None
+)
 
 
 @contextmanager
@@ -44,9 +46,9 @@ def sharing(session: Session) -> Iterator[None]:
     if registry is None or not registry.has() or registry() is not session:
         yield
         return
-    if not isinstance(registry.createfunc, _Factory):
-        registry.createfunc = _Factory(registry, registry.createfunc)
-    shared = _Shared(session, registry, _current_context(), threading.get_ident())
+    if not isinstance(registry.createfunc, _SessionFactory):
+        registry.createfunc = _SessionFactory(registry, registry.createfunc)
+    shared = _SharedSession(session, registry, _current_context(), threading.get_ident())
     close = session.close
     patched = vars(session).get("close")
 
@@ -78,7 +80,7 @@ def find_shared(registry: Any) -> Session | None:
 
 
 @dataclass
-class _Factory:
+class _SessionFactory:
     registry: Any
     create: Callable[[], Session]
 

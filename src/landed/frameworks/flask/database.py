@@ -186,9 +186,9 @@ class FlaskDatabase:
         if self._current_app() is None or conn.engine.url != self.engine.url:
             return
         for own in (migrations.CORE, TABLES):
-            if migrations.version(conn, own):
+            if migrations.read_version(conn, own):
                 own.metadata.drop_all(conn, checkfirst=False)
-        conn.execute(DropTable(migrations.applied, if_exists=True))
+        conn.execute(DropTable(migrations.applied_versions, if_exists=True))
         for app in self._apps:
             forget_tables(app.extensions[_ENGINE])
         self._on_switch()

@@ -13,13 +13,13 @@ from werkzeug.wsgi import get_input_stream
 
 from landed._internal.errors import ConfigurationError
 from landed.idempotency.keys import Key, KeyedRequest, identify, mint_request
-from landed.idempotency.once import ATTEMPT, Attempt, Caller
+from landed.idempotency.once import ATTEMPT, Caller, RequestAttempt
 from landed.idempotency.requests import (
     FORM_FIELD,
     FORM_TYPES,
     HEADER,
     PREFIX_BYTES,
-    Form,
+    HtmlForm,
     RecordedStream,
     hash_request,
 )
@@ -39,7 +39,7 @@ def record_body(environ: dict[str, Any]) -> None:
         environ["wsgi.input"] = io.BufferedReader(environ[_BODY])
 
 
-def current_attempt() -> Attempt:
+def current_attempt() -> RequestAttempt:
     """Return the attempt of the current request."""
     if "landed" not in flask.current_app.extensions:
         raise ConfigurationError(
@@ -47,7 +47,7 @@ def current_attempt() -> Attempt:
             "init_app(landed, app)."
         )
     # A test's request context has not passed the middleware.
-    attempt: Attempt = flask.request.environ.setdefault(ATTEMPT, Attempt())
+    attempt: RequestAttempt = flask.request.environ.setdefault(ATTEMPT, RequestAttempt())
     return attempt
 
 
@@ -100,7 +100,7 @@ def _find_field(name: str) -> re.Pattern[bytes]:
     return re.compile(pattern % re.escape(name).encode())
 
 
-def _find_form() -> Form | None:
+def _find_form() -> HtmlForm | None:
     def read_keys() -> list[str]:
         found = _find_field(FORM_FIELD).findall(body := _read_prefix())
         if not found and len(body) >= PREFIX_BYTES:  # the field may follow a large file
@@ -111,7 +111,7 @@ def _find_form() -> Form | None:
         )
 
     is_form = flask.request.mimetype in FORM_TYPES
-    return Form("{{ idempotency_key() }}", read_keys) if is_form else None
+    return HtmlForm("{{ idempotency_key() }}", read_keys) if is_form else None
 
 
 def resolve_caller(caller: Caller) -> object:

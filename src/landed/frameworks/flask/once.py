@@ -15,7 +15,7 @@ from werkzeug.wsgi import ClosingIterator
 from landed._internal.errors import PROBLEM_TYPE, KeyProblem, Problem
 from landed.frameworks.flask.keys import current_attempt, has_key, read_request, record_body
 from landed.idempotency import pages
-from landed.idempotency.once import ATTEMPT, Attempt, Route, check_order
+from landed.idempotency.once import ATTEMPT, RequestAttempt, Route, check_order
 from landed.idempotency.records import STORED_BYTES_MAX
 
 
@@ -35,7 +35,7 @@ def _record_error(_app: flask.Flask, exception: BaseException, **_: Any) -> None
         current_attempt().record_error(exception)
 
 
-def begin(route: Route) -> Attempt | None:
+def begin(route: Route) -> RequestAttempt | None:
     """Claim the current request's key or abort. Return its attempt, or ``None`` if it needs no claim."""
     attempt = current_attempt()
     if attempt.needs_claim(route, flask.request.method, has_key):
@@ -69,7 +69,7 @@ def problem_response(problem: Problem) -> Any:
 
 def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
     """Store the response after all application code has run, including the teardown functions."""
-    attempt = environ[ATTEMPT] = Attempt()
+    attempt = environ[ATTEMPT] = RequestAttempt()
     record_body(environ)
     length: int | None = None
     has_started = False

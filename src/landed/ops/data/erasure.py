@@ -40,7 +40,7 @@ from landed.db.tables import (
     receipts,
     reconciliations,
 )
-from landed.db.types import Payload, PayloadText, hashed
+from landed.db.types import Payload, PayloadText, hash_text
 from landed.effects.rules.states import TERMINAL, EffectReason
 from landed.effects.store import markers as compacted
 from landed.effects.store.records import EFFECT
@@ -154,7 +154,7 @@ def _add_consequences(conn: Connection, matches: Matches) -> None:
         jobs = [row for row in _rows(conn, all_tasks.c.task_id, tasks) if row.kind == "job"]
         causes = {*map(str, others), *(f"{row.function}/{row.key}" for row in jobs)}
         others = {row.effect_id for row in _rows(conn, effect_causes.c.cause_id, causes)}
-        tasks = {id for cause in causes for id in tasks_by_cause.get(hashed(cause), ())}
+        tasks = {id for cause in causes for id in tasks_by_cause.get(hash_text(cause), ())}
         others -= matches.effects
         tasks -= matches.messages
         matches.effects |= others

@@ -13,7 +13,7 @@ from sqlalchemy import ColumnElement, Connection, Select, and_, exists, func, or
 
 from landed._internal.fingerprint import JCS, fingerprint_canonical
 from landed.db.connection import AppConnection, uuid_text
-from landed.db.key_values import has_digest_key, installation
+from landed.db.key_values import has_digest_key, read_installation_id
 from landed.db.tables import (
     attempts,
     audit_log,
@@ -27,7 +27,7 @@ from landed.db.tables import (
 )
 from landed.effects.rules.contracts import idempotency_key, key_after
 from landed.effects.rules.states import TERMINAL, EffectState
-from landed.worker.definitions.signatures import comparable
+from landed.worker.definitions.signatures import to_comparable
 
 SHOWN_MAX: Final = 20
 """The maximum number of violations that are reported per check."""
@@ -279,7 +279,7 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
         # The key of a retry derives from that of the rejected effect, which may have been deleted.
         if row.effect_key is not None and (row.supersedes is None or row.rejected_key is not None):
             named = (row.api, row.function, row.effect_key, row.tenant)
-            keys = [idempotency_key(installation(db), *named)]
+            keys = [idempotency_key(read_installation_id(db), *named)]
             if row.rejected_key is not None:  # it is the retry of a rejected effect
                 keys.append(key_after(row.rejected_key))
             if row.idempotency_key not in keys:
@@ -292,4 +292,4 @@ def _same_bytes_and_key(db: AppConnection) -> list[BrokenInvariant]:
 
 
 def _fingerprint(db: AppConnection, payload: bytes) -> bytes:
-    return db.context.content_digest(fingerprint_canonical(comparable(payload)).digest)
+    return db.context.content_digest(fingerprint_canonical(to_comparable(payload)).digest)

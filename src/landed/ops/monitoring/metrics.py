@@ -168,8 +168,8 @@ class _Snapshot(NamedTuple):
     incidents: int
     is_restored: bool
     alert_age_s: float
-    brokers: list[brokers.Health]
-    cursors: list[projection_cursors.Cursor]
+    brokers: list[brokers.BrokerHealth]
+    cursors: list[projection_cursors.ProjectionCursor]
 
 
 def _read(db: AppConnection) -> _Snapshot:

@@ -138,7 +138,7 @@ def totals(db: AppConnection) -> counters.Counts:
     """Return all counts since the tables were created. They never decrease."""
     labels = stats.c.kind, stats.c.function, stats.c.outcome, stats.c.bucket_ms
     query = select(*labels, stats.c["count"], stats.c.duration_us).where(stats.c.period_s == TOTAL)
-    return {counters.Key(*row[:4]): (row[4], row[5]) for row in db.conn.execute(query)}
+    return {counters.CountKey(*row[:4]): (row[4], row[5]) for row in db.conn.execute(query)}
 
 
 # --- Queues
@@ -177,7 +177,7 @@ def _build_queues(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     names = distinct_pairs(tables.tasks, "queue", "function").subquery()
     entry = tables.tasks.c
     # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
-    now = select(parts.at).scalar_subquery()
+    now = select(parts.now).scalar_subquery()
 
     def first(limit: int, *conditions: ColumnElement[bool]) -> Select[Any]:
         is_same = entry.queue == names.c.queue, entry.function == names.c.function

@@ -28,7 +28,7 @@ from landed.ops.replays.retained import Replay, choose_handlers, load_single, re
 from landed.ops.replays.runs import BACKFILL, REPLAY
 from landed.worker.definitions.registry import Registry
 from landed.worker.execution.atomic_caller import run_discarded
-from landed.worker.execution.failures import Call, merge_calls
+from landed.worker.execution.failures import HandlerCall, merge_calls
 from landed.worker.transaction.derived_ids import DerivedIds
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 from landed.worker.transaction.sessions import (
@@ -172,7 +172,9 @@ class DryRun:
                     with running_dry(), running_task(cause):
                         call(handler.function, Tx(db, cause=cause, event=event), event)
                 else:
-                    single = Call(argument=event, event=event, cause=cause, subject="", span={})
+                    single = HandlerCall(
+                        argument=event, event=event, cause=cause, subject="", span={}
+                    )
                     batch = merge_calls(handler, [single], [None])
                     with running_dry(), running_task(batch.cause):
                         call(handler.function, Tx(db, cause=batch.cause), batch.argument)

@@ -627,7 +627,7 @@ class Subjects:
 
     @cached_property
     def _abouts(self) -> Mapping[str, str]:
-        return subscriptions.abouts(self._conn)
+        return subscriptions.load_key_prefixes(self._conn)
 
     @cached_property
     def _restores(self) -> Sequence[Restore]:

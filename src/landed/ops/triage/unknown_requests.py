@@ -59,7 +59,7 @@ def find_incidents(conn: Connection, text: str) -> Sequence[Row[Any]]:
 def find_keys(conn: Connection, text: str) -> Sequence[Row[Any]]:
     """Return the rows of the keys that have this name or this full id, in any state."""
     match = _NAME.fullmatch(text.strip())
-    if match is None or not migrations.version(conn, TABLES):
+    if match is None or not migrations.read_version(conn, TABLES):
         return ()
     lowest = bytes.fromhex(match[1])
     highest = bytes.fromhex(match[1].ljust(64, "f"))
@@ -85,7 +85,7 @@ def load(
 def count(conn: Connection) -> int:
     """Return the number of unresolved keys, whether or not they have an incident yet."""
     query = select(func.count()).select_from(keys).where(is_unresolved(conn))
-    return conn.execute(query).scalar_one() if migrations.version(conn, TABLES) else 0
+    return conn.execute(query).scalar_one() if migrations.read_version(conn, TABLES) else 0
 
 
 async def sweep(database: Database) -> int:
@@ -116,7 +116,7 @@ def sweep_sync(database: Database) -> None:
 def _find_changes(db: AppConnection) -> tuple[Sequence[str], Sequence[str]]:
     """Return the ids of some keys that lack an incident, and of some that no longer need theirs."""
     conn = db.conn
-    if not migrations.version(conn, TABLES):
+    if not migrations.read_version(conn, TABLES):
         return (), ()
     # With the cause, so that a slow request moves to the group of the error in which it ends.
     unresolved = select(_id_of_key(conn), keys.c.cause).where(is_unresolved(conn))

@@ -17,7 +17,7 @@ from cronsim import CronSim, CronSimError
 
 from landed._internal.errors import ConfigurationError
 from landed.worker.definitions.attempt_scope import AroundHook
-from landed.worker.definitions.signatures import Arguments, Limits
+from landed.worker.definitions.signatures import Arguments, FunctionLimits
 from landed.worker.store.pauses import scope_of
 from landed.worker.store.subscriptions import Subscription
 
@@ -161,7 +161,7 @@ class ReceivedEvent(Generic[T]):
 
 # --- The registry
 
-_NO_LIMITS: Final = Limits()
+_NO_LIMITS: Final = FunctionLimits()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -173,7 +173,7 @@ class Handler:
 
     name: str
     function: Callable[..., object]
-    """The result of ``in_transaction``."""
+    """The result of ``wrap_in_transaction``."""
     source: str | None = None
     event_type: str | None = None
     schema_version: str | None = None
@@ -210,13 +210,13 @@ class Handler:
         return [*own, scope_of("source", self.source)] if self.source else own
 
     @property
-    def limits(self) -> Limits:
+    def limits(self) -> FunctionLimits:
         """The function's retry, timeout and concurrency settings. By default none is set."""
         return getattr(self.function, "limits", _NO_LIMITS)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Destination:
+class OutboxDestination:
     """A registered outbox: its name, the sink that publishes its messages, and its limits."""
 
     name: str
@@ -224,7 +224,7 @@ class Destination:
     """An ``AsyncSink``, which is defined in a higher layer."""
     blocks_on_failure: bool = True
     """Whether an undeliverable message blocks later ones with its key. Otherwise it is skipped."""
-    limits: Limits = field(default_factory=Limits)
+    limits: FunctionLimits = field(default_factory=FunctionLimits)
     module: str = ""
     """The application's module that creates it."""
 
@@ -252,7 +252,7 @@ class Registry:
     """The parameters and the key of each job and effect, by name."""
     names: dict[str, tuple[str, ...]] = field(default_factory=dict)
     """All names of each job and effect, oldest first, by the name under which its work is stored."""
-    destinations: dict[str, Destination] = field(default_factory=dict)
+    destinations: dict[str, OutboxDestination] = field(default_factory=dict)
     alert_sinks: list[object] = field(default_factory=list)
     """The sinks that receive alerts. Without any, alerts are logged."""
     around_hooks: list[AroundHook] = field(default_factory=list)

@@ -43,7 +43,7 @@ from landed.worker.definitions.batches import Batch
 # --- Converting one argument to JSON and back
 
 
-class Encoded(NamedTuple):
+class EncodedArgument(NamedTuple):
     """A job's or effect's argument, converted to JSON-compatible values for storage."""
 
     value: Json
@@ -51,7 +51,7 @@ class Encoded(NamedTuple):
     """For each Pydantic model in the value, the fields that were not set. ``None`` if all were."""
 
 
-class Codec:
+class ArgumentCodec:
     """A converter between one parameter's Python values and their stored JSON form.
 
     It uses Pydantic if the parameter's annotation involves Pydantic types, and otherwise msgspec.
@@ -62,7 +62,7 @@ class Codec:
         self._annotation = annotation
         self._order: Any = None if keeps_order else "deterministic"
 
-    def encode(self, value: Any) -> Encoded:
+    def encode(self, value: Any) -> EncodedArgument:
         """Return the JSON form of ``value``, after verifying that ``decode`` restores the value.
 
         Raises:
@@ -75,7 +75,7 @@ class Codec:
             try:
                 encoded = self.dump(value, omit_defaults=omit_defaults)
                 restored = self.decode(
-                    Encoded(json.loads(canonical_json(encoded.value)), encoded.unset)
+                    EncodedArgument(json.loads(canonical_json(encoded.value)), encoded.unset)
                 )
             except NameError as e:
                 raise TypeError(
@@ -83,7 +83,7 @@ class Codec:
                     f"{e}. Import it in the module of the field's class, outside `if TYPE_CHECKING:`."
                 ) from None
             except (TypeError, ValueError, ConfigurationError) as e:
-                problem = problem or f"cannot be stored as JSON ({describe(e)})"
+                problem = problem or f"cannot be stored as JSON ({describe_conversion_error(e)})"
                 continue
             lost_enum = self._annotation is Any and isinstance(value, Enum)
             if is_same(value, restored) and not lost_enum:
@@ -91,7 +91,7 @@ class Codec:
             problem = problem or f"would not arrive unchanged. {self._advice(value, restored)}"
         raise TypeError(f"This {type(value).__name__} {problem}")
 
-    def decode(self, encoded: Encoded) -> Any:
+    def decode(self, encoded: EncodedArgument) -> Any:
         """Return the stored argument as the annotated type.
 
         Raises:
@@ -103,20 +103,20 @@ class Codec:
         options = {"by_name": True, "by_alias": False} if accepts_field_names() else {}
         value = self._adapter.validate_json(json.dumps(encoded.value), **options)
         unset: Any = encoded.unset or ()
-        for model, names in zip(_models(value), unset, strict=False):
+        for model, names in zip(_nested_models(value), unset, strict=False):
             model.model_fields_set.difference_update(names)
         return value
 
-    def dump(self, value: Any, *, omit_defaults: bool = False) -> Encoded:
+    def dump(self, value: Any, *, omit_defaults: bool = False) -> EncodedArgument:
         """Convert an argument to its JSON form, without checking that it can be converted back."""
         if self._adapter is None:
             builtins = msgspec.to_builtins(
                 value, str_keys=True, order=self._order, enc_hook=to_plain
             )
-            return Encoded(builtins)
+            return EncodedArgument(builtins)
         unset = [
             {n: f for n, f in type(model).model_fields.items() if n not in model.model_fields_set}
-            for model in _models(value)
+            for model in _nested_models(value)
         ]
         constant = (None, list, dict, set)
         if omit_defaults and any(
@@ -131,7 +131,7 @@ class Codec:
             round_trip=True,
             warnings=False,
         )
-        return Encoded(dumped, [sorted(names) for names in unset] if any(unset) else None)
+        return EncodedArgument(dumped, [sorted(names) for names in unset] if any(unset) else None)
 
     def example(self) -> str:
         """Return an empty string that has the annotated type's fields, with which to check a template."""
@@ -162,7 +162,7 @@ class Codec:
         return TypeAdapter(self._annotation)
 
 
-def describe(error: Exception) -> str:
+def describe_conversion_error(error: Exception) -> str:
     """Format an error from converting an argument to or from JSON, omitting the argument's value."""
     errors = getattr(error, "errors", None)
     if not callable(errors):
@@ -175,9 +175,9 @@ def is_same(passed: Any, restored: Any) -> bool:
 
     Models and dataclasses are compared field by field. A plain tuple may come back as a list.
     """
-    fields = _fields(passed)
+    fields = _read_fields(passed)
     if fields is not None:
-        return type(restored) is type(passed) and is_same(fields, _fields(restored))
+        return type(restored) is type(passed) and is_same(fields, _read_fields(restored))
     if isinstance(passed, Mapping):
         return (
             isinstance(restored, Mapping)
@@ -196,7 +196,7 @@ def is_same(passed: Any, restored: Any) -> bool:
     return bool(passed == restored)
 
 
-def _fields(value: Any) -> Mapping[str, Any] | None:
+def _read_fields(value: Any) -> Mapping[str, Any] | None:
     """Return the state of a model, dataclass, struct or named tuple; ``None`` for other values."""
     if is_model(value):
         return {
@@ -212,7 +212,7 @@ def _fields(value: Any) -> Mapping[str, Any] | None:
     return value._asdict() if isinstance(value, tuple) and hasattr(value, "_asdict") else None
 
 
-def _models(value: Any) -> Iterator[Any]:
+def _nested_models(value: Any) -> Iterator[Any]:
     """Yield the Pydantic models nested in a value, in the same order before and after storage."""
     return filter(is_model, nested_values(value))
 
@@ -220,7 +220,7 @@ def _models(value: Any) -> Iterator[Any]:
 def nested_values(value: Any) -> Iterator[Any]:
     """Yield a value and those in its fields, mappings and sequences, in a stable order."""
     yield value
-    inner = _fields(value) or value
+    inner = _read_fields(value) or value
     if isinstance(inner, Mapping):
         inner = [inner[name] for name in sorted(inner, key=str)]
     if isinstance(inner, list | tuple):
@@ -293,7 +293,7 @@ class TaskOptions(LimitOptions, total=False):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Limits:
+class FunctionLimits:
     """The validated retry, backoff, timeout and concurrency settings of one function.
 
     ``None`` means that the worker's default applies.
@@ -307,7 +307,7 @@ class Limits:
     """``None`` means that the function takes a single item."""
 
     @classmethod
-    def parse(cls, owner: str, options: Mapping[str, object]) -> Limits:
+    def parse(cls, owner: str, options: Mapping[str, object]) -> FunctionLimits:
         """Validate the ``**limits`` of a decorator. ``owner`` names the function in error messages.
 
         Raises:
@@ -377,7 +377,7 @@ class FunctionSpec:
     session: str | None
     parameters: tuple[inspect.Parameter, ...]
     """All parameters except the session, with resolved annotations."""
-    limits: Limits
+    limits: FunctionLimits
     session_class: type | None = None
     """The class that the session parameter is annotated with."""
     is_atomic: bool = True
@@ -453,7 +453,7 @@ def inspect_function(
         session=sessions[0].name if sessions else None,
         session_class=session_class(sessions[0].annotation) if sessions else None,
         parameters=tuple(p for p in parameters if p not in sessions),
-        limits=Limits.parse(name or function.__name__, limits or {}),
+        limits=FunctionLimits.parse(name or function.__name__, limits or {}),
     )
 
 
@@ -592,7 +592,9 @@ class Arguments:
 
     def __init__(self, name: str, parameters: Sequence[inspect.Parameter], key: str | None) -> None:
         self._name = name
-        self._types = {parameter.name: Codec(parameter.annotation) for parameter in parameters}
+        self._types = {
+            parameter.name: ArgumentCodec(parameter.annotation) for parameter in parameters
+        }
         variable = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
         if any(p.kind in variable for p in parameters):
             raise ConfigurationError(f"{name} has *args or **kwargs. Name each parameter.")
@@ -648,7 +650,7 @@ class Arguments:
 
         def fill(document: Mapping[str, Json]) -> str:
             values = self.decode({name: document[name] for name in names})
-            return template.format(**{name: _in_key(value) for name, value in values.items()})
+            return template.format(**{name: _to_key_part(value) for name, value in values.items()})
 
         return fill
 
@@ -677,7 +679,7 @@ class Arguments:
                 raise TypeError(f"{self._name}({name}=…): {e}") from None
         if any(unset.values()):
             document[_UNSET] = {name: fields for name, fields in unset.items() if fields}
-        named = {name: _in_key(value) for name, value in bound.items()}
+        named = {name: _to_key_part(value) for name, value in bound.items()}
         return self.key.format(**named), document
 
     def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
@@ -692,10 +694,10 @@ class Arguments:
             if name == _UNSET:
                 continue
             try:
-                codec = self._types.get(name) or Codec(Any)
-                found[name] = codec.decode(Encoded(value, unset.get(name)))
+                codec = self._types.get(name) or ArgumentCodec(Any)
+                found[name] = codec.decode(EncodedArgument(value, unset.get(name)))
             except Exception as e:  # noqa: BLE001  # the application's validators may raise anything
-                raise TypeError(f"{self._name}({name}=…): {describe(e)}") from None
+                raise TypeError(f"{self._name}({name}=…): {describe_conversion_error(e)}") from None
         return found
 
     def mismatch(self, stored: bytes) -> str | None:
@@ -710,7 +712,7 @@ class Arguments:
         return None
 
 
-def comparable(stored: bytes) -> bytes:
+def to_comparable(stored: bytes) -> bytes:
     """Return stored arguments in the form in which a repeated call is compared with the first one.
 
     An absent field equals ``None``, so a release that adds an optional one still recognizes a used key.
@@ -728,8 +730,8 @@ def changed_arguments(stored: bytes | None, given: bytes | None) -> list[str]:
     """Return the names of the arguments that differ. There are none if the stored ones have been erased."""
     if not stored or not given:
         return []
-    first = json.loads(comparable(stored))
-    second = json.loads(comparable(given))
+    first = json.loads(to_comparable(stored))
+    second = json.loads(to_comparable(given))
     names = sorted(first.keys() | second.keys())
     return [name for name in names if json.dumps(first.get(name)) != json.dumps(second.get(name))]
 
@@ -744,7 +746,7 @@ class _NoKey:
         self._value = value
 
     def __getattr__(self, field: str) -> object:
-        return _in_key(getattr(self._value, field))
+        return _to_key_part(getattr(self._value, field))
 
     def __format__(self, _: str) -> str:
         raise TypeError(
@@ -766,7 +768,7 @@ def normalize_key(value: object) -> object:
     return value
 
 
-def _in_key(value: object) -> object:
+def _to_key_part(value: object) -> object:
     is_stable = isinstance(value, Enum | str | int | UUID | date | Decimal)
     return normalize_key(value) if is_stable else _NoKey(value)
 

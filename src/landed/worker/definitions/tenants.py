@@ -18,7 +18,7 @@ from landed._internal.errors import ConfigurationError, TenantError
 from landed._internal.tenants import parse_tenant
 
 _LOG: Final = logging.getLogger("landed")
-_UNSET: Final = (LookupError, AttributeError, RuntimeError)
+_NO_TENANT_ERRORS: Final = (LookupError, AttributeError, RuntimeError)
 """What a context variable, ``session.info`` and Flask's ``g`` raise if they hold no tenant."""
 
 
@@ -55,8 +55,10 @@ class Tenants:
                     f"Tenants({option}=...) must be a function defined with `def`, not {function!r}."
                 )
         self._current = current
-        self._current_takes_session = any(p.default is p.empty for p in _positional(current))
-        if sum(p.default is p.empty for p in _positional(activate)) > 1:
+        self._current_takes_session = any(
+            p.default is p.empty for p in _positional_parameters(current)
+        )
+        if sum(p.default is p.empty for p in _positional_parameters(activate)) > 1:
             raise ConfigurationError(
                 "Tenants(activate=...) takes only the tenant. Write `def activate(tenant)`, and select "
                 'the tenant\'s rows in a listener: @event.listens_for(Session, "after_begin").'
@@ -74,12 +76,12 @@ class Tenants:
             return None
         try:
             value = self._current(session) if self._current_takes_session else self._current()
-        except _UNSET:
+        except _NO_TENANT_ERRORS:
             return None
         return None if value is None else parse_tenant(value)
 
 
-def _positional(function: Callable[..., object]) -> list[inspect.Parameter]:
+def _positional_parameters(function: Callable[..., object]) -> list[inspect.Parameter]:
     try:
         parameters = signature_of(function).parameters.values()
     except ValueError:  # a built-in, such as ContextVar.get
@@ -151,7 +153,7 @@ def activate_tenant(tenants: Tenants | None, tenant: str | None) -> Iterator[Non
     hook = None
     try:
         if tenant is not None:
-            hook = _enter(tenants, tenant)
+            hook = _enter_hook(tenants, tenant)
             if (found := tenants._read(None)) not in (None, tenant):
                 raise ActivationError(
                     f"After activate({tenant!r}), current() returns {found!r}. Make both functions "
@@ -180,7 +182,7 @@ def activating(tenant: str | None) -> Iterator[None]:
         ) from e
 
 
-def _enter(tenants: Tenants, tenant: str) -> AbstractContextManager[Any]:
+def _enter_hook(tenants: Tenants, tenant: str) -> AbstractContextManager[Any]:
     with activating(tenant):
         hook = tenants._activate(tenant)
         if isinstance(hook, AbstractContextManager):

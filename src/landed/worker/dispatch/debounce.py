@@ -47,7 +47,7 @@ class DebounceLoop(ConditionalLoop):
 
     def _select_delayed(self, parts: StatementParts) -> Select[Any]:
         # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
-        now = select(parts.at).scalar_subquery()
+        now = select(parts.now).scalar_subquery()
         head = tasks.alias("head")
         is_same = (head.c[name] == tasks.c[name] for name in ("order_key", "order_domain", "queue"))
         first = select(case((head.c.not_before > now, head.c.task_id))).where(*is_same)

@@ -27,18 +27,18 @@ from landed.db.statements import Prepared, StatementParts
 from landed.worker.dispatch.loops import (
     Grace,
     Loop,
+    LoopTrigger,
     Notify,
     Signal,
-    Trigger,
     WorkerRun,
+    notify_nobody,
     report_failure,
     run_loop,
-    silent,
 )
 from landed.worker.dispatch.shared_limits import ConcurrencyLimit, ConcurrencyLimits
-from landed.worker.dispatch.tenant_turns import Turns
+from landed.worker.dispatch.tenant_turns import TenantTurns
 from landed.worker.store import claims as queue
-from landed.worker.store.claims import Claim, Claimed, ClaimRequest
+from landed.worker.store.claims import Claim, ClaimRequest, ClaimResult
 
 T = TypeVar("T")
 
@@ -101,7 +101,7 @@ class QueueRunner(ABC, Generic[T]):
         self.name = name
         self.database = database
         self.owner = owner
-        self.on_capacity: Notify = silent
+        self.on_capacity: Notify = notify_nobody
         """Call this when capacity has become free although no task has finished."""
         self.takeover_wait_s = 0.0
         """How long a running worker leaves a task whose lease has expired to its previous worker."""
@@ -112,7 +112,7 @@ class QueueRunner(ABC, Generic[T]):
         self._scopes = scopes or {}
         self._paused: frozenset[str] = frozenset()
         """The paused scopes, as of the last claim."""
-        self._turns = Turns(name)
+        self._turns = TenantTurns(name)
         self._lease_s = lease_s
         self._on_event = on_event
         self._leases: set[Claim] = set()
@@ -242,7 +242,7 @@ class QueueRunner(ABC, Generic[T]):
         """Take one batch of due tasks from the queue, run them, and return how many there were."""
         async with self._renewing():
             items = await self.take()
-            await self._run_all(items, silent)
+            await self._run_all(items, notify_nobody)
         if self._abandoned:
             with suppress(StorageError):  # the next call tries again
                 await self._release_abandoned()
@@ -416,7 +416,7 @@ class QueueRunner(ABC, Generic[T]):
         self._abandoned[: len(claims)] = await self.database.transact(release, is_atomic=False)
 
 
-async def _claim(database: Database, requests: queue.ClaimRequests, owner: str) -> Claimed:
+async def _claim(database: Database, requests: queue.ClaimRequests, owner: str) -> ClaimResult:
     claim = partial(queue.claim_all, requests=requests, owner=owner)
     if database.is_postgres:
         claimed = await database.transact(claim, is_atomic=False)
@@ -452,7 +452,7 @@ class Dispatcher:
         worker_run: WorkerRun,
         *,
         on_event: EventCallback,
-        notify_remote: Notify = silent,
+        notify_remote: Notify = notify_nobody,
     ) -> None:
         self._runners: list[QueueRunner[Any]] = [x for x in loops if isinstance(x, QueueRunner)]
         self._loops = [loop for loop in loops if not isinstance(loop, QueueRunner)]
@@ -468,7 +468,7 @@ class Dispatcher:
     async def run(self) -> None:
         """Work until the worker stops, then wait for running tasks until the grace period ends."""
         triggers = {
-            loop: Trigger(self._run.create_signal(), interval_s=loop.interval_s)
+            loop: LoopTrigger(self._run.create_signal(), interval_s=loop.interval_s)
             for loop in self._loops
             if isinstance(loop, ConditionalLoop)
         }
@@ -491,7 +491,7 @@ class Dispatcher:
         self._run.dispatcher.wake_debounced()
         self._notify_remote()
 
-    async def _check_conditions(self, triggers: dict[ConditionalLoop, Trigger]) -> None:
+    async def _check_conditions(self, triggers: dict[ConditionalLoop, LoopTrigger]) -> None:
         statement = Prepared(lambda parts: select(*(loop.condition(parts) for loop in triggers)))
         while True:
             await self._run.sleep(self._run.poll_s * _POLLS_PER_CHECK)

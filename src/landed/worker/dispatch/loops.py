@@ -39,7 +39,7 @@ Notify = Callable[[], None]
 """Reports that there may be new work. Thread-safe, and neither blocks nor raises."""
 
 
-def silent() -> None:
+def notify_nobody() -> None:
     """Do nothing. Use this function as the wake-up callback when there is no worker to wake."""
 
 
@@ -56,7 +56,7 @@ class Wakeup:
         notify_remote: Wakes the workers of other processes.
     """
 
-    def __init__(self, notify_remote: Notify = silent) -> None:
+    def __init__(self, notify_remote: Notify = notify_nobody) -> None:
         self._notify_remote = notify_remote
         self._lock = threading.Lock()
         self._subscribers: tuple[_Subscriber, ...] = ()
@@ -281,7 +281,7 @@ class Loop(Protocol):
         """
 
 
-class Trigger:
+class LoopTrigger:
     """A flag that says whether a background loop has work, and wakes the loop when it does."""
 
     def __init__(self, signal: Signal, *, interval_s: float) -> None:
@@ -301,8 +301,8 @@ async def run_loop(
     worker_run: WorkerRun,
     *,
     on_event: EventCallback,
-    on_work: Notify = silent,
-    trigger: Trigger | None = None,
+    on_work: Notify = notify_nobody,
+    trigger: LoopTrigger | None = None,
 ) -> None:
     """Call ``loop.run_once`` repeatedly until the worker stops.
 
@@ -353,7 +353,7 @@ def report_failure(on_event: EventCallback, name: str, error: BaseException) -> 
     on_event("worker.loop_failed", {"queue": name, "error": type(error).__name__, "at": line})
 
 
-async def shielded(work: Coroutine[object, object, T]) -> T:
+async def run_shielded(work: Coroutine[object, object, T]) -> T:
     """Run a coroutine to completion, even if the caller is cancelled.
 
     The cancellation is raised after the coroutine has finished.

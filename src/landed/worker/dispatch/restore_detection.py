@@ -20,8 +20,8 @@ from landed._internal.config import environment_flag
 from landed.db import lineage
 from landed.db.connection import AppConnection, insert_into
 from landed.db.database import Database
-from landed.db.key_values import installation
-from landed.db.lineage import Identity, Restore, Sighting
+from landed.db.key_values import read_installation_id
+from landed.db.lineage import DatabaseIdentity, Restore, Sighting
 from landed.db.statements import StatementParts
 from landed.db.tables import effects, finished_tasks, functions, markers, receipts, tasks
 from landed.db.tables import incidents as incident_rows
@@ -47,11 +47,11 @@ _FIX: Final = (
 _LOG: Final = logging.getLogger("landed")
 
 
-class Checked(NamedTuple):
-    """The result of ``check``."""
+class CheckResult(NamedTuple):
+    """The result of ``check_for_restore``."""
 
     sighting: Sighting
-    """Pass it to ``lineage.remember`` once the transaction has committed."""
+    """Pass it to ``lineage.remember_sighting`` once the transaction has committed."""
     is_new_restore: bool
 
 
@@ -71,7 +71,9 @@ def lock_row(db: AppConnection) -> Row[Any]:
     return db.conn.execute(locked).one()
 
 
-def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = False) -> Checked:
+def check_for_restore(
+    db: AppConnection, *, is_detecting: bool = True, is_marking: bool = False
+) -> CheckResult:
     """Compare the database with its last known state, and record a restore if it went back.
 
     Args:
@@ -82,7 +84,7 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
     in_memory = lineage.last_sighting(db.context)
     row = lock_row(db)
     now_us = db.now_us()
-    stored = msgspec.json.decode(row.identity, type=Identity)
+    stored = msgspec.json.decode(row.identity, type=DatabaseIdentity)
     identity = lineage.read_identity(db.conn, stored)
     sidecar = lineage.sidecar_of(db.conn)
     in_file = None if sidecar is None else lineage.read_sidecar(sidecar)
@@ -90,7 +92,7 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
         seen
         for seen in (in_memory, in_file)
         # A restore that was recorded after a sighting already accounts for it.
-        if seen and seen.installation == installation(db) and seen.at >= row.restored_at
+        if seen and seen.installation == read_installation_id(db) and seen.at >= row.restored_at
     ]
     ahead_us = [seen.at for seen in witnesses if seen.marks > row.marks]
     loss = None
@@ -100,7 +102,7 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
             loss = _find_copy(db.conn, sidecar)
     if loss is not None and _has_work(db.conn, until_us=max(ahead_us, default=None)):
         seen_us = [s.at for s in witnesses if s is in_memory or s.marks > row.marks]
-        _record(db, row, loss, now_us, max(seen_us, default=None))
+        _record_restore(db, row, loss, now_us, max(seen_us, default=None))
     else:
         loss = None
     values: dict[str, object] = {}
@@ -116,7 +118,7 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
         db.conn.execute(update(lineage_row).values(values))
     latest = row if loss is None else lock_row(db)
     sighting = Sighting(
-        installation=installation(db),
+        installation=read_installation_id(db),
         at=now_us,
         marks=marks + is_marking,
         server=identity.server,
@@ -126,23 +128,28 @@ def check(db: AppConnection, *, is_detecting: bool = True, is_marking: bool = Fa
     )
     if loss is None and sidecar and in_file is None:
         # Otherwise a crash right after the commit would look like a copied file.
-        lineage.remember(db.context, msgspec.structs.replace(sighting, marks=row.marks))
-    return Checked(sighting, is_new_restore=loss is not None)
+        lineage.remember_sighting(db.context, msgspec.structs.replace(sighting, marks=row.marks))
+    return CheckResult(sighting, is_new_restore=loss is not None)
 
 
 def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
     """Look for a restore before this process enqueues anything."""
     environment_flag("LANDED_LOSSLESS_FAILOVER")  # an invalid value must fail now
-    checked = check(db, is_detecting=is_detecting)
+    checked = check_for_restore(db, is_detecting=is_detecting)
     if checked.is_new_restore:
         return
-    lineage.remember(db.context, msgspec.structs.replace(checked.sighting, sidecar=None))
+    lineage.remember_sighting(db.context, msgspec.structs.replace(checked.sighting, sidecar=None))
     if checked.sighting.is_paused:
         _LOG.error("The database was restored from a backup. %s", _FIX)
 
 
 def _find_loss(
-    conn: Connection, stored: Identity, found: Identity, now_us: int, *, is_behind: bool
+    conn: Connection,
+    stored: DatabaseIdentity,
+    found: DatabaseIdentity,
+    now_us: int,
+    *,
+    is_behind: bool,
 ) -> _Loss | None:
     def differs(name: str) -> bool:
         values = getattr(stored, name), getattr(found, name)
@@ -185,7 +192,7 @@ def _has_work(conn: Connection, *, until_us: int | None) -> bool:
     return bool(conn.scalar(select(or_(exists().select_from(markers), *rows))))
 
 
-def _record(
+def _record_restore(
     db: AppConnection, row: Row[Any], loss: _Loss, now_us: int, seen_us: int | None
 ) -> None:
     """Add a detected restore to the history. ``seen_us`` is when the old database was last seen."""
@@ -339,7 +346,7 @@ class RestoreWatcher(ConditionalLoop):
         context = self._database.context
         before = lineage.last_sighting(context)
         checked = await self._database.transact(
-            lambda db: check(db, is_detecting=self._is_detecting, is_marking=True)
+            lambda db: check_for_restore(db, is_detecting=self._is_detecting, is_marking=True)
         )
-        lineage.remember(context, checked.sighting)
+        lineage.remember_sighting(context, checked.sighting)
         return int(checked.sighting.restores != before.restores)

@@ -45,7 +45,7 @@ class _Usage(Generic[T]):
         self._decoder = msgspec.json.Decoder(list[kind])  # type: ignore[valid-type]
         self._read = Prepared(
             lambda parts: select(
-                parts.at, select(column).where(queues.c.queue == parts["queue"]).scalar_subquery()
+                parts.now, select(column).where(queues.c.queue == parts["queue"]).scalar_subquery()
             ),
             queue=TEXT,
         )

@@ -27,7 +27,7 @@ _ROUND: Final[ContextVar[_Round | None]] = ContextVar("landed_round", default=No
 
 
 @contextmanager
-def excused() -> Iterator[None]:
+def excluding_from_round() -> Iterator[None]:
     """Exclude the block from the current round, because it calls application code with its own timeout."""
     current = _ROUND.get() or _Round("", bool, 0.0)
     current.started_s = math.inf

@@ -29,7 +29,7 @@ _PROBES: Final = 64
 """The most tenants that are checked for one function before a claim."""
 
 
-class Turns:
+class TenantTurns:
     """Which tenants of each function one queue runner serves next."""
 
     def __init__(self, queue: str) -> None:
@@ -124,7 +124,7 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
     oldest = select(tasks.c.tenant.is_(None)).where(
         tasks.c.queue == parts["queue"],
         tasks.c.function == parts["function"],
-        is_due(select(parts.at).scalar_subquery()),
+        is_due(select(parts.now).scalar_subquery()),
     )
     is_unowned = oldest.order_by(tasks.c.ready_at).limit(one).scalar_subquery()
     tenants = select(found.c.tenant, count, is_unowned.label("is_oldest_unowned"))

@@ -26,7 +26,7 @@ _POLL_SHARE: Final = 0.15
 FindUnfinished = Callable[[list[Hashable]], Awaitable[Collection[Hashable]]]
 
 
-class _Waiter(ABC):
+class _CompletionWaiter(ABC):
     def __init__(self, subject: Hashable, deadline: float) -> None:
         self.subject = subject
         self.deadline = deadline
@@ -46,7 +46,7 @@ class _Waiter(ABC):
     async def _wait_until_woken(self, timeout_s: float) -> None: ...
 
 
-class _WaitingTask(_Waiter):
+class _WaitingTask(_CompletionWaiter):
     def __init__(self, subject: Hashable, deadline: float) -> None:
         super().__init__(subject, deadline)
         self._loop = asyncio.get_running_loop()
@@ -63,7 +63,7 @@ class _WaitingTask(_Waiter):
         self._woken.clear()
 
 
-class _WaitingThread(_Waiter):
+class _WaitingThread(_CompletionWaiter):
     def __init__(self, subject: Hashable, deadline: float) -> None:
         super().__init__(subject, deadline)
         self._woken = threading.Event()
@@ -81,7 +81,7 @@ class Waiters:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._waiters: list[_Waiter] = []
+        self._waiters: list[_CompletionWaiter] = []
 
     def wake(self) -> None:
         """Report that a task has finished. Thread-safe, and does not block."""

@@ -59,7 +59,7 @@ from landed.db.tables import tasks as task_rows
 from landed.worker.definitions.attempt_scope import HandlerError
 from landed.worker.definitions.registry import Handler
 from landed.worker.execution.failures import (
-    Call,
+    HandlerCall,
     LoadedTask,
     merge_calls,
 )
@@ -116,7 +116,7 @@ class CallTransaction(ABC):
     def begin(self, timeout_s: float) -> bool:
         """Record the work as done, and return ``False`` if the function must not run."""
 
-    def prepare_call(self, previous: Call, *, is_repeated: bool) -> Call:
+    def prepare_call(self, previous: HandlerCall, *, is_repeated: bool) -> HandlerCall:
         """Return the call to make after ``begin``. ``is_repeated`` means that ``previous`` has been made."""
         del is_repeated
         return previous
@@ -160,7 +160,7 @@ class Invocation:
     """One call of an application's function, with the bookkeeping that commits with it."""
 
     handler: Handler
-    call: Call
+    call: HandlerCall
     traced: Callable[[], AbstractContextManager[SpanUpdater]]
     create_transaction: Callable[[AppConnection], CallTransaction]
     timeout_s: float
@@ -260,7 +260,7 @@ class HandlerTransaction(CallTransaction):
         self._ends_at_commit = bool(row[-1]) and not is_test
         return bool(row[-1])
 
-    def prepare_call(self, previous: Call, *, is_repeated: bool) -> Call:
+    def prepare_call(self, previous: HandlerCall, *, is_repeated: bool) -> HandlerCall:
         """Return the call for the marked tasks. A repeated one decodes its arguments again."""
         handler = self._batch[0].handler
         if handler.limits.batch is not None:

@@ -30,7 +30,7 @@ from landed._internal.task_errors import (
     RetryTransactionError,
     ScheduleMismatchError,
 )
-from landed.db.connection import AppConnection, is_lock_timeout, jittered_us
+from landed.db.connection import AppConnection, is_lock_timeout, jittered_delay_us
 from landed.db.database import Database
 from landed.worker.definitions.attempt_scope import Attempt, AttemptKind, AttemptScope
 from landed.worker.definitions.batches import create_batch
@@ -78,7 +78,7 @@ class HandlingSettings:
     """How long a task without ``retries=`` is still retried after its incident has opened."""
 
 
-class Call(Struct, frozen=True, kw_only=True):
+class HandlerCall(Struct, frozen=True, kw_only=True):
     """The argument and the tracing context for one call of a handler."""
 
     argument: Any
@@ -94,7 +94,9 @@ class Call(Struct, frozen=True, kw_only=True):
     """The owner of an incident about it."""
 
 
-def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | None]) -> Call:
+def merge_calls(
+    handler: Handler, calls: Sequence[HandlerCall], traces: Sequence[str | None]
+) -> HandlerCall:
     """Return the one call of a function with ``batch=`` that replaces calls of the same tenant.
 
     ``traces`` has the ``traceparent`` of each call.
@@ -106,7 +108,7 @@ def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | 
             since_us.setdefault(call.argument, call.cause.since_us)
 
     @contextmanager
-    def enter_cause(call: Call, trace: str | None) -> Iterator[None]:
+    def enter_cause(call: HandlerCall, trace: str | None) -> Iterator[None]:
         cause = replace(call.cause, since_us=since_us[call.argument]) if since_us else call.cause
         with running_item(cause, call.event), _trace_call(handler, call, trace):
             yield
@@ -115,7 +117,7 @@ def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | 
     times = [one.cause.since_us for one in calls if one.cause.since_us is not None]
     tenant = calls[0].cause.tenant
     earliest_us = min(times, default=None)
-    return Call(
+    return HandlerCall(
         argument=create_batch([(one.argument, partial(enter_cause, one, at)) for one, at in pairs]),
         cause=Cause(kind=BATCH, id=handler.name, tenant=tenant, since_us=earliest_us),
         subject=handler.name,
@@ -124,7 +126,7 @@ def merge_calls(handler: Handler, calls: Sequence[Call], traces: Sequence[str | 
 
 
 def _trace_call(
-    handler: Handler, call: Call, trace: str | None
+    handler: Handler, call: HandlerCall, trace: str | None
 ) -> AbstractContextManager[SpanUpdater]:
     return continue_trace(trace, "landed.handle", handler=handler.name, **call.span)
 
@@ -134,10 +136,10 @@ class LoadedTask(Struct, frozen=True):
 
     claim: claims.Claim
     handler: Handler
-    call: Call
+    call: HandlerCall
     claimed_ms: float
     """On the monotonic clock."""
-    build_call: Callable[[], Call]
+    build_call: Callable[[], HandlerCall]
     """Decodes the argument again."""
     locked_until_ms: float = 0.0
     """Until this monotonic time, a statement of its disconnected attempt may keep it locked."""
@@ -172,7 +174,7 @@ class LoadedTask(Struct, frozen=True):
         return link_traces(traces, "landed.batch", handler=self.handler.name, size=len(batch))
 
 
-class Failure(NamedTuple):
+class TaskFailure(NamedTuple):
     """A handler's failure, as it is shown to operators."""
 
     error: str
@@ -200,19 +202,19 @@ class FailureLogEntry:
         log_exception(logger, self.cause, "%s failed for %s: %s", handler, self.about, self.error)
 
 
-def describe_failure(error: BaseException, function: str) -> Failure:
+def describe_failure(error: BaseException, function: str) -> TaskFailure:
     """Return the message, code location and incident grouping key of a handler's exception."""
     kind = type(error).__name__
     text = prepare_error(error)
-    frames = [one for one in traceback.walk_tb(error.__traceback__) if is_application(one[0])]
+    frames = [one for one in traceback.walk_tb(error.__traceback__) if is_application_frame(one[0])]
     if not frames:
-        return Failure(text, None, incidents.cause_digest(function, kind))
+        return TaskFailure(text, None, incidents.cause_digest(function, kind))
     frame, number = frames[-1]
     code = frame.f_code
     # The text of the line, because another release changes its number.
     line = linecache.getline(code.co_filename, number).strip() or str(number)
     where = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
-    return Failure(text, where, incidents.cause_digest(function, kind, code.co_name, line))
+    return TaskFailure(text, where, incidents.cause_digest(function, kind, code.co_name, line))
 
 
 def format_traceback(error: BaseException) -> str:
@@ -222,7 +224,7 @@ def format_traceback(error: BaseException) -> str:
     beginning.
     """
     first = error.__traceback__
-    while first is not None and not is_application(first.tb_frame):
+    while first is not None and not is_application_frame(first.tb_frame):
         first = first.tb_next
     parts = traceback.format_exception(type(error), error, first or error.__traceback__)
     parts = [prepare_error(_SOURCE.sub(r"\1\2", one)) for one in parts]
@@ -230,12 +232,12 @@ def format_traceback(error: BaseException) -> str:
     return text if len(text) <= _TRACEBACK_CHARS else f"…{text[-_TRACEBACK_CHARS:]}"
 
 
-def is_application(frame: FrameType) -> bool:
+def is_application_frame(frame: FrameType) -> bool:
     """Return whether a frame is outside Landed, the standard library and the installed packages."""
     return not frame.f_code.co_filename.startswith((*_LIBRARY_FOLDERS, "<frozen"))
 
 
-def _incident(task: LoadedTask, kind: str, failure: Failure) -> incidents.NewIncident:
+def _build_incident(task: LoadedTask, kind: str, failure: TaskFailure) -> incidents.NewIncident:
     return incidents.NewIncident(
         kind=kind,
         subject_kind=tasks.TASK,
@@ -303,7 +305,7 @@ class FailureRecorder:
         def write(db: AppConnection) -> None:
             if claims.lock_if_held(db.conn, task.claim):
                 tasks.step_aside(db.conn, task.row.task_id)
-                incident = _incident(task, incidents.OVERDUE, Failure(error, None, cause))
+                incident = _build_incident(task, incidents.OVERDUE, TaskFailure(error, None, cause))
                 incidents.open_incident(db, incident)
 
         await self._database.transact(write)
@@ -317,7 +319,9 @@ class FailureRecorder:
             error = "A shutdown of its worker has cut it off again."
             cause = incidents.cause_digest(incidents.NEVER_FINISHES, task.handler.function_name)
             tasks.record_failure(db.conn, task.row.task_id, error, attempts=0)
-            incident = _incident(task, incidents.NEVER_FINISHES, Failure(error, None, cause))
+            incident = _build_incident(
+                task, incidents.NEVER_FINISHES, TaskFailure(error, None, cause)
+            )
             incidents.open_incident(db, incident)
 
     async def record_error(self, task: LoadedTask, error: BaseException, started_ms: float) -> str:
@@ -382,8 +386,8 @@ class FailureRecorder:
         await self._store(task, lambda db: claims.requeue(db, task.claim, delay_us=0))
 
     def _with_attempt(
-        self, failure: Failure, started_ms: float, trace: str | None = None
-    ) -> Failure:
+        self, failure: TaskFailure, started_ms: float, trace: str | None = None
+    ) -> TaskFailure:
         ended_ms = self._database.monotonic_ms()
         attempt = failed_attempts.FailedAttempt(
             failure.error, started_ms, ended_ms, self._owner, trace
@@ -394,7 +398,7 @@ class FailureRecorder:
         retries = task.handler.limits.retries
         return self._settings.tries_max if retries is None else retries + 1
 
-    async def _retry(self, task: LoadedTask, failure: Failure) -> str:
+    async def _retry(self, task: LoadedTask, failure: TaskFailure) -> str:
         attempts = task.row.attempts
         settings = self._settings
         is_reported = attempts + 1 >= self._attempts_max(task)
@@ -423,25 +427,25 @@ class FailureRecorder:
             if is_reported and is_queued:
                 # Its own group, because the text of a group must be true of all its tasks.
                 own = failure._replace(cause=incidents.cause_digest(STILL_FAILING, failure.cause))
-                incidents.open_incident(db, _incident(task, STILL_FAILING, own))
+                incidents.open_incident(db, _build_incident(task, STILL_FAILING, own))
 
         await self._store(task, write)
         return outcome
 
-    async def _park(self, task: LoadedTask, kind: str, failure: Failure) -> str:
+    async def _park(self, task: LoadedTask, kind: str, failure: TaskFailure) -> str:
         await self._store(task, partial(self._write_parked, task, kind, failure))
         return kind
 
     @staticmethod
-    def _write_parked(task: LoadedTask, kind: str, failure: Failure, db: AppConnection) -> None:
+    def _write_parked(task: LoadedTask, kind: str, failure: TaskFailure, db: AppConnection) -> None:
         if failure.attempt is not None:
             failed_attempts.record(db, task.row.task_id, failure.attempt)
         if tasks.park(db, task.row.task_id, error=failure.error, where=failure.where):
-            incidents.open_incident(db, _incident(task, kind, failure))
+            incidents.open_incident(db, _build_incident(task, kind, failure))
 
-    def _report_message(self, task: LoadedTask, error: str) -> Failure:
+    def _report_message(self, task: LoadedTask, error: str) -> TaskFailure:
         self._report(task, error)
-        return Failure(error, None, incidents.cause_digest(task.handler.function_name, error))
+        return TaskFailure(error, None, incidents.cause_digest(task.handler.function_name, error))
 
     def _report(self, task: LoadedTask, error: str, cause: BaseException | None = None) -> None:
         entry = FailureLogEntry(task.call.subject, error, cause)
@@ -455,7 +459,7 @@ class FailureRecorder:
 
     def _backoff_us(self, attempts: int) -> int:
         settings = self._settings
-        return jittered_us(settings.backoff_us, attempts, settings.backoff_max_us, self._rng)
+        return jittered_delay_us(settings.backoff_us, attempts, settings.backoff_max_us, self._rng)
 
     async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
         def write_if_held(db: AppConnection) -> None:

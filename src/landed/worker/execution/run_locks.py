@@ -27,7 +27,7 @@ from landed.db.pools import create_waiter
 from landed.db.statements import StatementParts
 from landed.db.tables import tasks
 from landed.worker.dispatch.dispatcher import LEASE_S, ConditionalLoop
-from landed.worker.dispatch.stalls import excused
+from landed.worker.dispatch.stalls import excluding_from_round
 from landed.worker.store import incidents
 
 _LOCK_IDS: Final = 1 << 62
@@ -154,7 +154,7 @@ class Takeover(ConditionalLoop):
 
     def condition(self, parts: StatementParts) -> ColumnElement[bool]:
         """Return a SQL condition that is true if a started task's lease was not renewed in time."""
-        return exists().where(_has_missed_renewal(parts.at))
+        return exists().where(_has_missed_renewal(parts.now))
 
     async def run_once(self) -> int:
         """Free the tasks whose worker shows no sign of life, and return their number."""
@@ -163,7 +163,7 @@ class Takeover(ConditionalLoop):
             return 0
         # On SQLite, this waits for a long transaction, which has also delayed the renewals.
         suspects = await database.transact(_find_silent)
-        with excused():
+        with excluding_from_round():
             await asyncio.sleep(_CONFIRM_S)
         if self._is_after_outage():
             return 0

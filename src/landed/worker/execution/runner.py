@@ -40,8 +40,8 @@ from landed.worker.dispatch.loops import Grace, report_failure
 from landed.worker.execution.atomic_caller import HandlerCaller, HandlerTransaction, Invocation
 from landed.worker.execution.failures import (
     DEFER_US,
-    Call,
     FailureRecorder,
+    HandlerCall,
     HandlingSettings,
     LoadedTask,
     merge_calls,
@@ -71,7 +71,7 @@ _LOGGED_OUTCOMES: Final = {
 }
 """By the label in the event ``handling.ended``. Any other attempt has failed."""
 
-CallBuilder = Callable[[tasks.TaskRow, Handler], Call]
+CallBuilder = Callable[[tasks.TaskRow, Handler], HandlerCall]
 """Builds one task's call. Raises ``PayloadUnreadableError``, or ``ConfigurationError`` if this release cannot."""
 Loader = Callable[[AppConnection | None, Registry, Sequence[queue.Claim]], CallBuilder]
 """Reads the inputs of several tasks of one kind. It gets a connection unless their claims have them."""
@@ -103,7 +103,7 @@ def _split_batches(loaded: Sequence[LoadedTask]) -> list[list[LoadedTask]]:
     return list(batches.values())
 
 
-def _build_job(row: tasks.TaskRow, handler: Handler) -> Call:
+def _build_job(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
     arguments = readable(row.body)
     if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
         raise ConfigurationError(mismatch)
@@ -120,7 +120,7 @@ def _build_job(row: tasks.TaskRow, handler: Handler) -> Call:
         since_us=since_us,
     )
     subject = format_subject(unscoped(cause.id), row.tenant)
-    return Call(
+    return HandlerCall(
         argument=arguments,
         cause=cause,
         subject=subject,

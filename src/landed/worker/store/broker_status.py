@@ -21,7 +21,7 @@ _UNREAD_US: Final = 60_000_000
 _FORGOTTEN_US: Final = 86_400_000_000
 
 
-class Status(NamedTuple):
+class BrokerStatus(NamedTuple):
     """The health of a message broker connection at its latest use.
 
     ``error`` is ``None`` if it worked. ``lag`` is the number of messages waiting at the broker, if
@@ -47,14 +47,14 @@ def inbox_queue(name: str) -> str:
     return _INBOX + name
 
 
-def record(db: AppConnection, queue: str, status: Status) -> None:
+def record(db: AppConnection, queue: str, status: BrokerStatus) -> None:
     """Store whether a broker connection works, and how many messages wait at the broker.
 
     Open an incident if it is misconfigured or has been failing for ``INCIDENT_AFTER_S``, and close the incident on
     success.
     """
     is_failing = status.error is not None
-    if not is_failing and not queue.startswith(_INBOX) and not _exists(db.conn, queue):
+    if not is_failing and not queue.startswith(_INBOX) and not _has_status(db.conn, queue):
         return  # an outbox has a status only after an outage
     since = func.coalesce(queues.c.failing_since, db.now) if is_failing else None
     values = {"lag": status.lag, "checked_at": db.now}
@@ -78,7 +78,7 @@ def record(db: AppConnection, queue: str, status: Status) -> None:
         incidents.open_incident(db, incident)
 
 
-def _exists(conn: Connection, queue: str) -> bool:
+def _has_status(conn: Connection, queue: str) -> bool:
     return conn.scalar(select(queues.c.checked_at).where(queues.c.queue == queue)) is not None
 
 
@@ -104,7 +104,7 @@ def release(queue: str, owner: str, db: AppConnection) -> None:
     db.conn.execute(update(queues).where(*is_held).values(lease_owner=None, lease_until=None))
 
 
-class Health(NamedTuple):
+class BrokerHealth(NamedTuple):
     """The state of one inbox's or outbox's broker, for metrics."""
 
     queue: str
@@ -112,12 +112,12 @@ class Health(NamedTuple):
     lag: int | None
 
 
-def read_health(db: AppConnection) -> list[Health]:
+def read_health(db: AppConnection) -> list[BrokerHealth]:
     """Return the state of the brokers that were used in the last day."""
     now_us = db.now_us()
     recent = select(queues).where(queues.c.checked_at > now_us - _FORGOTTEN_US)
     found = []
     for row in db.conn.execute(recent.order_by(queues.c.queue)):
         is_unread = row.queue.startswith(_INBOX) and row.checked_at < now_us - _UNREAD_US
-        found.append(Health(row.queue, is_unread or row.failing_since is not None, row.lag))
+        found.append(BrokerHealth(row.queue, is_unread or row.failing_since is not None, row.lag))
     return found

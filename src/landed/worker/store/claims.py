@@ -42,10 +42,10 @@ from landed.db.statements import (
     ID,
     NUMBER,
     TEXT,
-    Each,
+    BulkStatement,
     Prepared,
     StatementParts,
-    Step,
+    WriteStep,
     distinct_pairs,
     run_steps,
 )
@@ -133,7 +133,7 @@ ClaimRequests = Mapping[str, ClaimRequest]
 """By queue."""
 
 
-class Claimed(NamedTuple):
+class ClaimResult(NamedTuple):
     """The tasks that a worker has just claimed, and the time until more become due."""
 
     claims: list[Claim]
@@ -163,14 +163,14 @@ def put(db: AppConnection, entries: Sequence[QueueEntry]) -> None:
     run_steps(db, put_step(entries))
 
 
-def put_step(entries: Sequence[QueueEntry]) -> Step:
+def put_step(entries: Sequence[QueueEntry]) -> WriteStep:
     """Return the ``INSERT`` of these entries, which ``run_steps`` can combine with other writes."""
-    return Step(_PUT, [msgspec.structs.asdict(entry) for entry in entries])
+    return WriteStep(_PUT, [msgspec.structs.asdict(entry) for entry in entries])
 
 
-_PUT: Final = Each(
+_PUT: Final = BulkStatement(
     lambda each: each.insert(
-        tasks, created_at=each.at, ready_at=each.at + each["after_us"]
+        tasks, created_at=each.now, ready_at=each.now + each["after_us"]
     ).on_conflict_do_nothing(),
     task_id=ID,
     kind=TEXT,
@@ -187,7 +187,7 @@ _PUT: Final = Each(
 # --- Claiming -------------------------------------------------------------------------------------
 
 
-def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Claimed:
+def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> ClaimResult:
     """Reserve due tasks from several queues for one worker, and return them.
 
     Each function's oldest tasks are claimed first, apart from the shares of tenants. Among tasks that must run in order, only the
@@ -212,18 +212,24 @@ def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Clai
         rows, next_due_s = _claim_on_sqlite(db, requests, owner, token)
         paused = frozenset(read_pauses(db.conn))
     claims = [_claim_of(row, token) for row in sorted(rows, key=itemgetter(0))]
-    return Claimed(claims, next_due_s, paused)
+    return ClaimResult(claims, next_due_s, paused)
 
 
-_CLAIMED: Final = ("ready_at", "queue", "claims", "expired_leases", *TaskRow.__struct_fields__)
+_CLAIMED_COLUMNS: Final = (
+    "ready_at",
+    "queue",
+    "claims",
+    "expired_leases",
+    *TaskRow.__struct_fields__,
+)
 
 
-_EVENT: Final = slice(len(_CLAIMED), len(_CLAIMED) + len(receipts.c))
+_EVENT: Final = slice(len(_CLAIMED_COLUMNS), len(_CLAIMED_COLUMNS) + len(receipts.c))
 _EFFECT: Final = slice(_EVENT.stop, _EVENT.stop + len(effects.c))
 
 
 def _claim_of(values: Sequence[Any], token: UUID) -> Claim:
-    _, queue, claims, expired_leases, *fields = values[: len(_CLAIMED)]
+    _, queue, claims, expired_leases, *fields = values[: len(_CLAIMED_COLUMNS)]
     row = TaskRow(*fields)
     if (body := check_row(tasks.c.body, row.task_id, row.body)) is not row.body:
         row = replace(row, body=body)
@@ -233,9 +239,9 @@ def _claim_of(values: Sequence[Any], token: UUID) -> Claim:
 
 
 def _build_claim(parts: StatementParts) -> Select[Any]:
-    arguments = cast(parts["requests"], JSONB), parts["owner"], parts["token"], parts.at
+    arguments = cast(parts["requests"], JSONB), parts["owner"], parts["token"], parts.now
     claimed = func.landed.landed_claim(*arguments).table_valued(
-        *(column(name, tasks.c[name].type) for name in _CLAIMED),
+        *(column(name, tasks.c[name].type) for name in _CLAIMED_COLUMNS),
         *(column(f"receipts_{one.name}", one.type) for one in receipts.c),
         *(column(f"effects_{one.name}", one.type) for one in effects.c),
         name=CLAIM_ALIAS,
@@ -286,15 +292,15 @@ def _rank_due(
     return [(rank, row.ready_at, row.task_id) for row, rank in ranks.items()]
 
 
-def peek(db: AppConnection, requests: ClaimRequests) -> Claimed | None:
+def peek(db: AppConnection, requests: ClaimRequests) -> ClaimResult | None:
     """Return the result of a claim if no task is due, and otherwise ``None``. Nothing is written."""
     heads = _requested_heads(db, requests)
     if any(head.has_due for head in heads):
         return None
-    return Claimed([], _next_due_s(heads), frozenset(read_pauses(db.conn)))
+    return ClaimResult([], _next_due_s(heads), frozenset(read_pauses(db.conn)))
 
 
-def functions(db: AppConnection) -> list[tuple[str, str]]:
+def list_functions(db: AppConnection) -> list[tuple[str, str]]:
     """Return the distinct ``(queue, function)`` pairs that have unfinished work.
 
     The query's cost does not grow with the number of tasks.
@@ -331,7 +337,7 @@ def is_due(now_us: ColumnElement[int]) -> ColumnElement[bool]:
 def select_due(parts: StatementParts, tenant: ColumnElement[str]) -> Select[*tuple[Any, ...]]:
     """Select a tenant's claimable tasks, oldest first. ``parts`` has the ``queue`` and the ``function``."""
     # PostgreSQL uses a volatile clock as an index bound only if it is in a subquery.
-    now = select(parts.at).scalar_subquery()
+    now = select(parts.now).scalar_subquery()
     is_own = tasks.c.tenant == tenant
     if parts.is_postgres:  # with an equality, the planner could choose the index without the tenant
         is_own = (tasks.c.tenant >= tenant) & (
@@ -346,10 +352,10 @@ def _build_heads(parts: StatementParts) -> Select[Any]:
     query = distinct_pairs(tasks, "queue", "function")
     queue, function = query.selected_columns
     has_name = tasks.c.queue == queue, tasks.c.function == function
-    next_us = select(func.min(tasks.c.ready_at)).where(*has_name, tasks.c.ready_at > parts.at)
+    next_us = select(func.min(tasks.c.ready_at)).where(*has_name, tasks.c.ready_at > parts.now)
     heads: Select[Any] = query.add_columns(
-        exists().where(*has_name, is_due(parts.at)).label("has_due"),
-        (next_us.scalar_subquery() - parts.at).label("wait_us"),
+        exists().where(*has_name, is_due(parts.now)).label("has_due"),
+        (next_us.scalar_subquery() - parts.now).label("wait_us"),
     )
     return heads
 
@@ -362,7 +368,7 @@ _DUE: Final = Prepared(
         .where(
             tasks.c.queue == parts["queue"],
             tasks.c.function == parts["function"],
-            is_due(parts.at),
+            is_due(parts.now),
         )
         .order_by(tasks.c.ready_at)
         .limit(parts["limit"])
@@ -385,11 +391,11 @@ _LEASE: Final = Prepared(
         .values(
             lease_owner=parts["owner"],
             lease_token=parts["token"],
-            lease_until=parts.at + parts["lease_us"],
+            lease_until=parts.now + parts["lease_us"],
             claims=tasks.c.claims + 1,
             expired_leases=_EXPIRED_LEASES,
         )
-        .returning(*(tasks.c[name] for name in _CLAIMED))
+        .returning(*(tasks.c[name] for name in _CLAIMED_COLUMNS))
     ),
     owner=TEXT,
     token=ID,
@@ -402,7 +408,7 @@ _LEASE: Final = Prepared(
 
 def lock_held(conn: Connection, claims: Sequence[Claim]) -> list[UUID]:
     """Lock and return those of the tasks that still have these leases, and that no transaction has locked."""
-    return list(_LOCK_HELD.execute(conn, **_held(claims)).scalars()) if claims else []
+    return list(_LOCK_HELD.execute(conn, **_lease_parameters(claims)).scalars()) if claims else []
 
 
 def lock_if_held(conn: Connection, claim: Claim) -> bool:
@@ -413,14 +419,14 @@ def lock_if_held(conn: Connection, claim: Claim) -> bool:
 
 def mark_started(db: AppConnection, claim: Claim, *, run_lock: int, lease_us: int) -> bool:
     """Record that a function with ``atomic=False`` starts. Return ``False`` if the lease is lost."""
-    result = _START.execute(db, run_lock=run_lock, lease_us=lease_us, **_held([claim]))
+    result = _START.execute(db, run_lock=run_lock, lease_us=lease_us, **_lease_parameters([claim]))
     return result.rowcount == 1
 
 
 def excuse_expiry(db: AppConnection, claims: Sequence[Claim]) -> None:
     """Keep the expiry of these leases from counting as a crash, because their worker is shutting down."""
     if claims:
-        _EXCUSE_EXPIRY.execute(db, **_held(claims))
+        _EXCUSE_EXPIRY.execute(db, **_lease_parameters(claims))
 
 
 def is_running(db: AppConnection, task: TaskRow, *, is_atomic: bool, timeout_s: float) -> bool:
@@ -471,7 +477,7 @@ def release(conn: Connection, claims: Sequence[Claim]) -> None:
     The tasks keep their place in the queue, and the claim is not counted.
     """
     if claims:
-        _RELEASE.execute(conn, **_held(claims))
+        _RELEASE.execute(conn, **_lease_parameters(claims))
 
 
 def release_abandoned(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]:
@@ -479,7 +485,7 @@ def release_abandoned(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]
 
     They did not kill this worker, so their expired leases are forgotten.
     """
-    _RELEASE_UNLOCKED.execute(db, **_held(claims))
+    _RELEASE_UNLOCKED.execute(db, **_lease_parameters(claims))
     rows = _LEASES.execute(db, ids=[claim.task_id for claim in claims])
     leases = {(row.task_id, row.lease_token) for row in rows}
     return [claim for claim in claims if (claim.task_id, claim.token) in leases]
@@ -499,7 +505,7 @@ def finish(conn: Connection, claims: Sequence[Claim]) -> int:
 
     A schedule is removed only if this worker still holds its lease.
     """
-    return _FINISH.execute(conn, **_held(claims)).rowcount if claims else 0
+    return _FINISH.execute(conn, **_lease_parameters(claims)).rowcount if claims else 0
 
 
 def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_US) -> int:
@@ -507,7 +513,9 @@ def renew(db: AppConnection, claims: Sequence[Claim], *, lease_us: int = LEASE_U
 
     Return the number of leases that were updated.
     """
-    return _RENEW.execute(db, lease_us=lease_us, **_held(claims)).rowcount if claims else 0
+    return (
+        _RENEW.execute(db, lease_us=lease_us, **_lease_parameters(claims)).rowcount if claims else 0
+    )
 
 
 def requeue(
@@ -550,7 +558,7 @@ def requeue(
     return result.rowcount == 1
 
 
-def _held(claims: Sequence[Claim]) -> dict[str, Any]:
+def _lease_parameters(claims: Sequence[Claim]) -> dict[str, Any]:
     return {
         "ids": [claim.task_id for claim in claims],
         "tokens": list({claim.token for claim in claims}),
@@ -580,7 +588,7 @@ _START: Final = Prepared(
     lambda parts: (
         update(tasks)
         .where(_is_held(parts))
-        .values(run_lock=parts["run_lock"], lease_until=parts.at + parts["lease_us"])
+        .values(run_lock=parts["run_lock"], lease_until=parts.now + parts["lease_us"])
     ),
     run_lock=NUMBER,
     lease_us=NUMBER,
@@ -595,12 +603,12 @@ _RELEASE_UNLOCKED: Final = Prepared(
     lambda parts: _update_unlocked(parts).values(expired_leases=0, **NO_LEASE)
 )
 _LEASES: Final = Prepared(
-    lambda parts: select(*tasks.c["task_id", "lease_token"], tasks.c.lease_until < parts.at).where(
+    lambda parts: select(*tasks.c["task_id", "lease_token"], tasks.c.lease_until < parts.now).where(
         parts.among(tasks.c.task_id, "ids")
     )
 )
 _RENEW: Final = Prepared(
-    lambda parts: _update_unlocked(parts).values(lease_until=parts.at + parts["lease_us"]),
+    lambda parts: _update_unlocked(parts).values(lease_until=parts.now + parts["lease_us"]),
     lease_us=NUMBER,
 )
 
@@ -647,16 +655,16 @@ def drop(conn: Connection, *task_ids: UUID) -> None:
         _DROP.execute(conn, ids=list(task_ids))
 
 
-def drop_step(effect_ids: Collection[UUID]) -> Step:
+def drop_step(effect_ids: Collection[UUID]) -> WriteStep:
     """Return the ``DELETE`` of these effects' schedules, which ``run_steps`` can combine with other writes."""
-    return Step(_DROP, [{"ids": list(effect_ids)}] if effect_ids else [])
+    return WriteStep(_DROP, [{"ids": list(effect_ids)}] if effect_ids else [])
 
 
 _MAKE_DUE: Final = Prepared(
     lambda parts: (
         update(tasks)
         .where(parts.among(tasks.c.task_id, "ids"), tasks.c.lease_token.is_(None))
-        .values(ready_at=parts.at)
+        .values(ready_at=parts.now)
     )
 )
 _DROP: Final = Prepared(lambda parts: delete(tasks).where(parts.among(tasks.c.task_id, "ids")))

@@ -63,7 +63,7 @@ _US: Final = 1_000_000
 _LOG: Final = logging.getLogger("landed")
 
 
-class Key(NamedTuple):
+class CountKey(NamedTuple):
     """The labels of a count. ``minute`` is in minutes since the Unix epoch, or 0 for a total only."""
 
     kind: str
@@ -73,11 +73,11 @@ class Key(NamedTuple):
     minute: int = 0
 
 
-Counts = Mapping[Key, tuple[int, int]]
+Counts = Mapping[CountKey, tuple[int, int]]
 """The count, and the sum of the durations in microseconds."""
 
 
-class Counters:
+class ProcessCounters:
     """One process's unwritten counts, and the thread that writes them.
 
     The thread exists only while there are counts, so an idle process executes no statements. It needs no
@@ -100,13 +100,13 @@ class Counters:
 
     def _reset(self) -> None:
         self._lock = threading.Lock()
-        self._counts: dict[Key, tuple[int, int]] = {}
+        self._counts: dict[CountKey, tuple[int, int]] = {}
         self._closing = threading.Event()
         self._thread: threading.Thread | None = None
 
     def add(self, kind: str, function: str, outcome: str = "") -> None:
         """Add 1 to a total. No argument may be a value that a client or a sender controls."""
-        self._add(Key(kind, function, outcome), 0)
+        self._add(CountKey(kind, function, outcome), 0)
 
     def add_attempt(
         self, kind: str, function: str, outcome: str, *, seconds: float | None, at_ms: int
@@ -116,10 +116,10 @@ class Counters:
         if seconds is not None:
             index = bisect_left(BUCKETS_MS, seconds * 1000)
             bucket_ms = BUCKETS_MS[index] if index < len(BUCKETS_MS) else UNBOUNDED
-        key = Key(kind, function, outcome, bucket_ms, at_ms // 60_000)
+        key = CountKey(kind, function, outcome, bucket_ms, at_ms // 60_000)
         self._add(key, round((seconds or 0) * _US))
 
-    def _add(self, key: Key, duration_us: int) -> None:
+    def _add(self, key: CountKey, duration_us: int) -> None:
         if not self.is_enabled() or is_loading_in_uwsgi():
             return
         notice_fork()
@@ -184,7 +184,7 @@ class Counters:
                 self._pruned_minute = minute
 
 
-_INSTANCES: Final[WeakSet[Counters]] = WeakSet()
+_INSTANCES: Final[WeakSet[ProcessCounters]] = WeakSet()
 
 
 @atexit.register

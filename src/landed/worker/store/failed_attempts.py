@@ -17,7 +17,7 @@ from landed.db.tables import attempts, tasks
 FAILED: Final = "failed"
 INTERRUPTED: Final = "interrupted"
 """The outcome of an attempt whose worker died. Only the time at which that was detected is known."""
-KEPT_MAX: Final = 20
+RETAINED_MAX: Final = 20
 """A task retains its first attempt and the newest ones. Three days of retries would be about 600."""
 
 
@@ -57,6 +57,6 @@ def record(db: AppConnection, task_id: UUID, attempt: FailedAttempt) -> None:
         )
         .on_conflict_do_nothing()
     )
-    if number > KEPT_MAX:
-        is_old = attempts.c.attempt_no.between(2, number - KEPT_MAX + 1)
+    if number > RETAINED_MAX:
+        is_old = attempts.c.attempt_no.between(2, number - RETAINED_MAX + 1)
         db.conn.execute(delete(attempts).where(is_its, is_old))

@@ -29,7 +29,7 @@ STALLED_US: Final = 60_000_000
 _KEYS_MAX: Final = 500
 
 
-class State(msgspec.Struct, frozen=True, kw_only=True):
+class ProjectionState(msgspec.Struct, frozen=True, kw_only=True):
     """How far a projection has read the log, and which events its tables reflect."""
 
     log: tuple[UUID, int] | None = None
@@ -49,13 +49,13 @@ class State(msgspec.Struct, frozen=True, kw_only=True):
     """The number of events applied before that, as an estimate of the rebuild's size."""
 
 
-class Cursor(NamedTuple):
+class ProjectionCursor(NamedTuple):
     """A projection's row, as it was read at ``read_us``. Times are Unix microseconds."""
 
     name: str
     revision: int
     """Increases with each change of ``state``. Unlike a position, it never recurs after a rebuild."""
-    state: State
+    state: ProjectionState
     behind_since: int | None
     """The time of the events that are being applied, or None if the projection has caught up."""
     checked_at: int
@@ -80,7 +80,7 @@ class Cursor(NamedTuple):
         return 0.0 if since is None else max(0, self.read_us - since) / 1_000_000
 
 
-class Applied(NamedTuple):
+class AppliedVersion(NamedTuple):
     """The newest version of an aggregate that a projection has applied."""
 
     version: int
@@ -94,17 +94,17 @@ def queue_of(name: str) -> str:
     return f"projection:{name}"
 
 
-def load_cursors(db: AppConnection, name: str | None = None) -> list[Cursor]:
+def load_cursors(db: AppConnection, name: str | None = None) -> list[ProjectionCursor]:
     """Return the cursor of the named projection, if it has one, or of all projections."""
     query = select(cursors, db.now).order_by(cursors.c.name)
     rows = db.conn.execute(query if name is None else query.where(cursors.c.name == name))
     return [
-        Cursor(found, revision, msgspec.json.decode(state, type=State), *times)
+        ProjectionCursor(found, revision, msgspec.json.decode(state, type=ProjectionState), *times)
         for found, revision, state, *times in rows
     ]
 
 
-def lock_cursor(db: AppConnection, name: str) -> Cursor:
+def lock_cursor(db: AppConnection, name: str) -> ProjectionCursor:
     """Lock a projection's cursor until the transaction ends, and return it. Create it if necessary."""
     db.conn.execute(
         insert_into(db.conn, cursors)
@@ -114,7 +114,9 @@ def lock_cursor(db: AppConnection, name: str) -> Cursor:
     return load_cursors(db, name)[0]
 
 
-def advance(db: AppConnection, cursor: Cursor, state: State, behind_since: int | None) -> bool:
+def advance(
+    db: AppConnection, cursor: ProjectionCursor, state: ProjectionState, behind_since: int | None
+) -> bool:
     """Store a projection's progress and close its incident, unless another process was first.
 
     Return whether the row was still at ``cursor.revision``. It stays locked until the commit.
@@ -153,7 +155,7 @@ def add_definition(
 def request_rebuild(db: AppConnection, name: str, version: int, handled: Mapping[str, str]) -> int:
     """Make the workers reset a projection and apply the log again. Return the current time."""
     cursor = lock_cursor(db, name)
-    state = State(
+    state = ProjectionState(
         handled=dict(handled),
         version=version,
         events_before=max(cursor.state.events, cursor.state.events_before),
@@ -162,7 +164,9 @@ def request_rebuild(db: AppConnection, name: str, version: int, handled: Mapping
     return cursor.read_us
 
 
-def report_stop(db: AppConnection, cursor: Cursor, reason: str, behind_since: int | None) -> bool:
+def report_stop(
+    db: AppConnection, cursor: ProjectionCursor, reason: str, behind_since: int | None
+) -> bool:
     """Open an incident about a projection. Return ``False`` if another process has advanced it."""
     if is_current := _update(db, cursor, {"behind_since": behind_since or cursor.behind_since}):
         incident = incidents.NewIncident(
@@ -191,7 +195,7 @@ def remove(db: AppConnection, name: str) -> bool:
     return bool(found)
 
 
-def _update(db: AppConnection, cursor: Cursor, values: Mapping[str, object]) -> bool:
+def _update(db: AppConnection, cursor: ProjectionCursor, values: Mapping[str, object]) -> bool:
     is_current = cursors.c.name == cursor.name, cursors.c.revision == cursor.revision
     return db.conn.execute(update(cursors).where(*is_current).values(values)).rowcount == 1
 
@@ -199,7 +203,9 @@ def _update(db: AppConnection, cursor: Cursor, values: Mapping[str, object]) -> 
 # --- The applied version of each aggregate
 
 
-def load_versions(db: AppConnection, name: str, keys: Collection[bytes]) -> dict[bytes, Applied]:
+def load_versions(
+    db: AppConnection, name: str, keys: Collection[bytes]
+) -> dict[bytes, AppliedVersion]:
     """Return what a projection has applied of the aggregates with these packed keys."""
     found = {}
     wanted = list(keys)
@@ -207,11 +213,13 @@ def load_versions(db: AppConnection, name: str, keys: Collection[bytes]) -> dict
     for at in range(0, len(wanted), _KEYS_MAX):
         is_wanted = versions.c.projection == name, versions.c.key.in_(wanted[at : at + _KEYS_MAX])
         for key, *applied in db.conn.execute(select(*columns).where(*is_wanted)):
-            found[bytes(key)] = Applied(*applied)
+            found[bytes(key)] = AppliedVersion(*applied)
     return found
 
 
-def save_versions(db: AppConnection, name: str, changed: Mapping[bytes, Applied | None]) -> None:
+def save_versions(
+    db: AppConnection, name: str, changed: Mapping[bytes, AppliedVersion | None]
+) -> None:
     """Store the applied versions by packed key. ``None`` deletes the row of an erased aggregate."""
     if erased := [key for key, applied in changed.items() if applied is None]:
         is_erased = versions.c.projection == name, versions.c.key.in_(erased)
@@ -228,9 +236,9 @@ def save_versions(db: AppConnection, name: str, changed: Mapping[bytes, Applied 
         )
 
 
-def remember_tenant(tenant: str | None) -> dict[bytes, Applied]:
+def remember_tenant(tenant: str | None) -> dict[bytes, AppliedVersion]:
     """Return the entry by which a rebuild finds a tenant after all of its aggregates were erased."""
-    return {f"erased/{tenant or ''}".encode(): Applied(0, "", tenant)}
+    return {f"erased/{tenant or ''}".encode(): AppliedVersion(0, "", tenant)}
 
 
 def find_tenants(db: AppConnection, name: str) -> dict[str | None, bool]:

@@ -185,7 +185,7 @@ def load_namings(conn: Connection) -> Mapping[str, Naming]:
     }
 
 
-def abouts(conn: Connection) -> Mapping[str, str]:
+def load_key_prefixes(conn: Connection) -> Mapping[str, str]:
     """Return the stored prefix that is shown before each job's or effect's key, by function name.
 
     The prefixes come from the database, so CLI commands need not import the application.

@@ -46,15 +46,15 @@ from landed.db.statements import (
     ID,
     NUMBER,
     TEXT,
-    Each,
+    BulkStatement,
     Prepared,
     StatementParts,
-    Step,
+    WriteStep,
     run_steps,
     sql_literals,
 )
-from landed.db.tables import KEPT_TASK_COLUMNS, finished_tasks, order_heads, tasks
-from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, hashed, storable
+from landed.db.tables import COMMON_TASK_COLUMNS, finished_tasks, order_heads, tasks
+from landed.db.types import PAYLOAD, PAYLOAD_TEXT, bind_to_row, hash_text, to_storable
 
 _PAGE: Final = 500
 _INSERT_ROWS: Final = 1000
@@ -145,14 +145,14 @@ all_tasks: Final = union_all(
 # --- Adding and reading ---------------------------------------------------------------------------
 
 
-def add(db: AppConnection, new: Sequence[NewTask], *others: Step) -> list[UUID]:
+def add(db: AppConnection, new: Sequence[NewTask], *others: WriteStep) -> list[UUID]:
     """Store tasks whose keys are known to be unused, and return their ids in order.
 
     ``others`` are further writes to execute with them, all in one statement on PostgreSQL.
     """
     rows = _build_rows(db, new)
     needs_numbers = any(task.order_domain == FIRST_ATTEMPTS for task in new)
-    run_steps(db, *others, Step(_ADD_NUMBERED if needs_numbers else _ADD, rows))
+    run_steps(db, *others, WriteStep(_ADD_NUMBERED if needs_numbers else _ADD, rows))
     return [row["task_id"] for row in rows]
 
 
@@ -170,7 +170,7 @@ def add_each_once(db: AppConnection, new: Sequence[NewTask]) -> list[bool]:
             row | {"marker": _marker_digest(db, row["kind"], row["function"], row["key"])}
             for row in _build_rows(db, page)
         ]
-        stored = {row.task_id for row in _ADD_ONCE.returned(db, rows)}
+        stored = {row.task_id for row in _ADD_ONCE.run_returning(db, rows)}
         is_stored += [row["task_id"] in stored for row in rows]
     return is_stored
 
@@ -244,7 +244,7 @@ def find(db: AppConnection, kind: str, function: str, key: str) -> TaskRow | Non
 def add_cause(db: AppConnection, job: TaskRow, cause_digest: str) -> None:
     """Record that one more cause has enqueued a job. Its row has only the first."""
     identity = _marker_digest(db, job.kind, job.function, job.key)
-    markers.write(db, [markers.of_call(identity, cause_digest)])
+    markers.write(db, [markers.call_marker(identity, cause_digest)])
 
 
 def has_cause(db: AppConnection, job: TaskRow, cause_digest: str) -> bool:
@@ -252,7 +252,7 @@ def has_cause(db: AppConnection, job: TaskRow, cause_digest: str) -> bool:
     identity = _marker_digest(db, job.kind, job.function, job.key)
     is_job = has_key(all_tasks, {"kind": job.kind, "function": job.function, "key": job.key})
     first = db.conn.scalar(select(all_tasks.c.cause_digest).where(is_job))
-    call = markers.of_call(identity, cause_digest)
+    call = markers.call_marker(identity, cause_digest)
     return first == cause_digest or markers.find(db.conn, call.digest) is not None
 
 
@@ -274,7 +274,7 @@ def markers_of(db: AppConnection, row: Row[Any]) -> list[markers.Marker]:
     details = {"attempts": row.attempts or None}
     found = [markers.Marker(identity, row.state, row.arguments_digest, due_us, details)]
     if row.state == "cancelled" and row.cause_digest is not None:
-        found.append(markers.of_call(identity, row.cause_digest))
+        found.append(markers.call_marker(identity, row.cause_digest))
     return found
 
 
@@ -292,9 +292,9 @@ def _build_add(parts: StatementParts, *conditions: ColumnElement[bool], **values
         tasks,
         *conditions,
         state=literal_column("'queued'"),
-        created_at=parts.at,
-        not_before=parts.at + parts["delay_us"],
-        ready_at=parts.at + func.coalesce(parts["delay_us"], literal_column("0")),
+        created_at=parts.now,
+        not_before=parts.now + parts["delay_us"],
+        ready_at=parts.now + func.coalesce(parts["delay_us"], literal_column("0")),
         **values,
     )
 
@@ -304,7 +304,7 @@ def _build_add_numbered(parts: StatementParts) -> Any:
     (domain,) = sql_literals(FIRST_ATTEMPTS)
     if parts.is_postgres:
         # A subquery reads the clock once, so that the handlers of one event get the same number.
-        first = select(parts.at)
+        first = select(parts.now)
     else:
         # SQLite's clock counts milliseconds. Its only writer sees all earlier tasks.
         earlier = tasks.alias("earlier")
@@ -342,9 +342,11 @@ _NEW_COLUMNS: Final[Mapping[str, Any]] = {
     "tenant": TEXT,
     "traceparent": TEXT,
 }
-_ADD: Final = Each(_build_add, task_id=ID, queue=TEXT, **_NEW_COLUMNS)
-_ADD_NUMBERED: Final = Each(_build_add_numbered, task_id=ID, queue=TEXT, **_NEW_COLUMNS)
-_ADD_ONCE: Final = Each(_build_add_once, task_id=ID, queue=TEXT, marker=BYTES, **_NEW_COLUMNS)
+_ADD: Final = BulkStatement(_build_add, task_id=ID, queue=TEXT, **_NEW_COLUMNS)
+_ADD_NUMBERED: Final = BulkStatement(_build_add_numbered, task_id=ID, queue=TEXT, **_NEW_COLUMNS)
+_ADD_ONCE: Final = BulkStatement(
+    _build_add_once, task_id=ID, queue=TEXT, marker=BYTES, **_NEW_COLUMNS
+)
 _FIND: Final = Prepared(
     lambda parts: select(*all_tasks.c[TaskRow.__struct_fields__]).where(has_key(all_tasks, parts)),
     **_KEY_COLUMNS,
@@ -372,12 +374,12 @@ def next_seqs(
     ``next_seq``.
     """
     wanted = [
-        {"order_domain": domain, "order_key": hashed(key), "last_seq": count}
+        {"order_domain": domain, "order_key": hash_text(key), "last_seq": count}
         for (domain, key), count in sorted(counts.items())  # one lock order prevents deadlocks
     ]
-    heads = {(domain, key): last for domain, key, last in _RESERVE.returned(db, wanted)}
+    heads = {(domain, key): last for domain, key, last in _RESERVE.run_returning(db, wanted)}
     return {
-        (domain, key): heads[domain, hashed(key)] - count + 1
+        (domain, key): heads[domain, hash_text(key)] - count + 1
         for (domain, key), count in counts.items()
     }
 
@@ -390,7 +392,7 @@ def _build_reserve(each: StatementParts) -> Any:
     ).returning(order_heads.c.order_domain, order_heads.c.order_key, order_heads.c.last_seq)
 
 
-_RESERVE: Final = Each(_build_reserve, order_domain=TEXT, order_key=TEXT, last_seq=NUMBER)
+_RESERVE: Final = BulkStatement(_build_reserve, order_domain=TEXT, order_key=TEXT, last_seq=NUMBER)
 
 
 def seq_after_last(db: AppConnection, domain: str, key: str) -> int:
@@ -431,7 +433,7 @@ def _build_last_idle(idle_limit: str, parts: StatementParts) -> Select[*tuple[An
     # Only the last, so that a busy key cannot keep the first locked. A row without a number yet sorts first.
     last = last.order_by(other.c.order_seq.desc()).limit(literal_column("1"))
     return (
-        select(tasks.c.key, tasks.c.not_before > parts.at + parts["after_us"])
+        select(tasks.c.key, tasks.c.not_before > parts.now + parts["after_us"])
         .add_columns(literal_column(idle_limit, TEXT))
         .where(tasks.c.task_id == last.scalar_subquery(), _IS_QUEUED, tasks.c.lease_token.is_(None))
         .where(parts.with_fresh_plan("key") if parts.is_postgres else true())
@@ -523,7 +525,7 @@ def cancel(db: AppConnection, task_ids: Collection[UUID], *, why: str) -> int:
     Later tasks with the same order key no longer wait for the cancelled ones.
     """
     count = 0
-    why = storable(why[:1000])
+    why = to_storable(why[:1000])
     for page in _pages(task_ids):
         count += _MARK_CANCELLED.run(db, [{"task_id": id, "last_error": why} for id in page])
         delete_finished(db.conn, page)
@@ -535,27 +537,29 @@ def delete_finished(conn: Connection, task_ids: Collection[UUID]) -> int:
     return _DELETE_FINISHED.execute(conn, ids=list(task_ids)).rowcount if task_ids else 0
 
 
-def _marking(
+def _prepare_marking(
     state: str, condition: Callable[[StatementParts], ColumnElement[bool]], **types: Any
-) -> Each:
+) -> BulkStatement:
     """Return the statement that copies tasks to ``finished_tasks``. ``types`` may name its columns."""
 
     def build(each: StatementParts) -> Any:
-        values = {name: tasks.c[name] for name in KEPT_TASK_COLUMNS}
+        values = {name: tasks.c[name] for name in COMMON_TASK_COLUMNS}
         values |= {name: each[name] for name in types if name in finished_tasks.c}
-        rows = select(*values.values(), literal_column(f"'{state}'"), each.at)
+        rows = select(*values.values(), literal_column(f"'{state}'"), each.now)
         rows = rows.where(each.has_id(tasks.c.task_id, "task_id"), condition(each))
         insert = (postgresql if each.is_postgres else sqlite).insert(finished_tasks)
         names = [*values, "state", "finished_at"]
         return insert.from_select(names, rows.with_for_update(of=tasks)).on_conflict_do_nothing()
 
-    return Each(build, task_id=ID, **types)
+    return BulkStatement(build, task_id=ID, **types)
 
 
-_MARK_DONE: Final = _marking("done", lambda each: tasks.c.lease_token == each["token"], token=ID)
-_MARK_RETURNED: Final = _marking("done", lambda _: IS_TASK)
-_MARK_DELIVERED: Final = _marking("done", lambda _: _IS_QUEUED, proof=TEXT)
-_MARK_CANCELLED: Final = _marking(
+_MARK_DONE: Final = _prepare_marking(
+    "done", lambda each: tasks.c.lease_token == each["token"], token=ID
+)
+_MARK_RETURNED: Final = _prepare_marking("done", lambda _: IS_TASK)
+_MARK_DELIVERED: Final = _prepare_marking("done", lambda _: _IS_QUEUED, proof=TEXT)
+_MARK_CANCELLED: Final = _prepare_marking(
     "cancelled", lambda _: IS_TASK & _HAS_NO_RUN_LOCK, last_error=PAYLOAD_TEXT
 )
 _DELETE_FINISHED: Final = Prepared(

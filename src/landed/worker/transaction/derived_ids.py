@@ -21,14 +21,14 @@ from landed.db.connection import AppConnection
 from landed.db.tables import functions
 
 
-class _Stored(Protocol):
+class _StoredTask(Protocol):
     def has_arguments(self, digest: bytes, /) -> bool: ...
 
 
-S = TypeVar("S", bound=_Stored)
+S = TypeVar("S", bound=_StoredTask)
 
 
-class Call(NamedTuple):
+class EnqueuedCall(NamedTuple):
     """A job or effect, with its arguments and its key, which is scoped to its tenant."""
 
     function: str
@@ -57,7 +57,7 @@ class DerivedIds:
         self._changed: set[tuple[str, ...]] = set()
         self._repeated: Counter[str] = Counter()
         """The number of calls that have added nothing, by the name of their job or effect."""
-        self.cancelled: list[Call] = []
+        self.cancelled: list[EnqueuedCall] = []
         """The waiting jobs and effects that this run has cancelled, and has not replaced yet."""
         self.report: list[str] = []
         """What a dry run shows of the calls, such as ``new job expire``."""
@@ -105,7 +105,7 @@ class DerivedIds:
         self._repeated[label.partition(" ")[2]] += 1
         return id, found
 
-    def record_cancelled(self, db: AppConnection, call: Call) -> None:
+    def record_cancelled(self, db: AppConnection, call: EnqueuedCall) -> None:
         """Remember that this run has cancelled a waiting job or effect.
 
         Raises:
@@ -135,11 +135,11 @@ class DerivedIds:
         if marker is not None and marker.state == "cancelled":
             raise KeyEndedError.of_replay(function, unscoped(key))
 
-    def _mark(self, db: AppConnection, call: Call, state: str) -> None:
+    def _mark(self, db: AppConnection, call: EnqueuedCall, state: str) -> None:
         if self._is_replay:
             markers.write(db, [markers.Marker(_marker_digest(db, call.function, call.key), state)])
 
-    def replaces_cancelled(self, db: AppConnection, call: Call) -> bool:
+    def replaces_cancelled(self, db: AppConnection, call: EnqueuedCall) -> bool:
         """Return whether a repeated call replaces a job or effect that this run has cancelled.
 
         A handler that postpones a job by ``cancel`` and ``later`` would otherwise lose it in a replay.

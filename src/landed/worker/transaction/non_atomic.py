@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import Tenants, activate_tenant
 from landed.worker.transaction.sessions import (
     Cause,
@@ -36,7 +36,7 @@ class NonAtomicHandler:
     framework: _Framework
 
     @property
-    def limits(self) -> Limits:
+    def limits(self) -> FunctionLimits:
         """The function's retry, timeout and concurrency settings."""
         return self.function.limits
 

@@ -41,9 +41,9 @@ from landed.db.sessions import (
     write_bind,
     write_connection,
 )
-from landed.db.types import hashed
+from landed.db.types import hash_text
 from landed.worker.definitions.registry import ReceivedEvent
-from landed.worker.definitions.signatures import FunctionSpec, Limits
+from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 from landed.worker.definitions.tenants import Tenants, activate_tenant, activating
 from landed.worker.transaction.derived_ids import DerivedIds
 
@@ -130,14 +130,14 @@ class Cause(Struct, frozen=True, kw_only=True):
     def digest(self) -> str | None:
         """The ``cause_digest`` of a job or message, by which an erasure finds it from its cause."""
         # Hashed, because the id of a job contains its key.
-        return hashed(self.id) if self.kind in ("receipt", "effect", "job") else None
+        return hash_text(self.id) if self.kind in ("receipt", "effect", "job") else None
 
     def delayed_since_us(self, delay_us: int | None) -> int | None:
         """Return ``since_us`` for a job or effect that this work enqueues with a delay."""
         return None if self.since_us is None else self.since_us + max(0, delay_us or 0)
 
 
-class _Running(NamedTuple):
+class _RunningWork(NamedTuple):
     since_us: int | None = None
     task: Cause | None = None
     is_repeatable: bool = False
@@ -146,11 +146,11 @@ class _Running(NamedTuple):
     event: ReceivedEvent[Any] | None = None
 
 
-_RUNNING: Final = ContextVar("landed_running", default=_Running())  # noqa: B039  # immutable
+_RUNNING: Final = ContextVar("landed_running", default=_RunningWork())  # noqa: B039  # immutable
 
 
 @contextmanager
-def _running(running: _Running) -> Iterator[None]:
+def _set_running(running: _RunningWork) -> Iterator[None]:
     before = _RUNNING.set(running)
     try:
         yield
@@ -163,12 +163,12 @@ def running_task(cause: Cause) -> AbstractContextManager[None]:
 
     Examples are Django's ``on_commit`` functions and SQLAlchemy's ``after_commit`` listeners.
     """
-    return _running(_Running(cause.since_us, cause))
+    return _set_running(_RunningWork(cause.since_us, cause))
 
 
 def running_item(cause: Cause, event: ReceivedEvent[Any] | None) -> AbstractContextManager[None]:
     """Make one task of a batch the cause of the work that the block enqueues."""
-    return _running(_Running(cause.since_us, cause, is_item=True, event=event))
+    return _set_running(_RunningWork(cause.since_us, cause, is_item=True, event=event))
 
 
 def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
@@ -179,7 +179,7 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
     """
     running = _RUNNING.get()
     # A commit's listeners cannot state a cause, and after the commit an error would lose their work.
-    if (cause := running.task) is not None and cause.kind == BATCH and is_open():
+    if (cause := running.task) is not None and cause.kind == BATCH and is_in_managed_transaction():
         raise MisuseError(
             f"{cause.id} handles a batch, so Landed cannot tell which item this call belongs to. Write "
             "`with batch.cause(item):` around it, where `batch` is the function's parameter. With "
@@ -214,18 +214,18 @@ def reject_iterator(call: str, items: object) -> None:
 def running_non_atomic(cause: Cause) -> AbstractContextManager[None]:
     """Make a task with ``atomic=False`` the cause of the work that the block enqueues."""
     # No derived ids. A retry may skip what it has committed, so its first call can be another one.
-    return _running(_Running(cause.since_us, replace(cause, ids=None), is_repeatable=True))
+    return _set_running(_RunningWork(cause.since_us, replace(cause, ids=None), is_repeatable=True))
 
 
 def running_effect(since_us: int | None) -> AbstractContextManager[None]:
     """Give ``since_us`` to the work that an effect's function enqueues in the block."""
-    return _running(_Running(since_us, is_repeatable=True))
+    return _set_running(_RunningWork(since_us, is_repeatable=True))
 
 
 def is_repeatable() -> bool:
     """Return whether the caller's function may run again after what it enqueues has committed."""
     # Within such a function, an open transaction is that of landed.run, whose key commits once.
-    return _RUNNING.get().is_repeatable and not is_open()
+    return _RUNNING.get().is_repeatable and not is_in_managed_transaction()
 
 
 def local_cause(kind: str, id: UUID) -> Cause:
@@ -485,7 +485,7 @@ def pin_connection(session: Session, conn: Connection, own: Engine | Connection)
     vars(session)["get_bind"] = get_bind
 
 
-def is_open() -> bool:
+def is_in_managed_transaction() -> bool:
     """Return whether the caller runs in a transaction that Landed manages."""
     return _OPEN.get()
 
@@ -494,7 +494,7 @@ def is_open() -> bool:
 def in_managed_transaction() -> Iterator[None]:
     """Mark the code within the block as running in a transaction that Landed manages.
 
-    ``is_open()`` returns ``True`` there.
+    ``is_in_managed_transaction()`` returns ``True`` there.
     """
     before = _OPEN.set(True)
     try:
@@ -519,7 +519,7 @@ class SessionHandler:
     tenants: Tenants | None
 
     @property
-    def limits(self) -> Limits:
+    def limits(self) -> FunctionLimits:
         """The function's retry, timeout and concurrency settings."""
         return self.function.limits
 
@@ -552,7 +552,7 @@ class AsyncHandler(SessionHandler):
         call_in_session(tx, session.sync_session, self, call)
 
 
-def in_transaction(
+def wrap_in_transaction(
     function: FunctionSpec,
     sessions: Sessions,
     call: Callable[[Any, Any], Any],

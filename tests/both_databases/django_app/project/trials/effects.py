@@ -127,6 +127,6 @@ def trial(event):
         case "kill_in_handler" if is_first_time(how):
             die()
         case "kill_before_commit" if is_first_time(how):
-            adapter._Owned.commit = lambda _: die()
+            adapter._OwnedConnection.commit = lambda _: die()
         case "kill_after_commit" if is_first_time(how):
-            adapter._Owned.commit = lambda self: (self.real.commit(), die())
+            adapter._OwnedConnection.commit = lambda self: (self.real.commit(), die())
