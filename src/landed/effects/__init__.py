@@ -1,6 +1,7 @@
 """Effects: external calls that are executed once, or recorded as unknown and reconciled.
 
-Start with effect.py for the API, and transitions.py for the state machine.
+Start with effect.py for the API, loops/attempt_runner.py for the path of an attempt, and
+rules/transitions.py for the state machine.
 """
 
 from landed.effects.rules.contracts import (

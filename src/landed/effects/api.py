@@ -174,7 +174,7 @@ class Api:
                 "effect starts, has no key. Pass strict=True to record() to block such writes, or "
                 "strict=False if other code shares this client."
             )
-        if any(client is known for known, _ in self._recorded):
+        if any(client is recorded_client for recorded_client, _ in self._recorded):
             raise ConfigurationError(
                 f"Api {self.name}: this client is already recorded. Call record() once, and pass its "
                 "result to each effect."
@@ -189,8 +189,8 @@ class Api:
 
         :meta private:
         """
-        for known, observer in self._recorded:
-            if client is known:
+        for recorded_client, observer in self._recorded:
+            if client is recorded_client:
                 return observer
         raise ConfigurationError(
             f"{where}: via= must be what record() of the effect's Api returned:\n"
@@ -252,7 +252,9 @@ class Api:
         path = request.url.path
         paths = {path, path.removeprefix(parse_url(self.url).path.rstrip("/"))}
         paths.add(request.extensions.get("operation", path))
-        return not any(fnmatchcase(one, pattern) for one in paths for pattern in self.read_only)
+        return not any(
+            fnmatchcase(candidate, pattern) for candidate in paths for pattern in self.read_only
+        )
 
     def serves(self, url: httpx.URL) -> bool:
         """Return whether a URL has this API's host and port.
@@ -338,8 +340,8 @@ def apply_limits(
             f"Api {name}: rate_limit={rate_limit!r} is invalid. Pass requests per second, more than 0."
         )
     FunctionLimits.parse(f"Api {name}", {"concurrency": concurrency})
-    given: dict[str, Any] = {"rate_limit": rate_limit, "concurrency": concurrency}
-    changes = {field: value for field, value in given.items() if value is not None}
+    options: dict[str, Any] = {"rate_limit": rate_limit, "concurrency": concurrency}
+    changes = {field: value for field, value in options.items() if value is not None}
     for field, value in changes.items():
         if getattr(contract, field) not in (value, getattr(_DEFAULT_CONTRACT, field)):
             raise ConfigurationError(
@@ -360,24 +362,27 @@ def format_error(error: BaseException) -> str:
     return prepare_error(error)[:300] + place
 
 
-def _adjust_contract(given: Contract) -> Contract:
+def _adjust_contract(overrides: Contract) -> Contract:
     """Return the default contract, overridden by the fields and status codes set in ``given``."""
     blank = Contract()
     changes = {
-        field.name: getattr(given, field.name)
+        field.name: getattr(overrides, field.name)
         for field in fields(Contract)
-        if getattr(given, field.name) != getattr(blank, field.name)
+        if getattr(overrides, field.name) != getattr(blank, field.name)
     }
-    lists = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
-    listed = {name: getattr(given.statuses, name) for name in lists}
-    taken = {code for codes in listed.values() for code in codes}
-    taken.update(given.fence.rejected_by if given.fence else ())
+    list_names = [field.name for field in fields(StatusMap) if field.name != "is_success_durable"]
+    codes_by_list = {name: getattr(overrides.statuses, name) for name in list_names}
+    listed_codes = {code for codes in codes_by_list.values() for code in codes}
+    listed_codes.update(overrides.fence.rejected_by if overrides.fence else ())
     defaults = _DEFAULT_CONTRACT.statuses
     merged = {
-        name: (*listed[name], *(code for code in getattr(defaults, name) if code not in taken))
-        for name in lists
+        name: (
+            *codes_by_list[name],
+            *(code for code in getattr(defaults, name) if code not in listed_codes),
+        )
+        for name in list_names
     }
-    is_durable = given.statuses.is_success_durable or not given.statuses.success
+    is_durable = overrides.statuses.is_success_durable or not overrides.statuses.success
     changes["statuses"] = StatusMap(is_success_durable=is_durable, **merged)
     return replace(_DEFAULT_CONTRACT, **changes)
 
@@ -391,12 +396,12 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
             f"retention={key.retention:g}. Remove one of them."
         )
     same_key = "replays_first_result" if key.same_key == "unsafe" else key.same_key
-    is_series_set = contract.retry_window != _DEFAULT_CONTRACT.retry_window
+    is_window_set = contract.retry_window != _DEFAULT_CONTRACT.retry_window
     return replace(
         contract,
         key=replace(key, same_key=same_key, retention=ttl_s),
         retry_window=contract.retry_window
-        if is_series_set
+        if is_window_set
         else min(to_seconds(contract.retry_window), ttl_s / 2),
     )
 

@@ -96,7 +96,7 @@ class EffectOptions(LimitOptions, total=False):
     latest_wins: bool
 
 
-class Declaration:
+class OutcomeDeclaration:
     """How Landed learns the outcome of an effect's write. The options are those of ``@landed.effect``.
 
     Raises:
@@ -122,7 +122,7 @@ class Declaration:
         self.on_unknown = on_unknown
         clients = via if isinstance(via, tuple) else () if via is None else (via,)
         self.via = tuple(api.observer_of(client, f"effect {name}") for client in clients)
-        self._temporary = api.contract.statuses.not_executed
+        self._retryable_statuses = api.contract.statuses.not_executed
         self._fail_statuses, fail_on = _split_statuses(fail_on)
         self._check_statuses(api)
         self.expected_statuses = frozenset(map(str, api.expected_statuses | self._fail_statuses))
@@ -132,7 +132,7 @@ class Declaration:
         if isinstance(api, Smtp):
             self._retry_on.append(lambda error, _: is_smtp_unsent(error))
             self._fail_on.append(lambda error, _: is_smtp_rejection(error))
-        self._check(function, api, is_ordered=is_ordered)
+        self._check_observable(function, api, is_ordered=is_ordered)
 
     def _check_statuses(self, api: Api) -> None:
         where = f"effect {self._name}, fail_on"
@@ -157,16 +157,18 @@ class Declaration:
 
     def add_rejections(self, statuses: StatusMap) -> StatusMap:
         """Return a status map in which the status codes of ``fail_on`` are rejections."""
-        added = [code for code in sorted(self._fail_statuses) if code not in statuses.rejections]
-        if not added:
+        new_codes = [
+            code for code in sorted(self._fail_statuses) if code not in statuses.rejections
+        ]
+        if not new_codes:
             return statuses
         return replace(
             statuses,
-            rejections=(*statuses.rejections, *added),
-            not_executed=tuple(code for code in statuses.not_executed if code not in added),
+            rejections=(*statuses.rejections, *new_codes),
+            not_executed=tuple(code for code in statuses.not_executed if code not in new_codes),
         )
 
-    def _check(self, function: FunctionSpec, api: Api, *, is_ordered: bool) -> None:
+    def _check_observable(self, function: FunctionSpec, api: Api, *, is_ordered: bool) -> None:
         name = self._name
         client = function.parameters[0].name
         contract = api.contract
@@ -176,7 +178,7 @@ class Declaration:
                 f"effect {name} does not write through `{client}`, and public_only=True checks only the "
                 f"requests that are sent through it. Use {client}.post(url, ...)"
             )
-        self.writes_through_api = uses_api and not _only_reads(function.function, client, api)
+        self.writes_through_api = uses_api and not _is_only_read(function.function, client, api)
         if self.via or self.writes_through_api:
             return
         if contract.is_same_key_safe and self.on_unknown != "retry":
@@ -211,25 +213,28 @@ class Declaration:
         It takes an exception, and whether a 408 or 5xx response led to the function's failure.
         """
         where = f"effect {self._name}, {option}"
-        given: Any = () if test is None else (test,) if isinstance(test, type) else test
-        if isinstance(given, tuple):
-            for one in given:
-                if not (isinstance(one, type) and issubclass(one, BaseException)):
-                    raise ConfigurationError(f"{where}: {one!r} is not an exception class.")
-                if includes_lost_responses(one) and not may_be_lost:
+        matcher: Any = () if test is None else (test,) if isinstance(test, type) else test
+        if isinstance(matcher, tuple):
+            for error_class in matcher:
+                if not (isinstance(error_class, type) and issubclass(error_class, BaseException)):
+                    raise ConfigurationError(f"{where}: {error_class!r} is not an exception class.")
+                if includes_lost_responses(error_class) and not may_be_lost:
                     raise ConfigurationError(
-                        f"{where}: {one.__name__} includes lost responses, after which the write may "
+                        f"{where}: {error_class.__name__} includes lost responses, after which the write may "
                         "have been executed. Name a narrower class, such as ConnectionRefusedError. "
                         'If a duplicate is harmless, use on_unknown="retry" instead.'
                     )
-                if (one.__module__, one.__name__) == ("botocore.exceptions", "ClientError"):
+                if (error_class.__module__, error_class.__name__) == (
+                    "botocore.exceptions",
+                    "ClientError",
+                ):
                     raise ConfigurationError(
                         f"{where}: ClientError names no error code, and includes an invalid credential. "
                         f"Name the code, as in {option}=sqs.exceptions.QueueDoesNotExist, or pass a function."
                     )
             # A subclass, such as an SDK's error for a 500, may mean something else than its base.
-            return lambda error, is_unknown: type(error) in given and not is_unknown
-        if not callable(given):
+            return lambda error, is_unknown: type(error) in matcher and not is_unknown
+        if not callable(matcher):
             example = " Write status codes as fail_on=(404, 410)." if option == "fail_on" else ""
             raise ConfigurationError(
                 f"{where}: pass an exception class, a tuple or a function.{example}"
@@ -237,7 +242,7 @@ class Declaration:
 
         def matches(error: BaseException, _: bool) -> bool:
             try:
-                return bool(given(error))
+                return bool(matcher(error))
             except Exception as e:  # noqa: BLE001  # the outcome stays unknown
                 _LOG.warning("%s raised %s for a %s", where, format_error(e), type(error).__name__)
                 return False
@@ -251,29 +256,29 @@ class Declaration:
         """
         if not isinstance(error, Exception):
             return None
-        statuses = [status for one in iter_causes(error) if (status := status_of_error(one))]
+        statuses = [status for cause in iter_causes(error) if (status := status_of_error(cause))]
         is_unknown = any(status == 408 or 500 <= status < 600 for status in statuses)
         # Many SDKs have one class for all statuses. It shows that nothing was executed, but not for how long.
         is_temporary = self._is_fail_on_class and any(
-            status in self._temporary for status in statuses[:1]
+            status in self._retryable_statuses for status in statuses[:1]
         )
-        one: BaseException | None = error
+        cause: BaseException | None = error
         for _ in range(_CAUSES_MAX):
-            if one is None:
+            if cause is None:
                 break
-            if isinstance(one, Rejected | NotSentError):
-                one = one.__cause__ or one.__context__
+            if isinstance(cause, Rejected | NotSentError):
+                cause = cause.__cause__ or cause.__context__
                 continue
-            if any(matches(one, is_unknown) for matches in self._retry_on):
-                return NotSent(format_error(one))
-            code = status_of_error(one)
+            if any(matches(cause, is_unknown) for matches in self._retry_on):
+                return NotSent(format_error(cause))
+            code = status_of_error(cause)
             if code in self._fail_statuses and not is_unknown:
-                return RejectedByApi(_encode_error(one), str(code))
-            if any(matches(one, is_unknown) for matches in self._fail_on):
+                return RejectedByApi(_encode_error(cause), str(code))
+            if any(matches(cause, is_unknown) for matches in self._fail_on):
                 if is_temporary:
-                    return NotSent(format_error(one))
-                return RejectedByApi(_encode_error(one), type(one).__name__[:32])
-            one = wrapped_by(one)
+                    return NotSent(format_error(cause))
+                return RejectedByApi(_encode_error(cause), type(cause).__name__[:32])
+            cause = wrapped_by(cause)
         return None
 
 
@@ -290,7 +295,7 @@ def _encode_error(error: BaseException) -> bytes:
     return msgspec.json.encode(format_error(error).encode(errors="replace").decode())
 
 
-def _only_reads(function: Callable[..., Any], name: str, api: Api) -> bool:
+def _is_only_read(function: Callable[..., Any], name: str, api: Api) -> bool:
     """Return whether each use of the parameter ``name`` is a read, such as a request for a token.
 
     The function's write is then another client's, and may precede a read that fails.
@@ -298,8 +303,14 @@ def _only_reads(function: Callable[..., Any], name: str, api: Api) -> bool:
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or name in code.co_cellvars:
         return False
-    steps = [one for one in dis.get_instructions(code) if one.opname not in _NO_OPERATIONS]
-    for load, method, path in zip(steps, steps[1:], [*steps[2:], None], strict=False):
+    instructions = [
+        instruction
+        for instruction in dis.get_instructions(code)
+        if instruction.opname not in _NO_OPERATIONS
+    ]
+    for load, method, path in zip(
+        instructions, instructions[1:], [*instructions[2:], None], strict=False
+    ):
         names = load.argval if isinstance(load.argval, tuple) else (load.argval,)
         if "LOAD_FAST" not in load.opname or name not in names:
             continue

@@ -31,8 +31,8 @@ from landed.db.database import reporting_unavailability
 from landed.effects import enqueuing
 from landed.effects.api import Api, format_error
 from landed.effects.call.client import (
-    Recorder,
-    Unrestricted,
+    RequestRecorder,
+    UnrestrictedRecorder,
     conclude_attempt,
     has_api_failed,
 )
@@ -46,9 +46,9 @@ from landed.effects.call.invocation import (
     log_error,
     recording,
 )
-from landed.effects.declaration import Declaration, ErrorTest, RejectionTest
+from landed.effects.declaration import ErrorTest, OutcomeDeclaration, RejectionTest
 from landed.effects.network.transport import SendDeadline
-from landed.effects.registry import Definition, add_definition, effects_of
+from landed.effects.registry import EffectDefinition, add_definition, effects_of
 from landed.effects.rules import states
 from landed.effects.rules.contracts import (
     Contract,
@@ -182,7 +182,9 @@ class Effect(Task[Result], Generic[P]):
             )
         self._order_key = self._order_name = None
         if order_by is not None:
-            order_by = _named(order_by, self._arguments.parse_template("order_by", order_by))
+            order_by = _prefix_with_fields(
+                order_by, self._arguments.parse_template("order_by", order_by)
+            )
             self._order_key = self._arguments.template("order_by", order_by)
             self._order_name = order_by.partition("{")[0]
             self._arguments.order = order_by
@@ -191,7 +193,7 @@ class Effect(Task[Result], Generic[P]):
         self._lookup: FunctionSpec | None = None
         self._final_after_s: float | None = None
         self._tombstone: FunctionSpec | None = None
-        self._declaration = Declaration(
+        self._declaration = OutcomeDeclaration(
             spec,
             self._api,
             is_ordered=order_by is not None,
@@ -201,7 +203,7 @@ class Effect(Task[Result], Generic[P]):
             fail_on=fail_on,
         )
         runtime.check_effect(spec)
-        self._done: list[tuple[FunctionSpec, tuple[str, ...]]] = []
+        self._done_functions: list[tuple[FunctionSpec, tuple[str, ...]]] = []
         self.done_handlers: dict[str, Callable[..., object]] = {}
         """The ``done`` functions as the worker calls them, by stored name. Set at startup."""
 
@@ -217,8 +219,8 @@ class Effect(Task[Result], Generic[P]):
                 f"Calling {self.name}(db, ...) would execute the effect before your commit. "
                 f"Use {self.name}.later(db, ...)."
             )
-        returned = self.function.function(api, *args, **kwargs)
-        return await returned if asyncio.iscoroutine(returned) else returned
+        result = self.function.function(api, *args, **kwargs)
+        return await result if asyncio.iscoroutine(result) else result
 
     def options(
         self,
@@ -255,8 +257,8 @@ class Effect(Task[Result], Generic[P]):
             deadline = parse_delay(self.name, "deadline", deadline)
         if wait is not None:
             wait = parse_wait_s(self.name, "wait", wait)
-        replaced = None if replaces is None else self._stored_key(replaces)
-        return self._with_options(CallOptions(after, deadline, replaced, wait))
+        replaced_key = None if replaces is None else self._stored_key(replaces)
+        return self._with_options(CallOptions(after, deadline, replaced_key, wait))
 
     @overload
     def later(  # type: ignore[overload-overlap]
@@ -361,8 +363,8 @@ class Effect(Task[Result], Generic[P]):
             Problem: The database is unavailable, and may have stored the effect. A route sends this
                 as a 503. Repeat the call with the same key.
         """
-        *of_later, wait = self._call_options
-        if any(option is not None for option in of_later):
+        *later_options, wait = self._call_options
+        if any(option is not None for option in later_options):
             raise TypeError(
                 f"{self.name}.now takes only the option wait=. For after=, deadline= or replaces=, "
                 "call later."
@@ -379,10 +381,10 @@ class Effect(Task[Result], Generic[P]):
 
         def enqueue(db: AppConnection) -> tuple[str, str]:
             tx = runtime.begin(db, state_changes.CALL)
-            added = self._enqueue(
+            enqueued = self._enqueue(
                 tx, key=key, document=document, tenant=tenant, order=order, returns_result=True
             )
-            return added.key, tx.cause.id
+            return enqueued.key, tx.cause.id
 
         with reporting_unavailability():
             key, call_id = await runtime.database.transact(enqueue)
@@ -410,10 +412,10 @@ class Effect(Task[Result], Generic[P]):
             Problem: The database stayed unavailable until the timeout. A route sends this as a 503.
         """
         check_no_transaction(f"{self.name}.wait")
-        stored = self._stored_key(key)
+        stored_key = self._stored_key(key)
         tenant = self._tenant("wait")
         timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
-        return await self._wait(stored, tenant, timeout_s)
+        return await self._wait(stored_key, tenant, timeout_s)
 
     def wait_sync(self, key: object, /, *, timeout: timedelta | float = 10.0) -> Result:
         """Block until a committed effect and its ``done`` functions have finished. See ``wait``."""
@@ -423,23 +425,23 @@ class Effect(Task[Result], Generic[P]):
     async def _wait(
         self, key: str, tenant: str | None, timeout_s: float, *, call_id: str | None = None
     ) -> Result:
-        found, is_finished = await wait_for_effect(
+        effect, is_finished = await wait_for_effect(
             self._runtime,
             (self.api_name, self.name, key, tenant),
             timeout_s=timeout_s,
             includes_done=call_id is None,
         )
-        if call_id is not None and (not is_finished or found.state is EffectState.REJECTED):
+        if call_id is not None and (not is_finished or effect.state is EffectState.REJECTED):
             with suppress(StorageError):  # an incident then reports the rejection
                 await self._runtime.database.transact(
-                    lambda db: state_changes.end_call(db, found, call_id)
+                    lambda db: state_changes.end_call(db, effect, call_id)
                 )
-        result = replace(self.result(found), key=key)
+        result = replace(self.result(effect), key=key)
         return result if is_finished else replace(result, succeeded=None)
 
     def _find(self, key: str, tenant: str | None, db: AppConnection) -> Result | None:
-        found = view_by_key(db, self.api_name, self.name, key, tenant)
-        return None if found is None else replace(self.result(found), key=key)
+        effect = view_by_key(db, self.api_name, self.name, key, tenant)
+        return None if effect is None else replace(self.result(effect), key=key)
 
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
         return tx.run(partial(enqueuing.cancel, tx, self.api_name, self.name, key, tenant))
@@ -501,10 +503,10 @@ class Effect(Task[Result], Generic[P]):
                 "Remove either lookup= from the Contract or final_after= from this decorator."
             )
 
-        def register(found: F) -> F:
-            self._lookup = self._inspect_companion("lookup", found, self._lookup)
+        def register(lookup_function: F) -> F:
+            self._lookup = self._inspect_companion("lookup", lookup_function, self._lookup)
             self._final_after_s = final_after_s
-            return found
+            return lookup_function
 
         return register if function is None else register(function)
 
@@ -522,20 +524,23 @@ class Effect(Task[Result], Generic[P]):
         return function
 
     def _inspect_companion(
-        self, role: str, function: Callable[..., Any], known: FunctionSpec | None
+        self, role: str, function: Callable[..., Any], existing: FunctionSpec | None
     ) -> FunctionSpec:
         self._runtime.check_not_started(f"@{self.name}.{role}")
-        if known is not None:
+        if existing is not None:
             raise ConfigurationError(f"@{self.name}.{role} is used twice. Remove one.")
-        found = inspect_function(function, takes_client=True)
-        self._runtime.check_effect(found)
-        own = [parameter.name for parameter in self.function.parameters]
-        if found.session is not None or [p.name for p in found.parameters[1:]] != own[1:]:
+        spec = inspect_function(function, takes_client=True)
+        self._runtime.check_effect(spec)
+        effect_parameters = [parameter.name for parameter in self.function.parameters]
+        if (
+            spec.session is not None
+            or [parameter.name for parameter in spec.parameters[1:]] != effect_parameters[1:]
+        ):
             raise ConfigurationError(
                 f"A @{self.name}.{role} function must have the same parameters as the effect. "
-                f"Write `{found.name}({', '.join(own)})`."
+                f"Write `{spec.name}({', '.join(effect_parameters)})`."
             )
-        return found
+        return spec
 
     @overload
     def done(self, function: F, /) -> F: ...
@@ -565,12 +570,14 @@ class Effect(Task[Result], Generic[P]):
             aliases: Former names of the callback. Work that is stored under them runs too.
             options: ``atomic``, ``batch`` and the limits, as for a job. See :class:`TaskOptions`.
         """
-        former = check_strings(f"@{self.name}.done", "aliases", aliases)
+        former_names = check_strings(f"@{self.name}.done", "aliases", aliases)
 
-        def register(found: F) -> F:
+        def register(callback: F) -> F:
             self._runtime.check_not_started(f"@{self.name}.done")
-            self._done.append((self._runtime.inspect_task(found, name, options, [Result]), former))
-            return found
+            self._done_functions.append(
+                (self._runtime.inspect_task(callback, name, options, [Result]), former_names)
+            )
+            return callback
 
         return register if function is None else register(function)
 
@@ -585,24 +592,30 @@ class Effect(Task[Result], Generic[P]):
         :meta private:
         """
         self._api.check_function(self.name, self.function.function, is_async=self.function.is_async)
-        self.contract = contract = self._contract()
+        self.contract = contract = self._build_contract()
         self._digest = contract.digest()
-        shared = replace(self._api.contract, concurrency=contract.concurrency)
+        api_contract = replace(self._api.contract, concurrency=contract.concurrency)
         warnings = check_contract(self.adjust(contract), api=self.api_name)
-        self._check_options(contract, effects_of(registry).apis.setdefault(self.api_name, shared))
+        self._check_options(
+            contract, effects_of(registry).apis.setdefault(self.api_name, api_contract)
+        )
         self._check_order(effects_of(registry).definitions_of(self.api_name))
         add_definition(registry, self, (*warnings, *self._api.list_warnings()))
         self.done_handlers = {}
         registry.names[self.name] = self._names
         registry.arguments[self.name] = self._arguments
-        names = [name for function, former in self._done for name in (function.name, *former)]
-        for twice in {name for name in names if names.count(name) > 1}:
+        names = [
+            name
+            for function, former_names in self._done_functions
+            for name in (function.name, *former_names)
+        ]
+        for duplicate in {name for name in names if names.count(name) > 1}:
             raise ConfigurationError(
-                f"@{self.name}.done has two functions named {twice}. Give one of them another name=."
+                f"@{self.name}.done has two functions named {duplicate}. Give one of them another name=."
             )
-        for function, former in self._done:
+        for function, former_names in self._done_functions:
             name = f"{self.name}.{function.name}"
-            aliases = tuple(f"{self.name}.{alias}" for alias in former)
+            aliases = tuple(f"{self.name}.{alias}" for alias in former_names)
             run = self._runtime.wrap_task(function, partial(self._call_done, function))
             self.done_handlers[name] = run
             registry.done_handlers[name] = Handler(
@@ -612,7 +625,7 @@ class Effect(Task[Result], Generic[P]):
                 Subscription(effect_topic(self.name), name, name, aliases)
             )
 
-    def _check_order(self, others: list[Definition]) -> None:
+    def _check_order(self, others: list[EffectDefinition]) -> None:
         for other in others:
             assert isinstance(other, Effect)
             is_shared = self._order_name is not None and self._order_name == other._order_name
@@ -629,10 +642,10 @@ class Effect(Task[Result], Generic[P]):
                     f'both, or give one an order of its own, such as order_by="{self.name}/{{...}}".'
                 )
 
-    def _call_done(self, function: FunctionSpec, session: object, ended: object) -> Any:
-        return function.call(session, map_items(ended, self.result))
+    def _call_done(self, function: FunctionSpec, session: object, effects: object) -> Any:
+        return function.call(session, map_items(effects, self.result))
 
-    def _contract(self) -> Contract:
+    def _build_contract(self) -> Contract:
         """Return the API's contract, with this effect's settings added.
 
         These include ``on_unknown="retry"`` and the effect's ``lookup`` and ``tombstone``
@@ -656,18 +669,18 @@ class Effect(Task[Result], Generic[P]):
             contract = replace(contract, concurrency=self.limits.concurrency)
         return contract
 
-    def _check_options(self, contract: Contract, shared: Contract) -> None:
+    def _check_options(self, contract: Contract, api_contract: Contract) -> None:
         api = self._api.name
         problem = ""
         concurrency = self.limits.concurrency or 0
-        if any(getattr(contract, name) != getattr(shared, name) for name in _SHARED_FIELDS):
+        if any(getattr(contract, name) != getattr(api_contract, name) for name in _SHARED_FIELDS):
             problem = (
                 f"another Api named {api!r} has a different rate_limit or concurrency. "
                 "Use one Api object for both effects"
             )
-        elif concurrency > (most := contract.concurrency or CONCURRENCY):
+        elif concurrency > (concurrency_max := contract.concurrency or CONCURRENCY):
             problem = (
-                f"concurrency={concurrency} is above the {most} of its Api. Pass "
+                f"concurrency={concurrency} is above the {concurrency_max} of its Api. Pass "
                 f"concurrency={concurrency} to the Api too"
             )
         elif self._latest_wins and contract.fence is None:
@@ -723,22 +736,22 @@ class Effect(Task[Result], Generic[P]):
             fields["statuses"] = statuses
         return replace(contract, **fields) if fields else contract
 
-    def result(self, ended: EffectView) -> Result:
+    def result(self, effect: EffectView) -> Result:
         """Convert an effect's database row to the ``Result`` that application code receives.
 
         :meta private:
         """
-        is_over = ended.state in TERMINAL and not ended.is_given_up and not ended.is_held
+        is_final = effect.state in TERMINAL and not effect.is_given_up and not effect.is_held
         return Result(
-            key=ended.effect_key or "",
-            succeeded=ended.state is EffectState.CONFIRMED if is_over else None,
-            value=_read(readable(ended.result)),
-            arguments=self.arguments(readable(ended.payload) or b"{}"),
-            state=ended.reported_state,
-            status_code=ended.status_code,
+            key=effect.effect_key or "",
+            succeeded=effect.state is EffectState.CONFIRMED if is_final else None,
+            value=_decode_result(readable(effect.result)),
+            arguments=self.arguments(readable(effect.payload) or b"{}"),
+            state=effect.reported_state,
+            status_code=effect.status_code,
         )
 
-    def arguments(self, stored: bytes) -> dict[str, Any]:
+    def arguments(self, payload: bytes) -> dict[str, Any]:
         """Decode an effect's stored JSON arguments into the types of its function's parameters.
 
         Raises:
@@ -746,7 +759,7 @@ class Effect(Task[Result], Generic[P]):
 
         :meta private:
         """
-        return self._arguments.decode(json.loads(stored))
+        return self._arguments.decode(json.loads(payload))
 
     async def attempt(
         self,
@@ -770,7 +783,7 @@ class Effect(Task[Result], Generic[P]):
         """
         effect = begun.effect
         assert isinstance(effect.payload, bytes), "an attempt begins only with readable arguments"
-        recorder = Recorder(
+        recorder = RequestRecorder(
             self._api,
             contract,
             key=effect.sent_key,
@@ -803,11 +816,11 @@ class Effect(Task[Result], Generic[P]):
 
         timeout = asyncio.timeout(deadline.left_s * _TIMEOUT_SHARE)
         error: BaseException | None = None
-        returned = declared = None
+        return_value = declared_outcome = None
         try:
             async with timeout:
                 with running_effect(effect.first_started_at), recording(recorder):
-                    returned = await invoke(
+                    return_value = await invoke(
                         self._runtime,
                         self.function,
                         client,
@@ -827,8 +840,8 @@ class Effect(Task[Result], Generic[P]):
                 raise
             if timeout.expired() and isinstance(e, TimeoutError) and not e.args:
                 e.args = (f"the attempt reached its timeout of {contract.timeout:g} s",)
-            error, declared = e, self._declaration.classify(e)
-            scope.report(partial(log_error, effect, e, is_expected=declared is not None))
+            error, declared_outcome = e, self._declaration.classify(e)
+            scope.report(partial(log_error, effect, e, is_expected=declared_outcome is not None))
             on_error(e)
         if error is None and not recorder.writes and has_control_headers(contract, headers):
             _LOG.error(
@@ -840,7 +853,7 @@ class Effect(Task[Result], Generic[P]):
         slot.is_api_at_fault = has_api_failed(
             recorder, error, is_declared=is_declared, uses_api=uses_api
         )
-        outcome = conclude(returned=returned, error=error, declared=declared)
+        outcome = conclude(returned=return_value, error=error, declared=declared_outcome)
         if isinstance(outcome, states.RejectedByApi) and not outcome.is_expected:
             message = "%s %s was rejected with the unexpected status %s"
             with suppress(Exception):  # a log filter's error must not lose the outcome
@@ -863,7 +876,9 @@ class Effect(Task[Result], Generic[P]):
             case InProgress():
                 return states.InProgress()
             case other:
-                return self._unusable("lookup", other, "Found(value), NotFound() or InProgress()")
+                return self._report_invalid_return(
+                    "lookup", other, "Found(value), NotFound() or InProgress()"
+                )
 
     async def run_tombstone(self, effect: EffectView, contract: Contract) -> TombstoneOutcome:
         """Call the ``@effect.tombstone`` function to tell the API never to run the effect.
@@ -879,7 +894,9 @@ class Effect(Task[Result], Generic[P]):
             case Tombstoned():
                 return states.TombstoneWritten()
             case other:
-                return self._unusable("tombstone", other, "Tombstoned() or Found(value)")
+                return self._report_invalid_return(
+                    "tombstone", other, "Tombstoned() or Found(value)"
+                )
 
     async def _run_companion(
         self, role: str, function: FunctionSpec | None, effect: EffectView, contract: Contract
@@ -892,7 +909,7 @@ class Effect(Task[Result], Generic[P]):
             )
         clock = self._runtime.clock
         deadline = SendDeadline(clock, clock.monotonic_ms() + to_seconds(contract.timeout) * 1000)
-        recorder = Unrestricted(
+        recorder = UnrestrictedRecorder(
             self._api,
             contract,
             key=effect.sent_key,
@@ -900,7 +917,9 @@ class Effect(Task[Result], Generic[P]):
             via=self._declaration.via,
         )
         defaults = {
-            p.name: p.default for p in self.function.parameters[1:] if p.default is not p.empty
+            parameter.name: parameter.default
+            for parameter in self.function.parameters[1:]
+            if parameter.default is not parameter.empty
         }
         try:
             arguments = defaults | self.arguments(payload)
@@ -913,25 +932,27 @@ class Effect(Task[Result], Generic[P]):
         finally:
             recorder.close()
 
-    def _unusable(self, role: str, returned: object, expected: str) -> Inconclusive:
-        detail = f"@{self.name}.{role} returned {type(returned).__name__}. Return {expected}"
+    def _report_invalid_return(
+        self, role: str, return_value: object, expected: str
+    ) -> Inconclusive:
+        detail = f"@{self.name}.{role} returned {type(return_value).__name__}. Return {expected}"
         _LOG.error("%s", detail)
         return Inconclusive(detail)
 
 
-def find_effect(registry: Registry, stored: EffectView) -> Effect[Any] | None:
+def find_effect(registry: Registry, effect: EffectView) -> Effect[Any] | None:
     """Return the running application's definition of a stored effect, if it has one."""
-    found = effects_of(registry).definitions.get((stored.api, stored.function))
-    assert found is None or isinstance(found, Effect)
-    return found
+    definition = effects_of(registry).definitions.get((effect.api, effect.function))
+    assert definition is None or isinstance(definition, Effect)
+    return definition
 
 
-def _named(template: str, fields: list[str]) -> str:
+def _prefix_with_fields(template: str, fields: list[str]) -> str:
     """Return an ``order_by`` template that begins with a name, so that user 7 is not order 7."""
     return f"{','.join(fields)}/{template}" if template.startswith("{") else template
 
 
-def _read(result: bytes | None) -> Any:
+def _decode_result(result: bytes | None) -> Any:
     try:
         return None if not result else json.loads(result)
     except ValueError:  # not JSON, or truncated

@@ -27,11 +27,13 @@ def require_key(
 ) -> str | None:
     """Return an effect's ``key=``. Raise ``ConfigurationError`` if it was omitted."""
     if isinstance(key, EllipsisType):
-        first = next((one.name for one in function.parameters[1:]), "parameter")
+        first_parameter = next(
+            (parameter.name for parameter in function.parameters[1:]), "parameter"
+        )
         raise ConfigurationError(
             f"effect {function.name} needs key=, which determines whether two calls are the same "
             "effect. Add one of these to @landed.effect:\n"
-            f'    key="{{{first}}}"    once for each {first}, permanently\n'
+            f'    key="{{{first_parameter}}}"    once for each {first_parameter}, permanently\n'
             "    key=None    every call is a new effect"
         )
     if key is None and is_stable:
@@ -58,13 +60,13 @@ def add_with_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueu
             "the id of the business object, such as the order."
         )
     if replaces is None:
-        found = records.request(tx.db, request)
+        effect = records.request(tx.db, request)
     else:
-        found = state_changes.replace_effect(tx.db, replaces, request)
-    if found.state is EffectState.CANCELLED and tx.cause.ids and not request.returns_result:
+        effect = state_changes.replace_effect(tx.db, replaces, request)
+    if effect.state is EffectState.CANCELLED and tx.cause.ids and not request.returns_result:
         tx.cause.ids.check_not_lost(tx.db, name, scoped(key, request.tenant))
-    record_effect_enqueued(found.effect_id, f"{name}/{key}")
-    return Enqueued(key=key, created=found.is_created, state=found.reported_state)
+    record_effect_enqueued(effect.effect_id, f"{name}/{key}")
+    return Enqueued(key=key, created=effect.is_created, state=effect.reported_state)
 
 
 def add_without_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enqueued:
@@ -88,32 +90,32 @@ def add_without_key(tx: Tx, request: EffectRequest, replaces: str | None) -> Enq
         return add_with_key(tx, replace(request, effect_key=_key_of(id)), replaces)
 
     if ids is not None:
-        id, found = ids.enqueue(
+        id, effect = ids.enqueue(
             db,
             f"effect {name}",
             (request.tenant or "",),
             db.context.content_digest(request.fingerprint.digest),
             find=find,
-            add=lambda one: find(one) is None and add(one).created,
+            add=lambda new_id: find(new_id) is None and add(new_id).created,
         )
-        if found is None:
+        if effect is None:
             return Enqueued(key=_key_of(id), created=True, state="pending")
         call = EnqueuedCall(name, scoped(_key_of(id), request.tenant), request.payload)
-        if found.state not in TERMINAL or not ids.replaces_cancelled(db, call):
-            if found.state is EffectState.CANCELLED:
+        if effect.state not in TERMINAL or not ids.replaces_cancelled(db, call):
+            if effect.state is EffectState.CANCELLED:
                 ids.check_not_lost(db, name, call.key)
-            return Enqueued(key=_key_of(id), created=False, state=found.reported_state)
+            return Enqueued(key=_key_of(id), created=False, state=effect.reported_state)
     return add(db.new_id())
 
 
 def cancel(tx: Tx, api: str, name: str, key: str, tenant: str | None) -> bool:
     """Cancel an effect, and remember it in case a replayed handler enqueues it again."""
     ids = tx.cause.ids
-    before = None if ids is None else view_by_key(tx.db, api, name, key, tenant)
+    effect = None if ids is None else view_by_key(tx.db, api, name, key, tenant)
     is_cancelled = state_changes.cancel(tx.db, api, name, key, tenant=tenant)
-    if ids and before and is_cancelled and before.state not in TERMINAL:
+    if ids and effect and is_cancelled and effect.state not in TERMINAL:
         ids.record_cancelled(
-            tx.db, EnqueuedCall(name, scoped(key, tenant), if_readable(before.payload))
+            tx.db, EnqueuedCall(name, scoped(key, tenant), if_readable(effect.payload))
         )
     return is_cancelled
 

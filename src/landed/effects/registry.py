@@ -13,7 +13,7 @@ from landed.worker.definitions.registry import Registry
 from landed.worker.definitions.signatures import FunctionLimits, FunctionSpec
 
 
-class Definition(Protocol):
+class EffectDefinition(Protocol):
     """The settings of an effect, as the modules below ``Effect`` need them."""
 
     name: str
@@ -35,14 +35,14 @@ class EffectRegistry:
 
     apis: dict[str, Contract] = field(default_factory=dict)
     """The contract of each API that effects write to."""
-    definitions: dict[tuple[str, str], Definition] = field(default_factory=dict)
+    definitions: dict[tuple[str, str], EffectDefinition] = field(default_factory=dict)
     """By (API, name)."""
     contracts: dict[bytes, Contract] = field(default_factory=dict)
     """By digest, including earlier contracts that open effects are bound to. Filled at startup."""
 
-    def definitions_of(self, api: str) -> list[Definition]:
+    def definitions_of(self, api: str) -> list[EffectDefinition]:
         """Return the ``@landed.effect`` definitions that write to the named API."""
-        return [kind for kind in self.definitions.values() if kind.api_name == api]
+        return [effect for effect in self.definitions.values() if effect.api_name == api]
 
     def find_tolerant(self) -> set[str]:
         """Return the names of the effects that retry unknown outcomes, as with ``on_unknown="retry"``."""
@@ -60,7 +60,7 @@ def effects_of(registry: Registry) -> EffectRegistry:
     return registry.section(EffectRegistry)
 
 
-def add_definition(registry: Registry, effect: Definition, warnings: tuple[str, ...]) -> None:
+def add_definition(registry: Registry, effect: EffectDefinition, warnings: tuple[str, ...]) -> None:
     """Add an effect definition to the registry, along with any startup warnings about its API."""
     section = effects_of(registry)
     name = (effect.api_name, effect.name)
@@ -69,6 +69,8 @@ def add_definition(registry: Registry, effect: Definition, warnings: tuple[str, 
     if not section.definitions:
         registry.on_freeze.append(section.freeze)
     section.definitions[name] = effect
-    named = [f"{effect.api_name}: {warning}" for warning in warnings]
+    prefixed_warnings = [f"{effect.api_name}: {warning}" for warning in warnings]
     # The effects of one API share its warnings.
-    registry.warnings += [warning for warning in named if warning not in registry.warnings]
+    registry.warnings += [
+        warning for warning in prefixed_warnings if warning not in registry.warnings
+    ]

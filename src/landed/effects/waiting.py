@@ -27,7 +27,7 @@ R = TypeVar("R")
 _OUTAGE_PAUSE_S: Final = 0.25
 
 
-class Subject(NamedTuple):
+class AwaitedEffect(NamedTuple):
     """What a caller waits for."""
 
     effect_id: UUID
@@ -47,27 +47,27 @@ async def wait_for_effect(
     """
 
     def read(db: AppConnection) -> tuple[EffectView, bool]:
-        if (found := view_by_key(db, *identity)) is None:
+        if (effect := view_by_key(db, *identity)) is None:
             raise LookupError(
                 f"{identity[1]} has no committed effect with the key {identity[2]!r}. Commit the "
                 f"transaction that calls {identity[1]}.later before you wait."
             )
-        subject = Subject(found.effect_id, includes_done)
-        return found, found.state in TERMINAL and not _unfinished([subject], db)
+        subject = AwaitedEffect(effect.effect_id, includes_done)
+        return effect, effect.state in TERMINAL and not _select_unfinished([subject], db)
 
-    async def find_unfinished(subjects: list[Any]) -> set[Subject]:
-        return await runtime.database.read(partial(_unfinished, subjects))
+    async def find_unfinished(subjects: list[Any]) -> set[AwaitedEffect]:
+        return await runtime.database.read(partial(_select_unfinished, subjects))
 
     async def wait_and_read() -> tuple[EffectView, bool]:
-        subject = Subject(found.effect_id, includes_done)
+        subject = AwaitedEffect(effect.effect_id, includes_done)
         await runtime.waiters.wait(subject, find_unfinished, deadline=deadline)
         return await runtime.database.read(read)
 
     deadline = blocking.now_s() + timeout_s
     with reporting_unavailability():
-        found, is_finished = await _outlast_outage(lambda: runtime.database.read(read), deadline)
+        effect, is_finished = await _outlast_outage(lambda: runtime.database.read(read), deadline)
     if not is_finished and runtime.run_queue is not None:  # a test without a worker
-        await runtime.run_queue(effect_queue(found.api))
+        await runtime.run_queue(effect_queue(effect.api))
         if includes_done:
             await runtime.run_queue(HANDLE_QUEUE)
         return await runtime.database.read(read)
@@ -75,11 +75,11 @@ async def wait_for_effect(
         await runtime.before_async_wait()
     try:
         while not is_finished and blocking.now_s() < deadline:
-            found, is_finished = await _outlast_outage(wait_and_read, deadline)
+            effect, is_finished = await _outlast_outage(wait_and_read, deadline)
     except StorageError as e:
         if not is_outage(e):  # otherwise the effect was last seen in progress, as after any timeout
             raise
-    return found, is_finished
+    return effect, is_finished
 
 
 async def _outlast_outage(call: Callable[[], Awaitable[R]], deadline: float) -> R:
@@ -93,14 +93,14 @@ async def _outlast_outage(call: Callable[[], Awaitable[R]], deadline: float) -> 
         await blocking.sleep(_OUTAGE_PAUSE_S)
 
 
-def _unfinished(subjects: list[Subject], db: AppConnection) -> set[Subject]:
-    ids = {each.effect_id for each in subjects}
+def _select_unfinished(subjects: list[AwaitedEffect], db: AppConnection) -> set[AwaitedEffect]:
+    ids = {subject.effect_id for subject in subjects}
     running = select(effects.c.effect_id, false()).where(
         effects.c.effect_id.in_(ids), is_not_terminal(effects.c.state)
     )
     in_done = select(tasks.c.cause_id, true()).where(tasks.c.cause_id.in_(ids))
     return {
-        Subject(effect_id, includes_done)
+        AwaitedEffect(effect_id, includes_done)
         for effect_id, is_in_done in db.conn.execute(running.union_all(in_done))
         for includes_done in (True, bool(is_in_done))
     } & set(subjects)

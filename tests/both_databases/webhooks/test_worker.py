@@ -112,7 +112,7 @@ def test_the_circuit_breaker_probes_an_api_less_often_if_each_failed_probe_needs
     clock, probes = workers.Turned(), 0
     hosts = flow_of(clock)
     for _ in range(3600):
-        if hosts.take_some(1):
+        if hosts.reserve_up_to(1):
             probes += 1
             hosts.record_outcome(Ambiguous(), is_costly=is_costly)
         assert (hosts.paused_for_s() or 0) <= 600

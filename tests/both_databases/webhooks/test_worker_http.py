@@ -11,7 +11,7 @@ import pytest
 from landed import Api, ApiClient
 from landed._internal import fences
 from landed._internal.fences import FenceText
-from landed.effects.call.client import Recorder
+from landed.effects.call.client import RequestRecorder
 from landed.effects.network.transport import SendDeadline, is_public, pin_public_address
 from landed.effects.rules.states import Ambiguous, NotSent
 from tests.both_databases import worker_lives
@@ -22,7 +22,7 @@ from tests.both_databases.internals import SystemClock
 async def send(url, *, api=None, timeout_s=5.0, body=b'{"id": "i1", "key": "k1"}', headers=None):
     """Make one write through ``api`` and return its recorded outcome."""
     provider = api or Api("acme")
-    recorder = Recorder(
+    recorder = RequestRecorder(
         provider,
         worker_lives.REPLAYS,
         key=uuid.UUID(int=2),

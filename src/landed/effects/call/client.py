@@ -97,7 +97,7 @@ class Exchange:
     status: int = 0
 
 
-class Recorder:
+class RequestRecorder:
     """A record of the HTTP requests that an effect function makes during one attempt.
 
     It also blocks write requests that are not safe to send. It is thread-safe. After ``close`` it
@@ -141,7 +141,7 @@ class Recorder:
         self._headers = headers or {}
         self._slot = slot
         self.writes: list[Exchange] = []
-        self._elsewhere: list[Exchange] = []
+        self._other_host_writes: list[Exchange] = []
         self.last_read: Exchange | None = None
         """The last request, if it was a read."""
         self.blocked = ""
@@ -151,7 +151,7 @@ class Recorder:
         self.coroutines: list[Coroutine[Any, Any, Any]] = []
         self._write: tuple[str, httpx.URL, bytes] | None = None
         self._is_closed = False
-        self._postponed = ""
+        self._postponed_reason = ""
         self._has_executed_write = False
         self._lock = threading.Lock()
 
@@ -159,7 +159,10 @@ class Recorder:
         """End all requests and block further ones. Return the result of each recorded write."""
         with self._lock:
             self._is_closed = True
-            sends = [Send(one.outcome, one.is_replay, one.is_ambiguous_4xx) for one in self.writes]
+            sends = [
+                Send(write.outcome, write.is_replay, write.is_ambiguous_4xx)
+                for write in self.writes
+            ]
         self.deadline.disconnect()
         return tuple(sends)
 
@@ -180,7 +183,10 @@ class Recorder:
         """
         if self.is_async_sdk_used and expects_write and not (self.writes or self.other_host):
             return True
-        return any(inspect.getcoroutinestate(one) != inspect.CORO_CLOSED for one in self.coroutines)
+        return any(
+            inspect.getcoroutinestate(coroutine) != inspect.CORO_CLOSED
+            for coroutine in self.coroutines
+        )
 
     def slot_for(self, request: httpx.Request) -> Slot | None:
         """Return the attempt's concurrency slot if ``request`` must count against its own host.
@@ -191,7 +197,7 @@ class Recorder:
         """
         if request.url.scheme not in ("http", "https") or not request.url.host:
             return None
-        if any(not isinstance(one.outcome, NotSent) for one in self.writes):
+        if any(not isinstance(write.outcome, NotSent) for write in self.writes):
             return None  # holding back a request after the write would make its outcome unknown
         api = self.api
         is_other_host = not api.url or (api.is_write(request) and not api.serves(request.url))
@@ -213,7 +219,9 @@ class Recorder:
         try:
             _check_admitted(request, is_admitted=is_admitted)
             _check_headers(request)
-            yield lambda got: self.finish(exchange, got.status_code, got.headers, _body_of(got))
+            yield lambda response: self.finish(
+                exchange, response.status_code, response.headers, _body_of(response)
+            )
         except (Exception, asyncio.CancelledError) as e:
             self.fail(exchange, e, is_unsent=proves_unsent(e))
             raise
@@ -238,7 +246,7 @@ class Recorder:
             self._check_failover(request, exchange)
             if exchange.other_host:
                 self._check_endpoint(request, is_other_host=True)
-                self._elsewhere.append(exchange)
+                self._other_host_writes.append(exchange)
                 self.other_host = request.url.netloc.decode()
                 return exchange
             write = _identify(request)
@@ -250,14 +258,14 @@ class Recorder:
             self.last_read = None
             self.other_host = ""
         key = self.contract.key
-        added = {"Idempotency-Key": self.key} if key is None else {}
-        added.update(self._headers)
+        added_headers = {"Idempotency-Key": self.key} if key is None else {}
+        added_headers.update(self._headers)
         # An API that deduplicates gets Landed's key, because an SDK's may differ between attempts.
         # Otherwise the application's own key is kept, and only the first of several writes has Landed's.
         name = "Idempotency-Key" if key is None else key.header
         if not self.contract.is_same_key_safe and (name in headers or self._has_executed_write):
-            added.pop(name, None)
-        headers.update(added)
+            added_headers.pop(name, None)
+        headers.update(added_headers)
         return exchange
 
     def finish(
@@ -314,7 +322,7 @@ class Recorder:
 
         The API's own write is blocked only after one to the same path, and not after a log message.
         """
-        for earlier in (*self._elsewhere, *(self.writes if exchange.other_host else ())):
+        for earlier in (*self._other_host_writes, *(self.writes if exchange.other_host else ())):
             is_repeat = earlier.path == exchange.path or (
                 exchange.other_host and not earlier.is_open
             )
@@ -343,8 +351,10 @@ class Recorder:
         key = self.contract.key
         if key is None or not self.contract.is_same_key_safe:
             return
-        given = headers.get(key.header, self.key)
-        own_key = given.decode("latin-1") if isinstance(given, bytes) else given
+        header_value = headers.get(key.header, self.key)
+        own_key = (
+            header_value.decode("latin-1") if isinstance(header_value, bytes) else header_value
+        )
         if self.key in own_key or (exchange.is_sdk and is_generated_key(own_key)):
             return
         message = (
@@ -380,14 +390,14 @@ class Recorder:
             reason = "this write has already succeeded" if is_repeat else _ONE_WRITE
         elif not is_repeat:
             reason = _ONE_WRITE
-            is_unknown = any(isinstance(one.outcome, UNKNOWN) for one in self.writes)
+            is_unknown = any(isinstance(write.outcome, UNKNOWN) for write in self.writes)
             is_mistake = is_unknown and not may_continue
             if not is_mistake:  # the next attempt starts again
-                self._postponed = reason
+                self._postponed_reason = reason
                 if isinstance(previous.outcome, RejectedByApi):
                     previous.outcome = NotExecuted(code="blocked_write")
-        elif self._postponed:  # a success would hide the write that was blocked
-            reason = self._postponed
+        elif self._postponed_reason:  # a success would hide the write that was blocked
+            reason = self._postponed_reason
             is_mistake = False
         elif is_tolerant or contract.is_same_key_safe:
             return
@@ -413,8 +423,8 @@ def _identify(request: httpx.Request) -> tuple[str, httpx.URL, bytes]:
     return request.method, request.url, body
 
 
-class Unrestricted(Recorder):
-    """A request ``Recorder`` that allows any number of write requests and records none.
+class UnrestrictedRecorder(RequestRecorder):
+    """A request ``RequestRecorder`` that allows any number of write requests and records none.
 
     Used for functions that look up or cancel an effect at the API (``@effect.lookup`` and
     ``@effect.tombstone``).
@@ -461,7 +471,7 @@ def _body_of(response: httpx.Response) -> bytes:
 class _RecordingTransport(BufferingTransport):
     """An httpx transport that records every request, including those of auth flows and redirects."""
 
-    def __init__(self, recorder: Recorder) -> None:
+    def __init__(self, recorder: RequestRecorder) -> None:
         self._recorder = recorder
         api = recorder.api
         super().__init__(
@@ -504,7 +514,7 @@ class _RecordingTransport(BufferingTransport):
         return response
 
 
-def _client_options(recorder: Recorder) -> dict[str, Any]:
+def _client_options(recorder: RequestRecorder) -> dict[str, Any]:
     timeout_s = max(recorder.deadline.left_s, 0.001)
     transport = _RecordingTransport(recorder)
     return {
@@ -518,7 +528,7 @@ def _client_options(recorder: Recorder) -> dict[str, Any]:
 
 
 class _EffectClient:
-    _recorder: Recorder
+    _recorder: RequestRecorder
 
     @property
     def key(self) -> str:
@@ -559,9 +569,9 @@ class ApiClient(_EffectClient, httpx.AsyncClient):
     write raises ``BlockedWriteError`` before it is sent. Response bodies are buffered.
     """
 
-    def __init__(self, recorder: Recorder) -> None:
+    def __init__(self, recorder: RequestRecorder) -> None:
         self._recorder = recorder
-        recorder.is_async_sdk_used |= any(one.is_async for one in recorder.via)
+        recorder.is_async_sdk_used |= any(observer.is_async for observer in recorder.via)
         super().__init__(**_client_options(recorder))
 
     async def _send(self, request: httpx.Request, *, stream: bool = False, **options: Any) -> Any:
@@ -582,9 +592,9 @@ class ApiClient(_EffectClient, httpx.AsyncClient):
 class SyncApiClient(_EffectClient, httpx.Client):
     """The first argument of a ``def`` effect: an ``httpx.Client`` that works like ``ApiClient``."""
 
-    def __init__(self, recorder: Recorder) -> None:
+    def __init__(self, recorder: RequestRecorder) -> None:
         self._recorder = recorder
-        recorder.is_async_sdk_used |= not all(one.is_sync for one in recorder.via)
+        recorder.is_async_sdk_used |= not all(observer.is_sync for observer in recorder.via)
         super().__init__(**_client_options(recorder))
 
     def _send(self, request: httpx.Request, *, stream: bool = False, **options: Any) -> Any:
@@ -603,7 +613,7 @@ _LOG: Final = logging.getLogger("landed")
 
 
 def conclude_attempt(
-    recorder: Recorder,
+    recorder: RequestRecorder,
     effect: EffectView,
     *,
     is_declared: bool,
@@ -639,7 +649,7 @@ def conclude_attempt(
     needs_status = is_declared or (
         read is not None and read.is_sdk and not contract.is_same_key_safe
     )
-    is_read_outage = _ended_by_outage(read, error, returned, needs_status=needs_status)
+    is_read_outage = _is_ended_by_outage(read, error, returned, needs_status=needs_status)
     expects_write = not (is_found or is_read_outage)
     statuses = [*map(status_of_error, iter_causes(error)), status_of(returned)]
     outcome = classify_attempt(
@@ -679,7 +689,7 @@ def conclude_attempt(
 
 
 def has_api_failed(
-    recorder: Recorder, error: BaseException | None, *, is_declared: bool, uses_api: bool
+    recorder: RequestRecorder, error: BaseException | None, *, is_declared: bool, uses_api: bool
 ) -> bool:
     """Return whether a failed call points to the API or the network, and not to the function.
 
@@ -688,19 +698,19 @@ def has_api_failed(
     if uses_api and not (recorder.api.url or recorder.is_key_read or recorder.has_entered_host):
         return False  # it would count against every host
     exchanges = [*recorder.writes[-1:], *filter(None, [recorder.last_read])]
-    causes = [*iter_causes(error), *(one.error for one in exchanges)]
-    if any(isinstance(one, httpx.InvalidURL | httpx.UnsupportedProtocol) for one in causes):
+    causes = [*iter_causes(error), *(exchange.error for exchange in exchanges)]
+    if any(isinstance(cause, httpx.InvalidURL | httpx.UnsupportedProtocol) for cause in causes):
         return False
-    if any(isinstance(one.outcome, Ambiguous | NotSent) for one in exchanges):
+    if any(isinstance(exchange.outcome, Ambiguous | NotSent) for exchange in exchanges):
         return True
     if error is None:  # the function may have returned another client's error response
         return not exchanges
     # An SDK that Landed does not record reports outages with classes of its own.
     is_from_sdk = is_declared and not exchanges and type(error).__module__ != "builtins"
     return is_from_sdk or any(
-        isinstance(one, NotSentError | ConnectionError | TimeoutError)
-        or (status_of_error(one) or 0) >= 500
-        for one in iter_causes(error)
+        isinstance(cause, NotSentError | ConnectionError | TimeoutError)
+        or (status_of_error(cause) or 0) >= 500
+        for cause in iter_causes(error)
     )
 
 
@@ -731,9 +741,9 @@ def _omit_result(reason: str) -> bytes:
 def _to_builtins(value: Any) -> Any:
     if is_model(value):
         for dump in (dump_model, dump_model_as_input):
-            dumped, is_restored = dump(value)
+            document, is_restored = dump(value)
             if is_restored:
-                return dumped
+                return document
         # The write has been executed, so the result is stored all the same.
         _LOG.warning(
             "An effect's result is stored by alias, but %s does not read it back.",
@@ -755,7 +765,7 @@ def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
     return RejectedByApi(error.document(), error.code)
 
 
-def _ended_by_outage(
+def _is_ended_by_outage(
     read: Exchange | None, error: BaseException | None, returned: Any, *, needs_status: bool
 ) -> bool:
     """Return whether an effect function failed because its last read request met an outage."""
@@ -764,10 +774,10 @@ def _ended_by_outage(
     if read.is_open:  # the function timed out while it waited for the read
         return isinstance(error, TimeoutError)
     if read.error is not None:
-        for one in iter_causes(error):
-            if one is read.error:
+        for cause in iter_causes(error):
+            if cause is read.error:
                 return True
-            if wrapped_by(one) is None and _read_claim(one) is None:
+            if wrapped_by(cause) is None and _read_claim(cause) is None:
                 return False  # a handler for the read's error went on, and failed by itself
         return False
     # The function may have ignored the read's status, and failed in another client.
@@ -775,9 +785,11 @@ def _ended_by_outage(
         return False
     if error is None:
         return status_of(returned) == read.status
-    seen = [
-        status_of_error(one)
-        for one in iter_causes(error)
-        if status_of_error(one) or isinstance(one, OSError | httpx.HTTPError)
+    statuses = [
+        status_of_error(cause)
+        for cause in iter_causes(error)
+        if status_of_error(cause) or isinstance(cause, OSError | httpx.HTTPError)
     ]
-    return all(one == read.status for one in seen) and (bool(seen) or not needs_status)
+    return all(status == read.status for status in statuses) and (
+        bool(statuses) or not needs_status
+    )

@@ -43,8 +43,8 @@ class EndpointGuard:
         self._write = request, base_url
         if not self._is_enabled:
             return True
-        earlier = self._effect.unknown_endpoint
-        return earlier is None or earlier == self.compute_digest()
+        earlier_digest = self._effect.unknown_endpoint
+        return earlier_digest is None or earlier_digest == self.compute_digest()
 
     def is_failover(self, request: httpx.Request, base_url: str) -> bool:
         """Return whether a write to another host than the API's has the earlier one's method and path."""
@@ -65,7 +65,7 @@ class EndpointGuard:
         request, base_url = self._write
         if not base_url:
             return f"{request.method} {request.url.host}"
-        parts = _below(request, base_url).split("/")
+        parts = _relative_path(request, base_url).split("/")
         path = "/".join(part if _WORD.fullmatch(part) else HIDDEN for part in parts)
         return f"{request.method} {path[:200] or '/'}"
 
@@ -76,9 +76,9 @@ class EndpointGuard:
         path = request.url.path
         if base_url:
             host = ""
-            path = _below(request, base_url)
+            path = _relative_path(request, base_url)
         return self._digest(f"{self._effect.effect_id} {request.method} {host}{path}".encode())
 
 
-def _below(request: httpx.Request, base_url: str) -> str:
+def _relative_path(request: httpx.Request, base_url: str) -> str:
     return request.url.path.removeprefix(parse_url(base_url).path.rstrip("/"))

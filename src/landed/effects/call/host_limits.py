@@ -84,20 +84,20 @@ class HostLimiter:
         self._resends_waiting = 0
         self.failures_by_type: Counter[str] = Counter()
         """The consecutive failed attempts of each effect function."""
-        self._own = _Host("")
+        self._own_host = _Host("")
         self._hosts: dict[str, _Host] = {}
         self._host_of: dict[UUID, str] = {}
 
     @property
     def is_open(self) -> bool:
         """Whether repeated failures of calls to the API have tripped the circuit breaker."""
-        return self._is_open(self._own)
+        return self._is_open(self._own_host)
 
     def room(self, wanted: int) -> int:
         """Return how many calls the slots and the circuit breaker allow now, up to ``wanted``."""
-        return min(wanted, self._room_at(self._own))
+        return min(wanted, self._room_at(self._own_host))
 
-    async def take_for_resend(self) -> bool:
+    async def reserve_for_resend(self) -> bool:
         """Reserve capacity to retry an effect with an unknown outcome, ahead of first attempts.
 
         Wait up to a second for a running call to end. Return ``False`` if no capacity was reserved.
@@ -106,8 +106,8 @@ class HostLimiter:
         try:
             with suppress(TimeoutError):
                 async with asyncio.timeout(BUSY_WAIT_S):
-                    while self._own.in_flight >= self._concurrency and not self.is_open:
-                        await self._own.freed.wait()
+                    while self._own_host.in_flight >= self._concurrency and not self.is_open:
+                        await self._own_host.freed.wait()
         finally:
             self._resends_waiting -= 1
         return self._reserve(self.room(1)) == 1
@@ -117,7 +117,7 @@ class HostLimiter:
 
         Capacity that waiting retries need is not counted. Nothing is reserved.
         """
-        free = max(0, self._concurrency - self._own.in_flight - self._resends_waiting)
+        free = max(0, self._concurrency - self._own_host.in_flight - self._resends_waiting)
         return self.room(min(wanted, free))
 
     def paused_for_s(self) -> float | None:
@@ -125,21 +125,21 @@ class HostLimiter:
 
         Return ``None`` if it allows a call now.
         """
-        wait_s = (self._own.paused_until_ms - self._now_ms()) / 1000 if self.is_open else 0.0
+        wait_s = (self._own_host.paused_until_ms - self._now_ms()) / 1000 if self.is_open else 0.0
         return wait_s if wait_s > 0 else None
 
-    def take_some(self, wanted: int) -> int:
+    def reserve_up_to(self, wanted: int) -> int:
         """Reserve up to ``wanted`` calls to the API, and return the number reserved."""
         return self._reserve(self.available(wanted))
 
-    def _reserve(self, taken: int) -> int:
-        self._occupy(self._own, taken)
-        return taken
+    def _reserve(self, calls: int) -> int:
+        self._occupy(self._own_host, calls)
+        return calls
 
     def release(self, calls: int = 1, *, host: _Host | None = None) -> None:
         """Give back capacity reserved for calls, without counting them as successes or failures."""
         if calls:
-            self._vacate(host or self._own, calls)
+            self._vacate(host or self._own_host, calls)
 
     def record_outcome(
         self, outcome: AttemptOutcome | None, *, host: _Host | None = None, is_costly: bool = False
@@ -150,7 +150,7 @@ class HostLimiter:
         failed for a reason of its own, and says nothing about the API. ``is_costly`` means that
         the failure needs an operator, so the pause grows to the length of the outage so far.
         """
-        host = host or self._own
+        host = host or self._own_host
         settings = self._worker_settings
         if outcome is None:
             self._vacate(host, 1)
@@ -168,8 +168,8 @@ class HostLimiter:
             doublings = min(host.failures - settings.breaker_after, 16)
             longest_s = min(settings.breaker_max_s, settings.breaker_s * 2**doublings)
             if is_costly:
-                lasted_s = (self._now_ms() - host.opened_ms) / 1000
-                longest_s = max(longest_s, min(settings.breaker_costly_max_s, lasted_s))
+                outage_s = (self._now_ms() - host.opened_ms) / 1000
+                longest_s = max(longest_s, min(settings.breaker_costly_max_s, outage_s))
             pause_s = longest_s * (0.5 + self._rng.random() / 2)
             host.paused_until_ms = self._now_ms() + pause_s * 1000
             self._on_event("api.paused", {**fields, "seconds": pause_s})
@@ -205,9 +205,11 @@ class HostLimiter:
             if self._room_at(host):
                 _remember(self._hosts, name, host)
                 self._occupy(host, 1)
-                self._vacate(slot.host or self._own, 1)
+                self._vacate(slot.host or self._own_host, 1)
                 slot.host = host
-                self._own.failures = 0  # or its breaker would hold back the calls to other hosts
+                self._own_host.failures = (
+                    0  # or its breaker would hold back the calls to other hosts
+                )
                 self.on_moved()
                 return True
             # Waiting holds the old slot, which stops the executor from claiming more for a busy host.
@@ -237,7 +239,7 @@ class HostLimiter:
             host.active_ms = self._now_ms()
         host.in_flight += calls
         host.is_probing |= calls > 0 and self._is_open(host)
-        if host is not self._own:
+        if host is not self._own_host:
             self.elsewhere += calls
 
     def _vacate(self, host: _Host, calls: int) -> None:
@@ -245,7 +247,7 @@ class HostLimiter:
         host.is_probing = False
         host.freed.set()
         host.freed.clear()
-        if host is self._own:
+        if host is self._own_host:
             return
         self.elsewhere -= calls
         host.active_ms = self._now_ms()
@@ -313,7 +315,7 @@ class Slot:
             self._limiter.forget(self.effect_id)
 
 
-def _remember(known: dict[K, V], key: K, value: V) -> None:
-    known[key] = value
-    if len(known) > _REMEMBERED_MAX:
-        del known[next(iter(known))]
+def _remember(cache: dict[K, V], key: K, value: V) -> None:
+    cache[key] = value
+    if len(cache) > _REMEMBERED_MAX:
+        del cache[next(iter(cache))]

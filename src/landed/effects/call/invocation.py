@@ -22,7 +22,7 @@ from landed.effects.api import format_error
 from landed.effects.call.client import (
     RESULT_BYTES_MAX,
     ApiClient,
-    Recorder,
+    RequestRecorder,
     SyncApiClient,
     encode_result,
 )
@@ -41,7 +41,7 @@ from landed.worker.runtime import Runtime
 _LOG: Final = logging.getLogger("landed")
 
 
-def client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncApiClient:
+def client_for(function: FunctionSpec, recorder: RequestRecorder) -> ApiClient | SyncApiClient:
     """Return the ``api`` argument for an effect, lookup or tombstone function."""
     # A decorator may hide an `async def`, or run a `def` in a thread.
     is_async = inspect.iscoroutinefunction(inspect.unwrap(function.function))
@@ -49,7 +49,7 @@ def client_for(function: FunctionSpec, recorder: Recorder) -> ApiClient | SyncAp
 
 
 @contextmanager
-def recording(recorder: Recorder) -> Iterator[None]:
+def recording(recorder: RequestRecorder) -> Iterator[None]:
     """Record the requests that the clients in ``recorder.via`` make in this context."""
     token = ATTEMPT.set(recorder)
     try:

@@ -16,7 +16,7 @@ from contextlib import suppress
 from types import FrameType
 from typing import Any, Final
 
-_LOST: Final = frozenset(
+_LOST_RESPONSE_CLASSES: Final = frozenset(
     {
         *("ConnectionResetError", "ConnectionAbortedError", "BrokenPipeError", "TimeoutError"),
         *("SSLEOFError", "IncompleteRead", "BadStatusLine", "SMTPServerDisconnected"),
@@ -32,7 +32,7 @@ _CONNECT_TIMEOUTS: Final = frozenset(
 _SMTP_BEFORE_DATA: Final = frozenset(
     {"connect", "ehlo", "helo", "starttls", "login", "mail", "rcpt"}
 )
-_CONNECTING: Final = _SMTP_BEFORE_DATA | {"connect_tcp", "start_tls"}
+_CONNECTING_FUNCTIONS: Final = _SMTP_BEFORE_DATA | {"connect_tcp", "start_tls"}
 _NETWORK_MODULES: Final = frozenset(
     {"aiohttp", "http", "httpcore", "httpcore2", "smtplib", "urllib3"}
 )
@@ -40,57 +40,57 @@ _NETWORK_MODULES: Final = frozenset(
 
 def iter_causes(error: BaseException | None) -> Iterator[BaseException]:
     """Yield an exception and all that led to it, including any hidden by ``from None``."""
-    seen: set[int] = set()
-    waiting = [error]
-    while waiting:
-        if (one := waiting.pop()) is not None and id(one) not in seen:
-            seen.add(id(one))
-            yield one
-            waiting += [one.__context__, one.__cause__]
-            waiting += one.exceptions if isinstance(one, BaseExceptionGroup) else ()
+    seen_ids: set[int] = set()
+    stack = [error]
+    while stack:
+        if (cause := stack.pop()) is not None and id(cause) not in seen_ids:
+            seen_ids.add(id(cause))
+            yield cause
+            stack += [cause.__context__, cause.__cause__]
+            stack += cause.exceptions if isinstance(cause, BaseExceptionGroup) else ()
 
 
 def wrapped_by(error: BaseException) -> BaseException | None:
     """Return the exception that ``error`` was raised ``from``, or that it has as an argument."""
-    is_argument = any(one is error.__context__ for one in error.args)
+    is_argument = any(argument is error.__context__ for argument in error.args)
     return error.__cause__ or (error.__context__ if is_argument else None)
 
 
-def includes_lost_responses(kind: type[BaseException]) -> bool:
+def includes_lost_responses(error_class: type[BaseException]) -> bool:
     """Return whether an exception class, or one of its subclasses, reports a lost response."""
-    return _is_lost(kind) or any(map(includes_lost_responses, kind.__subclasses__()))
+    return _is_lost(error_class) or any(map(includes_lost_responses, error_class.__subclasses__()))
 
 
 def has_lost_response(error: BaseException | None) -> bool:
     """Return whether a reset, a disconnect or a timeout after connecting led to an exception."""
-    connecting: set[FrameType] = set()
-    for one in iter_causes(error):
+    connecting_frames: set[FrameType] = set()
+    for cause in iter_causes(error):
         is_connecting = False
-        frames = [frame for frame, _ in traceback.walk_tb(one.__traceback__)]
+        frames = [frame for frame, _ in traceback.walk_tb(cause.__traceback__)]
         for frame in frames:
-            is_connecting |= frame in connecting or (
-                frame.f_code.co_name in _CONNECTING
+            is_connecting |= frame in connecting_frames or (
+                frame.f_code.co_name in _CONNECTING_FUNCTIONS
                 and str(frame.f_globals.get("__name__")).partition(".")[0] in _NETWORK_MODULES
             )
             if is_connecting:  # a cause's traceback begins at the frame that caught it
-                connecting.add(frame)
-        if any(kind.__name__ == "ConnectTimeoutError" for kind in type(one).__mro__):
-            connecting.update(frames[-1:])  # urllib3 wraps every failure to connect in one
-        if _is_lost(type(one)) and not is_connecting:
+                connecting_frames.add(frame)
+        if any(base.__name__ == "ConnectTimeoutError" for base in type(cause).__mro__):
+            connecting_frames.update(frames[-1:])  # urllib3 wraps every failure to connect in one
+        if _is_lost(type(cause)) and not is_connecting:
             return True
     return False
 
 
-def _is_lost(kind: type[BaseException]) -> bool:
-    names = {one.__name__ for one in kind.__mro__}
-    return bool(names & _LOST) and not names & _CONNECT_TIMEOUTS
+def _is_lost(error_class: type[BaseException]) -> bool:
+    names = {base.__name__ for base in error_class.__mro__}
+    return bool(names & _LOST_RESPONSE_CLASSES) and not names & _CONNECT_TIMEOUTS
 
 
 def is_network_error(error: BaseException | None) -> bool:
     """Return whether a failed connection or an error response led to an exception."""
     return any(
-        _is_unreachable(one) or _is_lost(type(one)) or status_of_error(one)
-        for one in iter_causes(error)
+        _is_unreachable(cause) or _is_lost(type(cause)) or status_of_error(cause)
+        for cause in iter_causes(error)
     )
 
 
@@ -143,7 +143,9 @@ def find_doubt(returned: Any) -> str:
 def is_smtp_unsent(error: BaseException) -> bool:
     """Return whether smtplib failed before it sent the message, or the server deferred it."""
     frames = traceback.walk_tb(error.__traceback__)
-    calls = {f.f_code.co_name for f, _ in frames if f.f_globals.get("__name__") == "smtplib"}
+    calls = {
+        frame.f_code.co_name for frame, _ in frames if frame.f_globals.get("__name__") == "smtplib"
+    }
     is_greeting = isinstance(error, smtplib.SMTPConnectError | smtplib.SMTPHeloError)
     code = _smtp_code(error)  # 530: authentication required
     return is_greeting or bool(calls & _SMTP_BEFORE_DATA) or 400 <= code < 500 or code == 530

@@ -243,7 +243,7 @@ class Executor(ApiLoop[AttemptToSend]):
         turns = self._turns_by_start
         batch = sorted(batch, key=lambda claim: turns.get(claim.function, 0))
         permit = None if self._rate is None else await self._rate.take(len(batch))
-        reserved_calls = self._hosts.take_some(len(batch) if permit is None else permit.calls)
+        reserved_calls = self._hosts.reserve_up_to(len(batch) if permit is None else permit.calls)
         if self._is_round_robin:
             self._move_to_back(turns, batch[:reserved_calls])
         started_ms = self._worker_context.database.monotonic_ms()

@@ -293,7 +293,7 @@ class Reconciler(ApiLoop[claims.Claim]):
             return False
         # Wait longer than a lookup does, so that other lookups cannot starve the resend.
         permit = None if self._rate is None else await self._rate.wait_for_call(patience=2)
-        if not self._can_send(effect) or not await self._hosts.take_for_resend():
+        if not self._can_send(effect) or not await self._hosts.reserve_for_resend():
             await self._runner.confirm_permit(permit, 0)
             return False
         # The row may have changed since it was read. The start's conditions guard against that.

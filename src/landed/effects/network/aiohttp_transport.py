@@ -14,7 +14,7 @@ import aiohttp
 import httpx
 from yarl import URL
 
-_NOT_ADDED: Final = ("accept", "accept-encoding", "content-type", "user-agent")
+_SKIPPED_AUTO_HEADERS: Final = ("accept", "accept-encoding", "content-type", "user-agent")
 _HEADER_BYTES_MAX: Final = 100 * 1024
 """As in httpx. Above aiohttp's default of 8,190 bytes, a success would be an unknown outcome."""
 _HEADERS_MAX: Final = 256
@@ -22,13 +22,13 @@ _NOT_PRINTABLE: Final = re.compile(rb"[^\t -~]")
 
 
 @dataclass(slots=True)
-class _Sending:
+class _RequestInProgress:
     request: httpx.Request
     has_connected: bool = False
     transport: asyncio.Transport | None = None
 
 
-_SENDING: Final[ContextVar[_Sending]] = ContextVar("landed_sending")
+_SENDING: Final[ContextVar[_RequestInProgress]] = ContextVar("landed_sending")
 
 
 class _Connector(aiohttp.TCPConnector):
@@ -70,8 +70,8 @@ def _describe(error: Exception) -> str:
 
 
 def _read_error(error: Exception) -> httpx.TransportError:
-    kind = httpx.ReadTimeout if isinstance(error, TimeoutError) else httpx.ReadError
-    return kind(f"The response is missing or incomplete: {_describe(error)}")
+    error_class = httpx.ReadTimeout if isinstance(error, TimeoutError) else httpx.ReadError
+    return error_class(f"The response is missing or incomplete: {_describe(error)}")
 
 
 class _Body(httpx.AsyncByteStream):
@@ -129,7 +129,7 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
             proxy=proxy,
             cookie_jar=aiohttp.DummyCookieJar(),
             auto_decompress=False,
-            skip_auto_headers=_NOT_ADDED,
+            skip_auto_headers=_SKIPPED_AUTO_HEADERS,
             max_line_size=_HEADER_BYTES_MAX,
             max_field_size=_HEADER_BYTES_MAX,
             max_headers=_HEADERS_MAX,
@@ -144,8 +144,8 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
         if not _can_send(request):
             return await self._fallback.handle_async_request(request)
         url = request.url
-        limits = request.extensions.get("timeout", {})
-        token = _SENDING.set(sending := _Sending(request))
+        timeouts = request.extensions.get("timeout", {})
+        token = _SENDING.set(sending := _RequestInProgress(request))
         try:
             response = await self._session.request(
                 request.method,
@@ -155,7 +155,7 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
                 allow_redirects=False,
                 server_hostname=request.extensions.get("sni_hostname"),
                 timeout=aiohttp.ClientTimeout(
-                    connect=limits.get("connect"), sock_read=limits.get("read")
+                    connect=timeouts.get("connect"), sock_read=timeouts.get("read")
                 ),
             )
         except BaseException as e:
@@ -180,7 +180,9 @@ def _can_send(request: httpx.Request) -> bool:
         return False
     url = request.url
     is_valid = url.scheme in ("http", "https") and bool(url.host) and 0 <= (url.port or 0) < 2**16
-    return is_valid and not any(_NOT_PRINTABLE.search(b"".join(one)) for one in request.headers.raw)
+    return is_valid and not any(
+        _NOT_PRINTABLE.search(b"".join(header)) for header in request.headers.raw
+    )
 
 
 def _headers_of(request: httpx.Request) -> list[tuple[str, str]]:

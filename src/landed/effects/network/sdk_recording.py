@@ -24,7 +24,7 @@ from landed._internal.exports import exported_from
 from landed.effects.network.transport import SendDeadline, proves_unsent, sending_through
 
 
-class Api(Protocol):
+class ObservedApi(Protocol):
     """What this module needs of ``landed.Api``, which imports it."""
 
     name: str
@@ -37,14 +37,14 @@ class Api(Protocol):
         """Return whether a request may change something."""
 
 
-class Recorder(Protocol):
+class SdkRecorder(Protocol):
     """What this module needs of the recorder in client.py, which imports it."""
 
     via: tuple[Observer, ...]
     deadline: SendDeadline
 
     @property
-    def api(self) -> Api:
+    def api(self) -> ObservedApi:
         """The effect's API."""
 
     @property
@@ -69,7 +69,7 @@ class Recorder(Protocol):
         """Record that a request got no response."""
 
 
-ATTEMPT: Final[ContextVar[Recorder | None]] = ContextVar("landed.attempt", default=None)
+ATTEMPT: Final[ContextVar[SdkRecorder | None]] = ContextVar("landed.attempt", default=None)
 """The recorder of the effect, lookup or tombstone function that is running."""
 
 _AWS_NOT_EXECUTED: Final = (
@@ -106,7 +106,7 @@ class BlockedWriteError(LandedError):
 class Observer(NamedTuple):
     """One client that was passed to ``Api.record``."""
 
-    api: Api
+    api: ObservedApi
     is_strict: bool
     client_id: int
     is_async: bool
@@ -114,7 +114,7 @@ class Observer(NamedTuple):
     is_sync: bool
     """The client has blocking methods. A test double may have both kinds."""
 
-    def route(self, method: str, url: str, **extensions: Any) -> Recorder | None:
+    def route(self, method: str, url: str, **extensions: Any) -> SdkRecorder | None:
         """Return the recorder for a request, or ``None`` if it is not part of an attempt."""
         recorder = ATTEMPT.get()
         if recorder is not None and self not in recorder.via:
@@ -134,7 +134,7 @@ class Observer(NamedTuple):
         return recorder
 
 
-def observe(api: Api, client: Any, *, is_strict: bool) -> tuple[Any, Observer]:
+def observe(api: ObservedApi, client: Any, *, is_strict: bool) -> tuple[Any, Observer]:
     """Start to observe a client. Return the client to use, which may be a wrapper, and its observer."""
     is_async = hasattr(client, "handle_async_request") or hasattr(client, "__aenter__")
     is_sync = hasattr(client, "handle_request") or not is_async
@@ -142,8 +142,8 @@ def observe(api: Api, client: Any, *, is_strict: bool) -> tuple[Any, Observer]:
     requests = sys.modules.get("requests")
     if requests is not None and isinstance(client, requests.Session):
         # Looked up for each request: adapters are mounted later, and requests-mock patches the class.
-        own = vars(client).get("get_adapter")
-        get_adapter = own or (lambda url: type(client).get_adapter(client, url))
+        override = vars(client).get("get_adapter")
+        get_adapter = override or (lambda url: type(client).get_adapter(client, url))
         client.get_adapter = lambda url: _RequestsAdapter(observer, get_adapter(url))
     elif hasattr(client, "handle_request") or hasattr(client, "handle_async_request"):
         return _HttpxTransport(observer, client), observer
@@ -159,21 +159,21 @@ def observe(api: Api, client: Any, *, is_strict: bool) -> tuple[Any, Observer]:
     return client, observer
 
 
-def _begin(recorder: Recorder, request: Any, body: Any, **extensions: Any) -> Any:
+def _begin(recorder: SdkRecorder, request: Any, body: Any, **extensions: Any) -> Any:
     """Record another library's request, and add the effect's headers to it if it is a write."""
     is_bytes = body is None or isinstance(body, bytes | bytearray | str)
     content = body if is_bytes else f"stream {id(body)}"  # reading a stream would consume it
-    seen = httpx.Request(
+    converted_request = httpx.Request(
         request.method,
         str(request.url),
         headers={"content-type": request.headers.get("content-type", "")},
         content=bytes(content) if isinstance(content, bytearray) else content,
         extensions=extensions,
     )
-    return recorder.begin(seen, request.headers, is_sdk=True)
+    return recorder.begin(converted_request, request.headers, is_sdk=True)
 
 
-def _fake_for(recorder: Recorder, exchange: Any) -> Any:
+def _fake_for(recorder: SdkRecorder, exchange: Any) -> Any:
     """Return the transport that replaces the API in tests, if the request is the API's."""
     return None if exchange.other_host else recorder.api.transport
 
@@ -198,10 +198,10 @@ def _send_to_fake(fake: Any, request: Any) -> Any:
     )
 
 
-def _limit_connect_s(own_s: float | None, deadline: SendDeadline) -> float:
+def _limit_connect_s(client_timeout_s: float | None, deadline: SendDeadline) -> float:
     """Return a connect timeout that fires before the attempt's, and so proves that nothing was sent."""
     limit_s = max(deadline.left_s / 3, 0.001)
-    return limit_s if own_s is None else min(own_s, limit_s)
+    return limit_s if client_timeout_s is None else min(client_timeout_s, limit_s)
 
 
 # --- requests
@@ -210,24 +210,31 @@ def _limit_connect_s(own_s: float | None, deadline: SendDeadline) -> float:
 class _RequestsAdapter:
     """Stands in for a session's adapter during one request."""
 
-    def __init__(self, observer: Observer, own: Any) -> None:
-        if isinstance(own, _RequestsAdapter):  # several APIs share the session
-            vars(self).update(_observers=(*own._observers, observer), _own=own._own)
+    def __init__(self, observer: Observer, adapter: Any) -> None:
+        if isinstance(adapter, _RequestsAdapter):  # several APIs share the session
+            vars(self).update(_observers=(*adapter._observers, observer), _wrapped=adapter._wrapped)
         else:
-            vars(self).update(_observers=(observer,), _own=own)
+            vars(self).update(_observers=(observer,), _wrapped=adapter)
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._own, name)
+        return getattr(self._wrapped, name)
 
     def __setattr__(self, name: str, value: Any) -> None:
-        setattr(self._own, name, value)  # as in `session.get_adapter(url).max_retries = 3`
+        setattr(self._wrapped, name, value)  # as in `session.get_adapter(url).max_retries = 3`
 
     def send(self, request: Any, **options: Any) -> Any:
         attempt = ATTEMPT.get()
-        named = [one for one in self._observers if attempt is not None and one in attempt.via]
-        routes = (one.route(request.method, request.url) for one in named or self._observers)
+        via_observers = [
+            observer
+            for observer in self._observers
+            if attempt is not None and observer in attempt.via
+        ]
+        routes = (
+            observer.route(request.method, request.url)
+            for observer in via_observers or self._observers
+        )
         if (recorder := next(filter(None, routes), None)) is None:
-            return self._own.send(request, **options)
+            return self._wrapped.send(request, **options)
         exchange = _begin(recorder, request, request.body)
         write = _SingleSend(recorder.deadline)
         try:
@@ -235,9 +242,9 @@ class _RequestsAdapter:
                 adapter = sys.modules["requests"].adapters.HTTPAdapter()
                 response = adapter.build_response(request, _send_to_fake(fake, request))
             elif exchange.is_write:
-                response = write.send(self._own, request, options)
+                response = write.send(self._wrapped, request, options)
             else:
-                response = self._own.send(request, **options)
+                response = self._wrapped.send(request, **options)
             body = response.content if exchange.is_write and not options.get("stream") else b""
         except Exception as e:
             recorder.fail(exchange, e, is_unsent=write.is_unsent or proves_unsent(e))
@@ -266,36 +273,40 @@ class _SingleSend:
     def is_unsent(self) -> bool:
         return bool(self._pools) and not self._is_connected
 
-    def send(self, own: Any, request: Any, options: dict[str, Any]) -> Any:
+    def send(self, original: Any, request: Any, options: dict[str, Any]) -> Any:
         self._deadline.check()
-        adapter = object.__new__(type(own))  # copy.copy would drop the attributes of a subclass
-        vars(adapter).update(vars(own))
+        adapter = object.__new__(
+            type(original)
+        )  # copy.copy would drop the attributes of a subclass
+        vars(adapter).update(vars(original))
         adapter.max_retries = sys.modules["urllib3"].Retry(0, read=False)
         for name in ("get_connection_with_tls_context", "get_connection"):  # before requests 2.32
-            if hasattr(own, name):
-                setattr(adapter, name, partial(self._copy_pool, getattr(own, name)))
+            if hasattr(original, name):
+                setattr(adapter, name, partial(self._copy_pool, getattr(original, name)))
         timeout = options.get("timeout")
         if isinstance(timeout, int | float | tuple | None):
             connect_s, read_s = timeout if isinstance(timeout, tuple) else (timeout, timeout)
             options["timeout"] = _limit_connect_s(connect_s, self._deadline), read_s
         try:
-            with sending_through(own):
+            with sending_through(original):
                 return adapter.send(request, **options)
         finally:
             for pool in self._pools:
                 pool.close()  # the connection in use closes when its response has been read
 
     def _copy_pool(self, get_pool: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        own = get_pool(*args, **kwargs)
-        pool = copy.copy(own)
-        pool.pool = own.QueueCls(1)
+        original = get_pool(*args, **kwargs)
+        pool = copy.copy(original)
+        pool.pool = original.QueueCls(1)
         pool.pool.put(None)
-        pool.ConnectionCls = partial(self._create_connection, own.ConnectionCls)
+        pool.ConnectionCls = partial(self._create_connection, original.ConnectionCls)
         self._pools.append(pool)
         return pool
 
-    def _create_connection(self, kind: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-        connection = kind(*args, **kwargs)
+    def _create_connection(
+        self, connection_class: Callable[..., Any], *args: Any, **kwargs: Any
+    ) -> Any:
+        connection = connection_class(*args, **kwargs)
         if not hasattr(connection, "sock"):  # a test double, which may never connect
             self._is_connected = True
             return connection
@@ -312,7 +323,7 @@ class _SingleSend:
 
 # --- boto3
 
-_AWS_CALL: Final[ContextVar[tuple[_AwsHandlers, Recorder, Any, Any, Any] | None]] = ContextVar(
+_AWS_CALL: Final[ContextVar[tuple[_AwsHandlers, SdkRecorder, Any, Any, Any] | None]] = ContextVar(
     "landed.aws_call", default=None
 )
 """The request between its two events, and its original body."""
@@ -340,9 +351,9 @@ class _AwsHandlers:
         if exchange.is_write:
             # botocore has no event after it has connected, but it then reads the headers and the body.
             deadline.check()
-            request.headers = _timely_headers(request.headers, deadline)
+            request.headers = _headers_with_deadline(request.headers, deadline)
             if body and isinstance(body, bytes | bytearray | str):
-                request.body = _timely_body(body, deadline)
+                request.body = _body_with_deadline(body, deadline)
         return None
 
     def response_received(
@@ -351,12 +362,12 @@ class _AwsHandlers:
         if (call := _AWS_CALL.get()) is None or call[0] is not self:
             return
         _AWS_CALL.set(None)
-        recorder, exchange, request, sent = call[1:]
-        request.body = sent  # botocore rewinds it for a retry
+        recorder, exchange, request, original_body = call[1:]
+        request.body = original_body  # botocore rewinds it for a retry
         if exception is not None:
             errors = sys.modules["botocore.exceptions"]
-            unsent = (errors.EndpointConnectionError, errors.ConnectTimeoutError)
-            is_unsent = isinstance(exception, unsent) or proves_unsent(exception)
+            unsent_errors = (errors.EndpointConnectionError, errors.ConnectTimeoutError)
+            is_unsent = isinstance(exception, unsent_errors) or proves_unsent(exception)
             recorder.fail(exchange, exception, is_unsent=is_unsent)
             return
         # S3 reports some errors inside a 200, and the parsed status has that corrected.
@@ -374,17 +385,17 @@ class _AwsHandlers:
         )
 
 
-def _timely_headers(headers: Any, deadline: SendDeadline) -> Any:
+def _headers_with_deadline(headers: Any, deadline: SendDeadline) -> Any:
     def items() -> Any:
         deadline.check()
         return headers.items()
 
-    checked = copy.copy(headers)
-    checked.items = items
-    return checked
+    guarded_headers = copy.copy(headers)
+    guarded_headers.items = items
+    return guarded_headers
 
 
-def _timely_body(body: bytes | bytearray | str, deadline: SendDeadline) -> Iterator[bytes]:
+def _body_with_deadline(body: bytes | bytearray | str, deadline: SendDeadline) -> Iterator[bytes]:
     deadline.check(is_started=True)
     yield body.encode() if isinstance(body, str) else bytes(body)
 
@@ -395,13 +406,13 @@ def _timely_body(body: bytes | bytearray | str, deadline: SendDeadline) -> Itera
 class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
     """A transport for httpx or httpx2. It returns the types of the library that calls it."""
 
-    def __init__(self, observer: Observer, own: Any) -> None:
+    def __init__(self, observer: Observer, transport: Any) -> None:
         self._observer = observer
-        self._own = own
+        self._wrapped = transport
 
     def handle_request(self, request: Any) -> Any:
         if (recorder := self._route(request)) is None:
-            return self._own.handle_request(request)
+            return self._wrapped.handle_request(request)
         request.read()
         exchange = self._begin(recorder, request, is_async=False)
         fake = _fake_for(recorder, exchange)
@@ -411,8 +422,8 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
             if fake is not None:
                 response = fake.handle_request(_convert(request, request.content))
             else:
-                with sending_through(self._own, _library_of(request)):
-                    response = self._own.handle_request(request)
+                with sending_through(self._wrapped, _library_of(request)):
+                    response = self._wrapped.handle_request(request)
             if not exchange.is_write and fake is None:
                 try:
                     return self._finish(recorder, exchange, request, response, None)
@@ -428,7 +439,7 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
 
     async def handle_async_request(self, request: Any) -> Any:
         if (recorder := self._route(request)) is None:
-            return await self._own.handle_async_request(request)
+            return await self._wrapped.handle_async_request(request)
         await request.aread()
         exchange = self._begin(recorder, request, is_async=True)
         fake = _fake_for(recorder, exchange)
@@ -438,8 +449,8 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
             if fake is not None:
                 response = await fake.handle_async_request(_convert(request, request.content))
             else:
-                with sending_through(self._own, _library_of(request)):
-                    response = await self._own.handle_async_request(request)
+                with sending_through(self._wrapped, _library_of(request)):
+                    response = await self._wrapped.handle_async_request(request)
             if not exchange.is_write and fake is None:
                 try:
                     return self._finish(recorder, exchange, request, response, None)
@@ -454,16 +465,16 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
             raise
 
     def close(self) -> None:
-        self._own.close()
+        self._wrapped.close()
 
     async def aclose(self) -> None:
-        await self._own.aclose()
+        await self._wrapped.aclose()
 
-    def _route(self, request: Any) -> Recorder | None:
+    def _route(self, request: Any) -> SdkRecorder | None:
         is_read = request.extensions.get("read_only")
         return self._observer.route(request.method, str(request.url), read_only=is_read)
 
-    def _begin(self, recorder: Recorder, request: Any, *, is_async: bool) -> Any:
+    def _begin(self, recorder: SdkRecorder, request: Any, *, is_async: bool) -> Any:
         recorder.deadline.enforce(request, is_async=is_async)
         timeout = dict(request.extensions.get("timeout", {}))
         timeout["connect"] = _limit_connect_s(timeout.get("connect"), recorder.deadline)
@@ -472,7 +483,7 @@ class _HttpxTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
         return _begin(recorder, request, request.content, read_only=is_read)
 
     def _finish(
-        self, recorder: Recorder, exchange: Any, request: Any, response: Any, raw: bytes | None
+        self, recorder: SdkRecorder, exchange: Any, request: Any, response: Any, raw: bytes | None
     ) -> Any:
         """Record a response, and return it. ``raw`` is its undecoded body if that has been read."""
         body = b""

@@ -57,13 +57,13 @@ def pin_public_address(request: httpx.Request) -> httpx.Request:
         )
     name = url.raw_host.decode("ascii")
     try:
-        found = socket.getaddrinfo(name, url.port, type=socket.SOCK_STREAM)
+        entries = socket.getaddrinfo(name, url.port, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError) as e:
         raise httpx.ConnectError(f"The host {name} cannot be resolved: {e}") from e
-    addresses = [str(entry[4][0]) for entry in found]
-    if private := [address for address in addresses if not is_public(address)]:
+    addresses = [str(entry[4][0]) for entry in entries]
+    if private_addresses := [address for address in addresses if not is_public(address)]:
         raise httpx.ConnectError(
-            f"The host {name} resolves to {', '.join(private)}, which is not public. "
+            f"The host {name} resolves to {', '.join(private_addresses)}, which is not public. "
             "public_only=True allows only public addresses."
         )
     return httpx.Request(
@@ -100,7 +100,9 @@ NOT_SENT: Final = (
     httpx.InvalidURL,
 )
 """Raised before the first byte of a request. After any other error the request may have arrived."""
-_FOREIGN: Final = "A custom transport raised this error, so the request may have been sent."
+_CUSTOM_TRANSPORT_NOTE: Final = (
+    "A custom transport raised this error, so the request may have been sent."
+)
 
 
 @contextmanager
@@ -114,25 +116,31 @@ def sending_through(transport: object, library: Any = httpx) -> Iterator[None]:
     except Exception as e:
         is_known = type(transport) in (library.HTTPTransport, library.AsyncHTTPTransport)
         if not is_known and proves_unsent(e, library) and not isinstance(e, NotSentError):
-            e.add_note(_FOREIGN)
+            e.add_note(_CUSTOM_TRANSPORT_NOTE)
         raise
 
 
 def proves_unsent(error: BaseException, library: Any = httpx) -> bool:
     """Return whether an error of httpx or httpx2 shows that no byte of the request was sent."""
-    kinds = (NotSentError, *NOT_SENT, *(getattr(library, one.__name__) for one in NOT_SENT))
-    return isinstance(error, kinds) and _FOREIGN not in getattr(error, "__notes__", ())
+    error_classes = (
+        NotSentError,
+        *NOT_SENT,
+        *(getattr(library, error_class.__name__) for error_class in NOT_SENT),
+    )
+    return isinstance(error, error_classes) and _CUSTOM_TRANSPORT_NOTE not in getattr(
+        error, "__notes__", ()
+    )
 
 
 # A request on a connection that the server is closing looks like a lost response. Common servers
 # close idle connections after five seconds.
 _KEEPALIVE_S: Final = 2.0
-_REUSED: Final = httpx.Limits(
+_KEEPALIVE_LIMITS: Final = httpx.Limits(
     max_connections=None, max_keepalive_connections=32, keepalive_expiry=_KEEPALIVE_S
 )
 _REQUESTS_PER_POOL: Final = 8
 """httpcore scans all of a pool's connections for each request, and keeps none once there are too many."""
-_NOT_REUSED: Final = httpx.Limits(max_connections=None, max_keepalive_connections=0)
+_NO_KEEPALIVE_LIMITS: Final = httpx.Limits(max_connections=None, max_keepalive_connections=0)
 ACCEPT_ENCODING: Final = "gzip, deflate"
 """httpx would add Brotli and Zstandard if they are installed, and cannot limit their output."""
 _LAYERS_MAX: Final = 2
@@ -140,7 +148,7 @@ _CONTENT_TYPE_CHARS_MAX: Final = 256
 
 
 @functools.cache
-def trusted() -> ssl.SSLContext:
+def default_tls_context() -> ssl.SSLContext:
     """Return the default TLS context. It is cached because loading it takes tens of milliseconds."""
     return httpx.create_ssl_context()
 
@@ -188,8 +196,8 @@ class ConnectionPools:
         transport: Any = None,
         http: str = "httpx",
     ) -> None:
-        given: object = verify
-        if not isinstance(given, ssl.SSLContext | None):
+        tls_context: object = verify
+        if not isinstance(tls_context, ssl.SSLContext | None):
             raise ConfigurationError(
                 f"{owner}: verify= takes a TLS context, such as "
                 'ssl.create_default_context(cafile="ca.pem").'
@@ -211,7 +219,7 @@ class ConnectionPools:
         self.transport = transport
         self.uses_aiohttp = http == "aiohttp"
         self._trust_env = trust_env and transport is None
-        self._variables: dict[str, str] | None = None
+        self._environment_proxies: dict[str, str] | None = None
         self._lock = threading.Lock()
         self._pools: dict[_PoolKey, Any] = {}
         self._in_progress: Counter[_PoolKey] = Counter()
@@ -222,11 +230,11 @@ class ConnectionPools:
         """Return the proxy for a URL, from the options or from the environment."""
         if self._proxy is not None or not self._trust_env:
             return self._proxy
-        if self._variables is None:  # read once, because it scans the whole environment
-            self._variables = urllib.request.getproxies_environment()
-        proxy = self._variables.get(url.scheme) or self._variables.get("all")
+        if self._environment_proxies is None:  # read once, because it scans the whole environment
+            self._environment_proxies = urllib.request.getproxies_environment()
+        proxy = self._environment_proxies.get(url.scheme) or self._environment_proxies.get("all")
         bypasses = urllib.request.proxy_bypass_environment  # type: ignore[attr-defined]
-        if not proxy or bypasses(url.netloc.decode(), self._variables):
+        if not proxy or bypasses(url.netloc.decode(), self._environment_proxies):
             return None
         return proxy if "://" in proxy else f"http://{proxy}"
 
@@ -285,10 +293,10 @@ class ConnectionPools:
     def _create_pool(
         self, proxy: str | httpx.Proxy | None, *, is_async: bool, is_aiohttp: bool, reuse: bool
     ) -> Any:
-        kind = httpx.AsyncHTTPTransport if is_async else httpx.HTTPTransport
-        verify = self._verify or trusted()
-        limits = _REUSED if reuse else _NOT_REUSED
-        pool: Any = kind(verify=verify, proxy=proxy, limits=limits)
+        transport_class = httpx.AsyncHTTPTransport if is_async else httpx.HTTPTransport
+        verify = self._verify or default_tls_context()
+        limits = _KEEPALIVE_LIMITS if reuse else _NO_KEEPALIVE_LIMITS
+        pool: Any = transport_class(verify=verify, proxy=proxy, limits=limits)
         if not is_aiohttp:
             return pool
         from landed.effects.network.aiohttp_transport import AiohttpTransport  # noqa: PLC0415
@@ -380,7 +388,7 @@ class SendDeadline:
 
     def enforce(self, request: httpx.Request, *, is_async: bool) -> None:
         """Make sending a request fail with an httpx timeout if a write would be too late."""
-        own = request.extensions.get("trace")
+        previous_trace = request.extensions.get("trace")
         has_body = request.headers.get("content-length", "0") != "0" or (
             "transfer-encoding" in request.headers
         )
@@ -392,8 +400,8 @@ class SendDeadline:
                 self.check(is_started=True)
 
         def trace(event: str, info: Any) -> None:
-            if own is not None:
-                own(event, info)
+            if previous_trace is not None:
+                previous_trace(event, info)
             check(event)
             if event.endswith("response_closed.started"):  # the connection returns to its pool
                 self._streams.pop(request, None)
@@ -405,8 +413,8 @@ class SendDeadline:
                 self.watch(request, info.get("return_value"))
 
         async def trace_async(event: str, info: Any) -> None:
-            if own is not None:
-                await own(event, info)
+            if previous_trace is not None:
+                await previous_trace(event, info)
             check(event)
 
         request.extensions = {**request.extensions, "trace": trace_async if is_async else trace}
@@ -469,11 +477,11 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
         """Send the request and return the buffered response."""
         while expired := self._pools.pop_expired(is_async=False):
             expired.close()
-        sent = self._pin(request) if self._is_pinned else request
+        outgoing_request = self._pin(request) if self._is_pinned else request
         body = bytearray()
         with (
             self._sending(request.url, is_async=False) as transport,
-            closing(transport.handle_request(sent)) as response,
+            closing(transport.handle_request(outgoing_request)) as response,
         ):
             if self._deadline is not None:
                 self._deadline.watch(request, response.extensions.get("network_stream"))
@@ -538,8 +546,12 @@ class BufferingTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
         )
         # Python takes quadratic time to parse a long header, and to decode Punycode. With a "*", a
         # parameter can spell that name in parts.
-        kind = headers.get("content-type", "").lower()
-        if len(kind) > _CONTENT_TYPE_CHARS_MAX or "punycode" in kind or "*" in kind:
+        content_type = headers.get("content-type", "").lower()
+        if (
+            len(content_type) > _CONTENT_TYPE_CHARS_MAX
+            or "punycode" in content_type
+            or "*" in content_type
+        ):
             decoded.encoding = "utf-8"
         return decoded
 
