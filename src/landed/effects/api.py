@@ -250,8 +250,8 @@ class Api:
         if request.method in READ_METHODS or request.extensions.get("read_only"):
             return False
         path = request.url.path
-        paths = {path, path.removeprefix(parse_url(self.url).path.rstrip("/"))}
-        paths.add(request.extensions.get("operation", path))
+        base_path = parse_url(self.url).path.rstrip("/")
+        paths = {path, path.removeprefix(base_path), request.extensions.get("operation", path)}
         return not any(
             fnmatchcase(candidate, pattern) for candidate in paths for pattern in self.read_only
         )
@@ -363,7 +363,7 @@ def format_error(error: BaseException) -> str:
 
 
 def _adjust_contract(overrides: Contract) -> Contract:
-    """Return the default contract, overridden by the fields and status codes set in ``given``."""
+    """Return the default contract, overridden by the fields and status codes set in ``overrides``."""
     blank = Contract()
     changes = {
         field.name: getattr(overrides, field.name)
@@ -375,13 +375,10 @@ def _adjust_contract(overrides: Contract) -> Contract:
     listed_codes = {code for codes in codes_by_list.values() for code in codes}
     listed_codes.update(overrides.fence.rejected_by if overrides.fence else ())
     defaults = _DEFAULT_CONTRACT.statuses
-    merged = {
-        name: (
-            *codes_by_list[name],
-            *(code for code in getattr(defaults, name) if code not in listed_codes),
-        )
-        for name in list_names
-    }
+    merged = {}
+    for name in list_names:
+        default_codes = [code for code in getattr(defaults, name) if code not in listed_codes]
+        merged[name] = (*codes_by_list[name], *default_codes)
     is_durable = overrides.statuses.is_success_durable or not overrides.statuses.success
     changes["statuses"] = StatusMap(is_success_durable=is_durable, **merged)
     return replace(_DEFAULT_CONTRACT, **changes)
@@ -397,13 +394,11 @@ def _add_idempotency(name: str, contract: Contract, ttl: object) -> Contract:
         )
     same_key = "replays_first_result" if key.same_key == "unsafe" else key.same_key
     is_window_set = contract.retry_window != _DEFAULT_CONTRACT.retry_window
-    return replace(
-        contract,
-        key=replace(key, same_key=same_key, retention=ttl_s),
-        retry_window=contract.retry_window
-        if is_window_set
-        else min(to_seconds(contract.retry_window), ttl_s / 2),
-    )
+    retry_window = contract.retry_window
+    if not is_window_set:
+        retry_window = min(to_seconds(retry_window), ttl_s / 2)
+    key = replace(key, same_key=same_key, retention=ttl_s)
+    return replace(contract, key=key, retry_window=retry_window)
 
 
 def _fake_response(request: httpx.Request) -> httpx.Response:

@@ -114,13 +114,16 @@ class OutcomeDeclaration:
         retry_on: ErrorTest | None,
         fail_on: RejectionTest | None,
     ) -> None:
-        self._name = name = function.name
+        name = function.name
+        self._name = name
         if on_unknown not in (None, "incident", "retry"):
             raise ConfigurationError(
                 f'effect {name}: on_unknown must be "incident" or "retry", not {on_unknown!r}.'
             )
         self.on_unknown = on_unknown
-        clients = via if isinstance(via, tuple) else () if via is None else (via,)
+        clients: tuple[object, ...] = ()
+        if via is not None:
+            clients = via if isinstance(via, tuple) else (via,)
         self.via = tuple(api.observer_of(client, f"effect {name}") for client in clients)
         self._retryable_statuses = api.contract.statuses.not_executed
         self._fail_statuses, fail_on = _split_statuses(fail_on)
@@ -213,7 +216,11 @@ class OutcomeDeclaration:
         It takes an exception, and whether a 408 or 5xx response led to the function's failure.
         """
         where = f"effect {self._name}, {option}"
-        matcher: Any = () if test is None else (test,) if isinstance(test, type) else test
+        matcher: Any = test
+        if test is None:
+            matcher = ()
+        elif isinstance(test, type):
+            matcher = (test,)
         if isinstance(matcher, tuple):
             for error_class in matcher:
                 if not (isinstance(error_class, type) and issubclass(error_class, BaseException)):
@@ -232,7 +239,7 @@ class OutcomeDeclaration:
                         f"{where}: ClientError names no error code, and includes an invalid credential. "
                         f"Name the code, as in {option}=sqs.exceptions.QueueDoesNotExist, or pass a function."
                     )
-            # A subclass, such as an SDK's error for a 500, may mean something else than its base.
+            # A subclass, such as an SDK's error for a 500, may not mean the same as its base class.
             return lambda error, is_unknown: type(error) in matcher and not is_unknown
         if not callable(matcher):
             example = " Write status codes as fail_on=(404, 410)." if option == "fail_on" else ""
@@ -258,7 +265,7 @@ class OutcomeDeclaration:
             return None
         statuses = [status for cause in iter_causes(error) if (status := status_of_error(cause))]
         is_unknown = any(status == 408 or 500 <= status < 600 for status in statuses)
-        # Many SDKs have one class for all statuses. It shows that nothing was executed, but not for how long.
+        # Many SDKs have one class for all statuses. It shows that nothing was executed, but not whether a retry could succeed.
         is_temporary = self._is_fail_on_class and any(
             status in self._retryable_statuses for status in statuses[:1]
         )
@@ -298,7 +305,7 @@ def _encode_error(error: BaseException) -> bytes:
 def _is_only_read(function: Callable[..., Any], name: str, api: Api) -> bool:
     """Return whether each use of the parameter ``name`` is a read, such as a request for a token.
 
-    The function's write is then another client's, and may precede a read that fails.
+    If so, the function writes with another client, and may have written before a read fails.
     """
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or name in code.co_cellvars:

@@ -180,7 +180,8 @@ class Effect(Task[Result], Generic[P]):
             raise ConfigurationError(
                 f"effect {self.name}: version= and latest_wins= need order_by="
             )
-        self._order_key = self._order_name = None
+        self._order_key = None
+        self._order_name = None
         if order_by is not None:
             order_by = _prefix_with_fields(
                 order_by, self._arguments.parse_template("order_by", order_by)
@@ -307,6 +308,8 @@ class Effect(Task[Result], Generic[P]):
     ) -> Enqueued:
         after, deadline, replaces, _ = self._call_options
         payload = canonical_json(document)
+        if order is not None:
+            order = replace(order, is_numbered_at_commit=self._runtime.numbers_at_commit(tx))
         request = records.EffectRequest(
             api=self.api_name,
             function=self.name,
@@ -315,8 +318,7 @@ class Effect(Task[Result], Generic[P]):
             fingerprint=fingerprint_canonical(to_comparable(payload)),
             contract_digest=self._digest,
             cause=tx.cause,
-            order=order
-            and replace(order, is_numbered_at_commit=self._runtime.numbers_at_commit(tx)),
+            order=order,
             after_us=None if after is None else after // _MICROSECOND,
             not_after_us=None if deadline is None else _deadline_us(tx, deadline),
             tenant=tenant,
@@ -592,24 +594,24 @@ class Effect(Task[Result], Generic[P]):
         :meta private:
         """
         self._api.check_function(self.name, self.function.function, is_async=self.function.is_async)
-        self.contract = contract = self._build_contract()
+        contract = self._build_contract()
+        self.contract = contract
         self._digest = contract.digest()
         api_contract = replace(self._api.contract, concurrency=contract.concurrency)
         warnings = check_contract(self.adjust(contract), api=self.api_name)
-        self._check_options(
-            contract, effects_of(registry).apis.setdefault(self.api_name, api_contract)
-        )
+        api_contract = effects_of(registry).apis.setdefault(self.api_name, api_contract)
+        self._check_options(contract, api_contract)
         self._check_order(effects_of(registry).definitions_of(self.api_name))
         add_definition(registry, self, (*warnings, *self._api.list_warnings()))
         self.done_handlers = {}
         registry.names[self.name] = self._names
         registry.arguments[self.name] = self._arguments
-        names = [
-            name
-            for function, former_names in self._done_functions
-            for name in (function.name, *former_names)
-        ]
-        for duplicate in {name for name in names if names.count(name) > 1}:
+        names: list[str] = []
+        for function, former_names in self._done_functions:
+            names += [function.name, *former_names]
+        duplicates = {name for name in names if names.count(name) > 1}
+        if duplicates:
+            duplicate = next(iter(duplicates))
             raise ConfigurationError(
                 f"@{self.name}.done has two functions named {duplicate}. Give one of them another name=."
             )
@@ -673,12 +675,13 @@ class Effect(Task[Result], Generic[P]):
         api = self._api.name
         problem = ""
         concurrency = self.limits.concurrency or 0
+        concurrency_max = contract.concurrency or CONCURRENCY
         if any(getattr(contract, name) != getattr(api_contract, name) for name in _SHARED_FIELDS):
             problem = (
                 f"another Api named {api!r} has a different rate_limit or concurrency. "
                 "Use one Api object for both effects"
             )
-        elif concurrency > (concurrency_max := contract.concurrency or CONCURRENCY):
+        elif concurrency > concurrency_max:
             problem = (
                 f"concurrency={concurrency} is above the {concurrency_max} of its Api. Pass "
                 f"concurrency={concurrency} to the Api too"
@@ -724,7 +727,8 @@ class Effect(Task[Result], Generic[P]):
         if limits.timeout_s is not None:
             fields["timeout"] = limits.timeout_s
         if limits.retries is not None:
-            fields["max_attempts"] = fields["max_sends"] = limits.retries + 1
+            fields["max_attempts"] = limits.retries + 1
+            fields["max_sends"] = limits.retries + 1
         if contract.lookup is None and self.contract.lookup is not None:
             fields["lookup"] = self.contract.lookup
         if contract.tombstone is None and self.contract.tombstone is not None:
@@ -816,7 +820,8 @@ class Effect(Task[Result], Generic[P]):
 
         timeout = asyncio.timeout(deadline.left_s * _TIMEOUT_SHARE)
         error: BaseException | None = None
-        return_value = declared_outcome = None
+        return_value = None
+        declared_outcome = None
         try:
             async with timeout:
                 with running_effect(effect.first_started_at), recording(recorder):
@@ -835,12 +840,14 @@ class Effect(Task[Result], Generic[P]):
             slot.is_api_at_fault = False
             return NotSent(format_error(e))
         except (Exception, SystemExit, asyncio.CancelledError) as e:
-            if (task := asyncio.current_task()) is not None and task.cancelling():
+            task = asyncio.current_task()
+            if task is not None and task.cancelling():
                 recorder.close()
                 raise
             if timeout.expired() and isinstance(e, TimeoutError) and not e.args:
                 e.args = (f"the attempt reached its timeout of {contract.timeout:g} s",)
-            error, declared_outcome = e, self._declaration.classify(e)
+            error = e
+            declared_outcome = self._declaration.classify(e)
             scope.report(partial(log_error, effect, e, is_expected=declared_outcome is not None))
             on_error(e)
         if error is None and not recorder.writes and has_control_headers(contract, headers):
@@ -953,10 +960,12 @@ def _prefix_with_fields(template: str, fields: list[str]) -> str:
 
 
 def _decode_result(result: bytes | None) -> Any:
+    if not result:
+        return None
     try:
-        return None if not result else json.loads(result)
+        return json.loads(result)
     except ValueError:  # not JSON, or truncated
-        return result.decode(errors="replace") if result else None
+        return result.decode(errors="replace")
 
 
 def _deadline_us(tx: Tx, deadline: datetime | timedelta) -> int:

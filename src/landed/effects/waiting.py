@@ -43,11 +43,13 @@ async def wait_for_effect(
 ) -> tuple[EffectView, bool]:
     """Wait for an effect. Return its last state, and whether it has finished.
 
-    ``identity`` is its API, name, key and tenant. With ``includes_done``, it has finished only when its ``done`` functions have.
+    ``identity`` is its API, name, key and tenant. With ``includes_done``, the effect has finished
+    only when its ``done`` functions have finished too.
     """
 
     def read(db: AppConnection) -> tuple[EffectView, bool]:
-        if (effect := view_by_key(db, *identity)) is None:
+        effect = view_by_key(db, *identity)
+        if effect is None:
             raise LookupError(
                 f"{identity[1]} has no committed effect with the key {identity[2]!r}. Commit the "
                 f"transaction that calls {identity[1]}.later before you wait."
@@ -99,11 +101,12 @@ def _select_unfinished(subjects: list[AwaitedEffect], db: AppConnection) -> set[
         effects.c.effect_id.in_(ids), is_not_terminal(effects.c.state)
     )
     in_done = select(tasks.c.cause_id, true()).where(tasks.c.cause_id.in_(ids))
-    return {
-        AwaitedEffect(effect_id, includes_done)
-        for effect_id, is_in_done in db.conn.execute(running.union_all(in_done))
-        for includes_done in (True, bool(is_in_done))
-    } & set(subjects)
+    unfinished: set[AwaitedEffect] = set()
+    for effect_id, is_in_done in db.conn.execute(running.union_all(in_done)):
+        unfinished.add(AwaitedEffect(effect_id, includes_done=True))
+        if not is_in_done:
+            unfinished.add(AwaitedEffect(effect_id, includes_done=False))
+    return unfinished & set(subjects)
 
 
 def check_no_transaction(name: str) -> None:

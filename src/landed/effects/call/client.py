@@ -92,7 +92,7 @@ class Exchange:
     is_open: bool = True
     error: BaseException | None = None
     other_host: bool = False
-    """It is an SDK's write to another host than the API's. It has no key, and is not the effect's write."""
+    """It is an SDK's write to a host other than the API's. It has no key, and is not the effect's write."""
     path: str = ""
     status: int = 0
 
@@ -132,7 +132,7 @@ class RequestRecorder:
         self.via = via
         self._endpoint = endpoint
         self.other_host = ""
-        """Another host than the API's, to which such a client wrote after the last recorded write."""
+        """The other host, if any, to which an SDK client wrote after the last recorded write."""
         self.api = api
         self.contract = contract
         self.key = str(key)
@@ -168,7 +168,7 @@ class RequestRecorder:
 
     @property
     def guards_other_hosts(self) -> bool:
-        """Whether a write to another host than the API's must not be repeated."""
+        """Whether a write to a host other than the API's must not be repeated."""
         return self.contract.ambiguity != "duplicates_tolerated"
 
     @property
@@ -296,14 +296,15 @@ class RequestRecorder:
             exchange.is_open = False
             exchange.status = status
             exchange.is_replay = headers.get("idempotent-replayed", "").lower() == "true"
-            self._has_executed_write |= exchange in self.writes and isinstance(outcome, EXECUTED)
+            if exchange in self.writes and isinstance(outcome, EXECUTED):
+                self._has_executed_write = True
 
     def fail(self, exchange: Exchange, error: BaseException, *, is_unsent: bool) -> None:
         """Record that a request got no response. ``is_unsent`` means that it certainly did not leave."""
         detail = format_error(error)
         if isinstance(error, asyncio.CancelledError):  # how asyncio delivers a timeout
             detail = "TimeoutError: the request was cut off before its response arrived"
-        outcome = (NotSent if is_unsent else Ambiguous)(detail)
+        outcome = NotSent(detail) if is_unsent else Ambiguous(detail)
         with self._lock:
             exchange.outcome = outcome
             exchange.is_open = False
@@ -322,7 +323,10 @@ class RequestRecorder:
 
         The API's own write is blocked only after one to the same path, and not after a log message.
         """
-        for earlier in (*self._other_host_writes, *(self.writes if exchange.other_host else ())):
+        earlier_writes = list(self._other_host_writes)
+        if exchange.other_host:
+            earlier_writes += self.writes
+        for earlier in earlier_writes:
             is_repeat = earlier.path == exchange.path or (
                 exchange.other_host and not earlier.is_open
             )
@@ -336,7 +340,11 @@ class RequestRecorder:
         if (guard := self._endpoint) is None:
             return
         url = self.api.url
-        if guard.is_failover(request, url) if is_other_host else not guard.admit(request, url):
+        if is_other_host:
+            is_changed = guard.is_failover(request, url)
+        else:
+            is_changed = not guard.admit(request, url)
+        if is_changed:
             self.blocked_reason = EffectReason.ENDPOINT_CHANGED
             self.blocked = (
                 f"{request.method} to {request.url.host} was not sent: its method, host or path "
@@ -382,11 +390,12 @@ class RequestRecorder:
             return
         elif previous.is_open:
             reason = _ONE_WRITE
-        elif isinstance(previous.outcome, EXECUTED) or (
-            may_continue and getattr(previous.outcome, "code", "") == "308"  # "resume incomplete"
+        elif may_continue and (
+            isinstance(previous.outcome, EXECUTED)
+            or getattr(previous.outcome, "code", "") == "308"  # "resume incomplete"
         ):
-            if may_continue:
-                return
+            return
+        elif isinstance(previous.outcome, EXECUTED):
             reason = "this write has already succeeded" if is_repeat else _ONE_WRITE
         elif not is_repeat:
             reason = _ONE_WRITE
@@ -417,7 +426,7 @@ class RequestRecorder:
 
 
 def _identify(request: httpx.Request) -> tuple[str, httpx.URL, bytes]:
-    """Return what a repeat of a write has in common with it. Its multipart boundary may be new."""
+    """Return a write's method, URL and body, without the multipart boundary, which a retry may change."""
     boundary = re.search(r'boundary="?([^";\s]+)', request.headers.get("content-type", ""))
     body = request.content.replace(boundary[1].encode(), b"") if boundary else request.content
     return request.method, request.url, body
@@ -486,7 +495,7 @@ class _RecordingTransport(BufferingTransport):
         self.headers = httpx.Headers(api.resolve_headers())
 
     def _prepare(self, request: httpx.Request, *, is_async: bool) -> Slot | None:
-        """Remove the API's headers from a request to another origin. Return ``Recorder.slot_for``."""
+        """Remove the API's headers from a request to another origin. Return its slot, if any."""
         recorder = self._recorder
         recorder.deadline.enforce(request, is_async=is_async)
         if self.headers and not recorder.api.is_own_origin(request.url):
@@ -697,7 +706,9 @@ def has_api_failed(
     """
     if uses_api and not (recorder.api.url or recorder.is_key_read or recorder.has_entered_host):
         return False  # it would count against every host
-    exchanges = [*recorder.writes[-1:], *filter(None, [recorder.last_read])]
+    exchanges = recorder.writes[-1:]
+    if recorder.last_read is not None:
+        exchanges.append(recorder.last_read)
     causes = [*iter_causes(error), *(exchange.error for exchange in exchanges)]
     if any(isinstance(cause, httpx.InvalidURL | httpx.UnsupportedProtocol) for cause in causes):
         return False

@@ -47,7 +47,7 @@ class EndpointGuard:
         return earlier_digest is None or earlier_digest == self.compute_digest()
 
     def is_failover(self, request: httpx.Request, base_url: str) -> bool:
-        """Return whether a write to another host than the API's has the earlier one's method and path."""
+        """Return whether a write to a host other than the API's has the earlier one's method and path."""
         return self._effect.unknown_endpoint == self._digest_of(request, base_url)
 
     def compute_digest(self) -> bytes | None:

@@ -34,7 +34,7 @@ BUSY_WAIT_S: Final = 1.0
 """The longest wait for a slot of a busy host. There is no wait if the host has been silent this long."""
 _POLL_S: Final = 0.1
 _REMEMBERED_MAX: Final = 50_000
-"""Effects whose host is remembered, and hosts. Forgetting one costs one more attempt."""
+"""The most hosts, and the most effects whose host is remembered. Forgetting one costs one more attempt."""
 
 
 @dataclass(slots=True, eq=False)
@@ -75,7 +75,7 @@ class HostLimiter:
         self.on_moved: Callable[[], None] = lambda: None
         """Called when an attempt has moved to another host, which frees a slot."""
         self.elsewhere = 0
-        """Attempts in progress at other hosts than the API's own."""
+        """Attempts in progress at hosts other than the API's own."""
         self._concurrency = contract.concurrency or CONCURRENCY
         self._clock = clock
         self._rng = rng
@@ -155,7 +155,9 @@ class HostLimiter:
         if outcome is None:
             self._vacate(host, 1)
             return
-        fields = {"api": self.api, **({"host": host.name} if host.name else {})}
+        fields = {"api": self.api}
+        if host.name:
+            fields["host"] = host.name
         if isinstance(outcome, Ambiguous | NotSent):
             host.failures += 1
             if host.failures == settings.breaker_after:
@@ -197,7 +199,8 @@ class HostLimiter:
             if host is slot.host:
                 return True
             if slot.admit is not None and not is_admitted and self._room_at(host):
-                if not (is_admitted := await slot.admit(slot.effect_id, name)):
+                is_admitted = await slot.admit(slot.effect_id, name)
+                if not is_admitted:
                     if self._now_ms() >= until_ms:
                         break
                     await asyncio.sleep(_POLL_S)
@@ -232,13 +235,16 @@ class HostLimiter:
         room = max(0, self._concurrency - host.in_flight)
         if not self._is_open(host):
             return room
-        return 0 if host.is_probing or self._now_ms() < host.paused_until_ms else min(room, 1)
+        if host.is_probing or self._now_ms() < host.paused_until_ms:
+            return 0
+        return min(room, 1)
 
     def _occupy(self, host: _Host, calls: int) -> None:
         if not host.in_flight:
             host.active_ms = self._now_ms()
         host.in_flight += calls
-        host.is_probing |= calls > 0 and self._is_open(host)
+        if calls > 0 and self._is_open(host):
+            host.is_probing = True
         if host is not self._own_host:
             self.elsewhere += calls
 

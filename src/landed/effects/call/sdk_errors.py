@@ -43,11 +43,14 @@ def iter_causes(error: BaseException | None) -> Iterator[BaseException]:
     seen_ids: set[int] = set()
     stack = [error]
     while stack:
-        if (cause := stack.pop()) is not None and id(cause) not in seen_ids:
-            seen_ids.add(id(cause))
-            yield cause
-            stack += [cause.__context__, cause.__cause__]
-            stack += cause.exceptions if isinstance(cause, BaseExceptionGroup) else ()
+        cause = stack.pop()
+        if cause is None or id(cause) in seen_ids:
+            continue
+        seen_ids.add(id(cause))
+        yield cause
+        stack += [cause.__context__, cause.__cause__]
+        if isinstance(cause, BaseExceptionGroup):
+            stack += cause.exceptions
 
 
 def wrapped_by(error: BaseException) -> BaseException | None:
@@ -121,7 +124,9 @@ def status_of_error(error: BaseException) -> int | None:
 
 def body_of(value: Any) -> bytes | None:
     """Return the body of a response of requests, httpx or urllib3, or ``None`` for another value."""
-    for name in ("content", "data") if status_of(value) else ():
+    if not status_of(value):
+        return None
+    for name in ("content", "data"):
         with suppress(Exception):  # a streamed response raises
             if isinstance(body := getattr(value, name), bytes):
                 return body

@@ -145,7 +145,8 @@ class AiohttpTransport(httpx.AsyncBaseTransport):
             return await self._fallback.handle_async_request(request)
         url = request.url
         timeouts = request.extensions.get("timeout", {})
-        token = _SENDING.set(sending := _RequestInProgress(request))
+        sending = _RequestInProgress(request)
+        token = _SENDING.set(sending)
         try:
             response = await self._session.request(
                 request.method,
@@ -188,8 +189,9 @@ def _can_send(request: httpx.Request) -> bool:
 def _headers_of(request: httpx.Request) -> list[tuple[str, str]]:
     """Return the headers for a buffered body. aiohttp drops a repeated header if its case differs."""
     spellings: dict[bytes, str] = {}
-    return [
-        (spellings.setdefault(name.lower(), name.decode()), value.decode())
-        for name, value in request.headers.raw
-        if name.lower() != b"transfer-encoding"
-    ]
+    headers = []
+    for name, value in request.headers.raw:
+        if name.lower() != b"transfer-encoding":
+            spelling = spellings.setdefault(name.lower(), name.decode())
+            headers.append((spelling, value.decode()))
+    return headers

@@ -49,7 +49,7 @@ class SdkRecorder(Protocol):
 
     @property
     def guards_other_hosts(self) -> bool:
-        """Whether a write to another host than the API's must not be repeated."""
+        """Whether a write to a host other than the API's must not be repeated."""
 
     def begin(self, request: httpx.Request, headers: Any, *, is_sdk: bool) -> Any:
         """Record a request, and return its exchange."""

@@ -224,7 +224,7 @@ class ConnectionPools:
         self._pools: dict[_PoolKey, Any] = {}
         self._in_progress: Counter[_PoolKey] = Counter()
         self._unused_since_s: dict[_PoolKey, float] = {}
-        """The monotonic times since which the pools that only bursts need have had no request."""
+        """When each overflow pool, which only a burst needs, became idle, on the monotonic clock."""
 
     def proxy_for(self, url: httpx.URL) -> str | httpx.Proxy | None:
         """Return the proxy for a URL, from the options or from the environment."""
@@ -406,9 +406,8 @@ class SendDeadline:
             if event.endswith("response_closed.started"):  # the connection returns to its pool
                 self._streams.pop(request, None)
             elif event.endswith("receive_response_body.complete") and self._is_over:
-                raise httpx.ReadTimeout(
-                    "the attempt ended before the response"
-                )  # it may be cut off
+                # The body may have been cut off.
+                raise httpx.ReadTimeout("the attempt ended before the response")
             else:
                 self.watch(request, info.get("return_value"))
 
