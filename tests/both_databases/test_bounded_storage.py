@@ -258,7 +258,9 @@ def test_an_effect_version_deleted_by_retention_still_supersedes_older_ones_and_
     app_db,
 ):
     def enqueue(conn, key, version):
-        order = records.Ordered(domain="d", key="k", version=version, policy=OrderPolicy.STRICT)
+        order = records.OrderedEffect(
+            domain="d", key="k", version=version, policy=OrderPolicy.STRICT
+        )
         return request(app_db.on(conn), key, order=order).effect_id
 
     app_db.transact(

@@ -73,7 +73,7 @@ def intent(
     *,
     contract: Contract = REPLAYS,
     cause: Cause = CAUSE,
-    order: effects.Ordered | None = None,
+    order: effects.OrderedEffect | None = None,
     **more: Any,
 ) -> effects.EffectRequest:
     document = {"cents": 1200} if payload is None else payload

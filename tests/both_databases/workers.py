@@ -94,7 +94,7 @@ class Acme:
         order = None
         if version is not None:
             assert self.policy is not None
-            order = effects.Ordered(
+            order = effects.OrderedEffect(
                 domain="acme/invoice",
                 key="i1",
                 version=version,

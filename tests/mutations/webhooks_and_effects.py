@@ -17,7 +17,7 @@ from landed.effects.loops.attempt_runner import AttemptRunner
 from landed.effects.loops.reconciler import Reconciler
 from landed.effects.rules import outcomes, transitions
 from landed.effects.rules.states import Ambiguous, NotExecuted, TombstoneWritten
-from landed.effects.rules.transitions import TABLE, Trigger
+from landed.effects.rules.transitions import TABLE, EffectTrigger
 from landed.effects.store import attempts, lookups, next_step, ordering, records, state_changes
 from landed.idempotency.records import KeyClaim
 from landed.inbox import broker, catch_up, classification, provider, receipts, signatures, source
@@ -255,14 +255,14 @@ def absence_is_proof(swap: Swap) -> None:
 
 @_rule("An abandoned attempt has an unknown outcome", "it is retried", _ONCE)
 def abandoned_is_retried(swap: Swap) -> None:
-    row = TABLE[Trigger.ABANDONED].replace("unknown", "retry")
-    swap(transitions, "TABLE", {**TABLE, Trigger.ABANDONED: row})
+    row = TABLE[EffectTrigger.ABANDONED].replace("unknown", "retry")
+    swap(transitions, "TABLE", {**TABLE, EffectTrigger.ABANDONED: row})
     swap(transitions, "is_unknown_outcome", lambda outcome: isinstance(outcome, Ambiguous))
 
 
 @_rule("A late success confirms its effect", "it is dropped", "response_is_not_discarded")
 def late_success_dropped(swap: Swap) -> None:
-    swap(attempts, "_apply", lambda db, effect, *rest: effect.state)
+    swap(attempts, "_apply_late_outcome", lambda db, effect, *rest: effect.state)
 
 
 @_rule(
@@ -540,12 +540,12 @@ def failed_event_keeps_its_place(swap: Swap) -> None:
 
 @_rule("An unexpected 4xx waits for an operator", "it reaches done", "unexpected_rejection_is_held")
 def every_rejection_is_expected(swap: Swap) -> None:
-    swap(outcomes.Attempt, "expects_rejection", lambda self, code: True)
+    swap(outcomes.ObservedAttempt, "expects_rejection", lambda self, code: True)
 
 
 @_rule("A status in fail_on reaches done", "it is held", "unexpected_rejection_is_held")
 def listed_status_is_unexpected(swap: Swap) -> None:
-    swap(outcomes.Attempt, "expects_rejection", lambda self, code: code == "402")
+    swap(outcomes.ObservedAttempt, "expects_rejection", lambda self, code: code == "402")
 
 
 @_rule("Later done calls wait behind a held rejection", "they overtake it", "order_is_kept")

@@ -10,7 +10,7 @@ from tools.docs import diagrams, reference
 
 from landed.db import scripts
 from landed.effects.rules.states import EffectState
-from landed.effects.rules.transitions import EffectSituation, TransitionKind, Trigger, decide
+from landed.effects.rules.transitions import EffectSituation, EffectTrigger, TransitionKind, decide
 from landed.idempotency.problems import STATUS_OF
 from tests.project.test_public_api import PUBLIC_MODULES, SNAPSHOT
 
@@ -68,7 +68,7 @@ def test_the_effect_state_diagram_shows_exactly_the_transitions_that_the_worker_
         for state in EffectState
         for bits in range(2 ** len(flags))
         for chosen in [{flag: bool(bits >> at & 1) for at, flag in enumerate(flags)}]
-        for trigger in Trigger
+        for trigger in EffectTrigger
         if (transition := decide(trigger, EffectSituation(state=state, **chosen))).kind
         is TransitionKind.MOVE
     }

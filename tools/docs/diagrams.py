@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from landed.effects.rules.states import TERMINAL, EffectState
-from landed.effects.rules.transitions import _COLUMNS, TABLE, Trigger
+from landed.effects.rules.transitions import _COLUMNS, TABLE, EffectTrigger
 
 IMAGES = Path(__file__).parents[2] / "docs/images"
 
@@ -75,31 +75,34 @@ def draw_arrow(path: str) -> str:
 # --- The states of an effect
 
 TRIGGERS = {  # the label in the diagram, and the description in the table
-    Trigger.BEGIN: ("attempt", "An attempt starts"),
-    Trigger.NOT_SENT: ("not sent", "The request was not sent"),
-    Trigger.SUCCESS: ("", "The response is a success"),
-    Trigger.ACCEPTED: ("accepted", "The API accepted the request for later processing"),
-    Trigger.REJECTED: ("", "The API rejected the request"),
-    Trigger.FENCED: ("", "The API rejected an outdated version"),
-    Trigger.NOT_EXECUTED: ("not executed", "The response proves that nothing was executed"),
-    Trigger.AMBIGUOUS: ("no conclusive response", "No conclusive response arrived"),
-    Trigger.IN_FLIGHT: ("", "The API is still processing the same key"),
-    Trigger.KEY_CONFLICT: ("", "The API has the key with a different payload"),
-    Trigger.ABANDONED: ("worker crashed", "The worker crashed or stalled"),
-    Trigger.PRESENT: ("", "A lookup or an event proves success"),
-    Trigger.ABSENT_FINAL: ("a lookup proves absence", "A lookup proves that it will never execute"),
-    Trigger.ABSENT_FENCED: ("", "A lookup finds nothing after a newer version succeeded"),
-    Trigger.TOMBSTONED: ("", "The API stored a tombstone"),
-    Trigger.ALREADY_COMPLETED: ("", "A tombstone request finds it already executed"),
-    Trigger.RETRIES_EXHAUSTED: ("no retries left", "No retries are left"),
-    Trigger.REQUEUE: ("operator retries", "An operator retries it"),
-    Trigger.CANCEL: ("", "Your code or an operator cancels it"),
-    Trigger.DECIDED_SUCCEEDED: ("", "An operator marks it as succeeded"),
-    Trigger.DECIDED_ABSENT: ("marked as failed", "An operator marks it as failed"),
-    Trigger.GIVEN_UP: ("", "An operator discards it, although it may have been executed"),
-    Trigger.RESTORED: ("", "The database was restored from a backup"),
-    Trigger.EXPIRED: ("", "Its deadline passes"),
-    Trigger.SUPERSEDED: ("", "A newer version replaces it"),
+    EffectTrigger.BEGIN: ("attempt", "An attempt starts"),
+    EffectTrigger.NOT_SENT: ("not sent", "The request was not sent"),
+    EffectTrigger.SUCCESS: ("", "The response is a success"),
+    EffectTrigger.ACCEPTED: ("accepted", "The API accepted the request for later processing"),
+    EffectTrigger.REJECTED: ("", "The API rejected the request"),
+    EffectTrigger.FENCED: ("", "The API rejected an outdated version"),
+    EffectTrigger.NOT_EXECUTED: ("not executed", "The response proves that nothing was executed"),
+    EffectTrigger.AMBIGUOUS: ("no conclusive response", "No conclusive response arrived"),
+    EffectTrigger.IN_FLIGHT: ("", "The API is still processing the same key"),
+    EffectTrigger.KEY_CONFLICT: ("", "The API has the key with a different payload"),
+    EffectTrigger.ABANDONED: ("worker crashed", "The worker crashed or stalled"),
+    EffectTrigger.PRESENT: ("", "A lookup or an event proves success"),
+    EffectTrigger.ABSENT_FINAL: (
+        "a lookup proves absence",
+        "A lookup proves that it will never execute",
+    ),
+    EffectTrigger.ABSENT_FENCED: ("", "A lookup finds nothing after a newer version succeeded"),
+    EffectTrigger.TOMBSTONED: ("", "The API stored a tombstone"),
+    EffectTrigger.ALREADY_COMPLETED: ("", "A tombstone request finds it already executed"),
+    EffectTrigger.RETRIES_EXHAUSTED: ("no retries left", "No retries are left"),
+    EffectTrigger.REQUEUE: ("operator retries", "An operator retries it"),
+    EffectTrigger.CANCEL: ("", "Your code or an operator cancels it"),
+    EffectTrigger.DECIDED_SUCCEEDED: ("", "An operator marks it as succeeded"),
+    EffectTrigger.DECIDED_ABSENT: ("marked as failed", "An operator marks it as failed"),
+    EffectTrigger.GIVEN_UP: ("", "An operator discards it, although it may have been executed"),
+    EffectTrigger.RESTORED: ("", "The database was restored from a backup"),
+    EffectTrigger.EXPIRED: ("", "Its deadline passes"),
+    EffectTrigger.SUPERSEDED: ("", "A newer version replaces it"),
 }
 CONDITIONS = {  # if the condition holds, and if it does not
     "sure": ("", "an earlier attempt is unknown"),
@@ -140,7 +143,7 @@ ARROWS = {  # the path, and the position and alignment of the label
 class Edge(NamedTuple):
     source: str
     target: str
-    trigger: Trigger
+    trigger: EffectTrigger
     condition: str
     is_fallback: bool
 
@@ -182,14 +185,14 @@ def draw_effect_states() -> str:
             parts.append(draw_text(x - 46, 484, "from", *lines, anchor="start"))
     for (source, target), parallel in merged.items():
         if target not in TERMINAL and any(
-            edge.trigger is not Trigger.RESTORED for edge in parallel
+            edge.trigger is not EffectTrigger.RESTORED for edge in parallel
         ):
             path, x, y, anchor = ARROWS[source, target]
             labels = [TRIGGERS[edge.trigger][0] for edge in parallel if not edge.is_fallback]
             if any(edge.condition == "may_resend" for edge in parallel):
                 labels = ["same key,", "if safe"]
             parts += [draw_arrow(path), draw_text(x, y, *filter(None, labels), anchor=anchor)]
-    restored = [edge for edge in edges() if edge.trigger is Trigger.RESTORED]
+    restored = [edge for edge in edges() if edge.trigger is EffectTrigger.RESTORED]
     (target,) = {edge.target for edge in restored}
     *others, last = (edge.source for edge in restored if edge.source != target)
     note = f"After a database restore, {', '.join(others)} and {last} become {target}."

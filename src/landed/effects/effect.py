@@ -303,7 +303,7 @@ class Effect(Task[Result], Generic[P]):
         key: str,
         document: dict[str, Any],
         tenant: str | None,
-        order: records.Ordered | None,
+        order: records.OrderedEffect | None,
         returns_result: bool = False,
     ) -> Enqueued:
         after, deadline, replaces, _ = self._call_options
@@ -328,7 +328,9 @@ class Effect(Task[Result], Generic[P]):
         add = enqueuing.add_with_key if self._arguments.key else enqueuing.add_without_key
         return tx.run(partial(add, tx, request, replaces))
 
-    def _order_of(self, document: Mapping[str, Any], tenant: str | None) -> records.Ordered | None:
+    def _order_of(
+        self, document: Mapping[str, Any], tenant: str | None
+    ) -> records.OrderedEffect | None:
         if self._order_key is None:
             return None
         version = None if self._version is None else self._version(document)
@@ -338,7 +340,7 @@ class Effect(Task[Result], Generic[P]):
             raise TypeError(
                 f"{self.name}: the version {version!r} must be an integer from 0 to 2**63 - 1."
             )
-        return records.Ordered(
+        return records.OrderedEffect(
             domain=f"effect:{self.api_name}",
             key=scoped_order_key(self._order_key(document), tenant),
             version=None if version is None else int(version),

@@ -93,7 +93,9 @@ class Housekeeper(ConditionalLoop):
     async def _expire(self) -> int:
         """Cancel the effects (outgoing API calls) that were not sent before their deadline."""
         worker_context = self._worker_context
-        ids = await worker_context.database.read(lambda db: state_changes.expired(db, limit=BATCH))
+        ids = await worker_context.database.read(
+            lambda db: state_changes.find_expired(db, limit=BATCH)
+        )
         expired = 0
         for effect_id in ids:
             expired += await worker_context.database.transact(

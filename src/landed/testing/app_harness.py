@@ -322,7 +322,7 @@ class Harness:
             for effect in self._landed._resources.effects.values()
             for queue_of in (records.effect_queue, records.reconcile_queue)
         }
-        if not state_changes.expired(db, limit=1):
+        if not state_changes.find_expired(db, limit=1):
             idle.add(Housekeeper.name)
         return idle.difference(
             db.conn.scalars(select(task_rows.c.queue).where(task_rows.c.ready_at <= now_us))

@@ -118,7 +118,7 @@ def _handle(c):
 
         return work
 
-    order = effects.Ordered(domain="d", key="k", version=None, policy=OrderPolicy.STRICT)
+    order = effects.OrderedEffect(domain="d", key="k", version=None, policy=OrderPolicy.STRICT)
     c.do(lambda conn: metadata.installation(c.app_context.on(conn)))  # read once by a process
     c.path("handler that enqueues one effect", handling(worker_lives.intent("plain")))
     c.path(
@@ -341,7 +341,7 @@ _TIMED = {
             delays=worker_lives.DELAYS,
         )
     ),
-    "overdue": lambda app_context: lambda conn: ending.overdue(app_context.on(conn), limit=10),
+    "overdue": lambda app_context: lambda conn: ending.find_overdue(app_context.on(conn), limit=10),
     "finish receipts": lambda app_context: (
         lambda conn: retention.finish_receipts(app_context.on(conn))
     ),
@@ -370,7 +370,7 @@ def _send_several(db):
 
 
 def _look_at_time(db):
-    state_changes.expired(db, limit=10)
+    state_changes.find_expired(db, limit=10)
     state_changes.find_unresolved(db.conn, limit=10)
     state_changes.find_unresolved(db.conn, limit=10, after=UUID(int=0))
     state_changes.get_unresolved_ages(db)
@@ -394,7 +394,7 @@ def walks(db, rows, *, level="2"):
             app_context.on(conn), [worker_lives.arrival(f"e{n}") for n in range(20)]
         )
         worker_lives.unknown_effect(app_context.on(conn), "d")
-        order = effects.Ordered(domain="d", key="k", version=10**7, policy=OrderPolicy.STRICT)
+        order = effects.OrderedEffect(domain="d", key="k", version=10**7, policy=OrderPolicy.STRICT)
         requested = effects.request(app_context.on(conn), worker_lives.intent("s", order=order))
         worker_lives.begun(app_context.on(conn), requested.effect_id)
         worker_lives.confirmed(app_context.on(conn), "c")

@@ -28,7 +28,7 @@ def enqueue(db, key, payload=None, **more):
 
 
 def ordered(version=None, policy=OrderPolicy.STRICT, key="inv-1"):
-    return effects.Ordered(domain="invoice", key=key, version=version, policy=policy)
+    return effects.OrderedEffect(domain="invoice", key=key, version=version, policy=policy)
 
 
 def test_a_replacement_is_rejected_while_the_earlier_effect_may_be_executed(app_db):

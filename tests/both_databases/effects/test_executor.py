@@ -163,7 +163,7 @@ async def test_crash_recovery_rechecks_that_an_attempt_is_overdue_before_abandon
     async with workers.acme(app_db, send=workers.forever) as acme:
         effect_id = acme.ask("k1")
         app_db.call(worker_lives.begun, effect_id, acme.contract)
-        monkeypatch.setattr(ending, "overdue", lambda *_args, **_more: [effect_id])
+        monkeypatch.setattr(ending, "find_overdue", lambda *_args, **_more: [effect_id])
         assert await acme.rescuer.run_once() == 0
         assert acme.see(effect_id).state is EffectState.SENDING
 

@@ -72,7 +72,7 @@ def abandon(db, begun):
     def work(conn):
         conn.execute(update(effect_rows).values(send_deadline=0))
         effect = worker_lives.seen(conn, begun.effect.effect_id)
-        assert ending.overdue(db.on(conn), limit=9) == [effect.effect_id]
+        assert ending.find_overdue(db.on(conn), limit=9) == [effect.effect_id]
         return ending.abandon(db.on(conn), effect, worker_lives.REPLAYS, delays=worker_lives.DELAYS)
 
     return db.transact(work)

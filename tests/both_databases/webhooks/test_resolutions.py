@@ -96,7 +96,9 @@ def mismatched(conn: Connection, db: AppDb) -> None:
 def contradicted(make: Make) -> Make:
     def contradict(conn: Connection, db: AppDb) -> None:
         effect = worker_lives.seen(conn, make(conn, db).effect_id)  # type: ignore[attr-defined]
-        state_changes.contradict(db.on(conn), effect, "their event reports that it was executed")
+        state_changes.report_contradiction(
+            db.on(conn), effect, "their event reports that it was executed"
+        )
 
     return contradict
 

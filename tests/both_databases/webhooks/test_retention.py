@@ -135,7 +135,7 @@ def test_retention_keeps_unfinished_events_and_effects_and_those_with_open_incid
                 ),
             )
         effect = worker_lives.seen(conn, contradicted[1])
-        state_changes.contradict(app_context.on(conn), effect, "it acted")
+        state_changes.report_contradiction(app_context.on(conn), effect, "it acted")
 
     app_db.transact(more)
     expire(app_db, days=400)

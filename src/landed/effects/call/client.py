@@ -49,7 +49,7 @@ from landed.effects.rules.outcomes import (
     EXECUTED,
     NOT_EXECUTED,
     UNKNOWN,
-    Attempt,
+    ObservedAttempt,
     Send,
     classify_attempt,
 )
@@ -662,7 +662,7 @@ def conclude_attempt(
     expects_write = not (is_found or is_read_outage)
     statuses = [*map(status_of_error, iter_causes(error)), status_of(returned)]
     outcome = classify_attempt(
-        Attempt(
+        ObservedAttempt(
             contract=contract,
             number=recorder.attempt_no,
             follows_unknown=first_unknown is not None and first_unknown < recorder.attempt_no,

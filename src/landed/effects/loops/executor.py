@@ -30,7 +30,7 @@ from landed.effects.rules.states import TERMINAL, EffectState
 from landed.effects.rules.transitions import OrderPolicy
 from landed.effects.store import attempts, ordering, restores, state_changes
 from landed.effects.store.attempts import GRACE_US, BegunAttempt
-from landed.effects.store.next_step import Step
+from landed.effects.store.next_step import NextStep
 from landed.effects.store.records import (
     EffectView,
     bound_contract,
@@ -436,15 +436,15 @@ class Executor(ApiLoop[AttemptToSend]):
         now_us = db.now_us()
         effect = restores.recheck(db, effect, contract)
         step = state_changes.step_of(db, effect, contract, now_us)
-        if step in (Step.CANCEL, Step.PARK):
+        if step in (NextStep.CANCEL, NextStep.PARK):
             state_changes.schedule(
                 db, effect.effect_id, contract, delays_of(worker_context, effect)
             )
-        elif step is Step.AWAIT_ATTEMPT:
+        elif step is NextStep.AWAIT_ATTEMPT:
             # The schedule is updated when the open attempt ends or is recovered.
             until_us = max(0, (effect.send_deadline or now_us) - now_us) + GRACE_US
             claims.requeue(db, claim, delay_us=until_us, keep_expired_leases=True)
-        elif step is not Step.SEND:
+        elif step is not NextStep.SEND:
             claims.requeue(db, claim, delay_us=0, queue=reconcile_queue(effect.api))
         elif effect.not_before is not None and effect.not_before > now_us:
             claims.requeue(db, claim, delay_us=effect.not_before - now_us)

@@ -43,7 +43,7 @@ from landed.effects.rules.states import (
 from landed.effects.rules.transitions import certainty_of, final_absence
 from landed.effects.store import attempts, lookups, ordering, restores, state_changes
 from landed.effects.store.attempts import sanitize
-from landed.effects.store.next_step import BEYOND_EVIDENCE, Step, can_look_up
+from landed.effects.store.next_step import BEYOND_EVIDENCE, NextStep, can_look_up
 from landed.effects.store.records import (
     EffectView,
     bound_contract,
@@ -81,7 +81,7 @@ class UnresolvedEffect:
     An absence is evaluated at this time, not when the response arrived.
     """
     newer_confirmed_us: int | None
-    step: Step
+    step: NextStep
 
 
 class Reconciler(ApiLoop[claims.Claim]):
@@ -134,14 +134,14 @@ class Reconciler(ApiLoop[claims.Claim]):
             await context.database.transact(lambda db: self._suspend(db, claim, unresolved))
             return
         step = unresolved.step
-        is_cancelling = step is Step.TOMBSTONE and effect.is_cancel_requested
+        is_cancelling = step is NextStep.TOMBSTONE and effect.is_cancel_requested
         needs_lookup = can_look_up(effect, contract) and not is_cancelling
         if needs_lookup and await self._try_lookup(unresolved):
             return
-        if step is Step.TOMBSTONE:
+        if step is NextStep.TOMBSTONE:
             await self._write_tombstone(unresolved, is_cancelling=is_cancelling)
             return
-        if step is Step.RESEND and await self._try_resend(claim, unresolved):
+        if step is NextStep.RESEND and await self._try_resend(claim, unresolved):
             return
         delays = delays_of(context, effect)
         await context.database.transact(
@@ -176,7 +176,7 @@ class Reconciler(ApiLoop[claims.Claim]):
             contract = replace(contract, lookup=None)
         now_us = db.now_us()
         step = state_changes.step_of(db, effect, contract, now_us)
-        if step in (Step.SEND, Step.CANCEL, Step.PARK):
+        if step in (NextStep.SEND, NextStep.CANCEL, NextStep.PARK):
             claims.requeue(db, claim, delay_us=0, queue=effect_queue(effect.api))
             return None
         return UnresolvedEffect(
@@ -212,7 +212,7 @@ class Reconciler(ApiLoop[claims.Claim]):
         is_resolved = is_final or isinstance(outcome, Present | InProgress)
         evidence = lookups.Evidence(method=Method.LOOKUP, text=text, digest=digest)
         # A resend holds its concurrency slot only for as long as its lease lasts.
-        keeps_lease = unresolved.step is Step.RESEND and not is_resolved
+        keeps_lease = unresolved.step is NextStep.RESEND and not is_resolved
         await self._store_lookup(unresolved, outcome, evidence, keeps_lease=keeps_lease)
         return is_resolved
 
@@ -422,7 +422,7 @@ class AttemptRecovery(ConditionalLoop):
         if server.has_failed_within(1.25 * server.timeout_s):
             return 0  # after an outage, live workers first store the outcomes that they have kept
         overdue_ids = await worker_context.database.read(
-            lambda db: attempts.overdue(db, limit=BATCH)
+            lambda db: attempts.find_overdue(db, limit=BATCH)
         )
         recovered_count = 0
         for effect_id in overdue_ids:

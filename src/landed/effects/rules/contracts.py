@@ -48,20 +48,20 @@ StoredErrors = Literal["none", "after_execution_began", "all"]
 Ambiguity = Literal["manual", "duplicates_tolerated"]
 
 
-def _check_words(part: object, **literals: object) -> None:
+def _check_literals(part: object, **literals: object) -> None:
     """Reject a misspelled option, which would otherwise count as a guarantee."""
     for name, literal in literals.items():
         value = getattr(part, name)
-        words = get_args(literal)
+        choices = get_args(literal)
         is_optional = literal in (PayloadEquality, StoredErrors)
-        if value not in words and not (value is None and is_optional):
-            raise ConfigurationError(f"{name} must be one of {words}, not {value!r}.")
+        if value not in choices and not (value is None and is_optional):
+            raise ConfigurationError(f"{name} must be one of {choices}, not {value!r}.")
 
 
 def _store_statuses(part: object, name: str) -> None:
     """Validate a field with HTTP status codes, and replace it with a tuple of plain integers."""
-    given = getattr(part, name)
-    statuses = [given] if isinstance(given, str | int) else list(given)
+    value = getattr(part, name)
+    statuses = [value] if isinstance(value, str | int) else list(value)
     for status in statuses:
         if not isinstance(status, int) or not 100 <= status <= 999:
             raise ConfigurationError(
@@ -102,7 +102,7 @@ class KeySupport:
     max_length: int = 255
 
     def __post_init__(self) -> None:
-        _check_words(self, same_key=SameKey, payload_equality=PayloadEquality)
+        _check_literals(self, same_key=SameKey, payload_equality=PayloadEquality)
         store_seconds(self, "retention", minimum=POSITIVE, is_optional=True)
 
 
@@ -131,7 +131,7 @@ class Lookup:
     """
 
     def __post_init__(self) -> None:
-        _check_words(self, absence=Finality)
+        _check_literals(self, absence=Finality)
         store_seconds(self, "lag", is_optional=True)
         store_seconds(self, "quiescence", is_optional=True)
 
@@ -286,7 +286,7 @@ class Contract:
     """Why ``ambiguity`` is acceptable. Documentation that ``landed doctor`` shows."""
 
     def __post_init__(self) -> None:
-        _check_words(self, stores_errors=StoredErrors, ambiguity=Ambiguity)
+        _check_literals(self, stores_errors=StoredErrors, ambiguity=Ambiguity)
         store_seconds(self, "timeout", minimum=POSITIVE)
         store_seconds(self, "retry_window", minimum=POSITIVE)
 
@@ -453,7 +453,7 @@ class Contract:
 @lru_cache(maxsize=256)
 def _declaration(contract: Contract) -> bytes:
     # Cached: the default contract lists 200 status codes, and effects of one API share it.
-    return canonical_json(_plain(asdict(contract)))
+    return canonical_json(_to_json(asdict(contract)))
 
 
 def contract_of(declaration: bytes) -> Contract:
@@ -471,8 +471,8 @@ def contract_of(declaration: bytes) -> Contract:
     fields = dict(document)
     for name, part in _PARTS.items():
         if fields.get(name) is not None:
-            fields[name] = _rebuilt(part, fields[name])
-    contract: Contract = _rebuilt(Contract, fields)
+            fields[name] = _rebuild(part, fields[name])
+    contract: Contract = _rebuild(Contract, fields)
     return contract
 
 
@@ -488,9 +488,9 @@ _PARTS: Final[Mapping[str, type]] = MappingProxyType(
 )
 
 
-def _rebuilt(part: type, stored: Any) -> Any:
-    known = {declared.name for declared in dataclasses.fields(part)}
-    return part(**{name: value for name, value in stored.items() if name in known})
+def _rebuild(part: type, stored: Any) -> Any:
+    field_names = {part_field.name for part_field in dataclasses.fields(part)}
+    return part(**{name: value for name, value in stored.items() if name in field_names})
 
 
 _KEY_LENGTH: Final = 36
@@ -521,7 +521,9 @@ def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
             fields["key"] = replace(stored.key, same_key="unsafe")
         else:
             both = (stored, stored.key), (current, current.key)
-            retention_s = min(to_seconds(key.retention or one.retry_window) for one, key in both)
+            retention_s = min(
+                to_seconds(key.retention or contract.retry_window) for contract, key in both
+            )
             fields["key"] = replace(stored.key, retention=retention_s)
     if stored.statuses.not_executed != current.statuses.not_executed:
         codes = set(stored.statuses.not_executed) & set(current.statuses.not_executed)
@@ -547,16 +549,16 @@ def check_contract(contract: Contract, *, api: str) -> tuple[str, ...]:
     Raises:
         ConfigurationError: The contract is inconsistent, or a field is out of range.
     """
-    for sentence in _faults(contract):
-        raise ConfigurationError(f"The contract of {api} is invalid: {sentence}")
-    return tuple(_warnings(contract))
+    for fault in _list_faults(contract):
+        raise ConfigurationError(f"The contract of {api} is invalid: {fault}")
+    return tuple(_list_warnings(contract))
 
 
-def _faults(contract: Contract) -> list[str]:
+def _list_faults(contract: Contract) -> list[str]:
     faults = []
     can_resolve = contract.lookup or contract.tombstone
-    states_ambiguity = contract.ambiguity != "manual" or contract.ambiguity_reason
-    if not contract.is_same_key_safe and not can_resolve and not states_ambiguity:
+    declares_ambiguity = contract.ambiguity != "manual" or contract.ambiguity_reason
+    if not contract.is_same_key_safe and not can_resolve and not declares_ambiguity:
         faults.append(
             "the API does not deduplicate, and no lookup or tombstone can resolve an unknown "
             "outcome. Set ambiguity and ambiguity_reason"
@@ -599,10 +601,10 @@ def _faults(contract: Contract) -> list[str]:
         and contract.lookup.quiescence is None
     ):
         faults.append('absence="quiescence" needs a time bound. Set lookup.quiescence')
-    return [*faults, *_unusable_fields(contract)]
+    return [*faults, *_iter_field_faults(contract)]
 
 
-def _unusable_fields(contract: Contract) -> Iterator[str]:
+def _iter_field_faults(contract: Contract) -> Iterator[str]:
     """Yield an error message for each contract field that is out of range or inconsistent."""
     key = contract.key
     lookup = contract.lookup
@@ -637,7 +639,7 @@ def _unusable_fields(contract: Contract) -> Iterator[str]:
         yield 'lookup.quiescence has no effect without absence="quiescence"'
 
 
-def _warnings(contract: Contract) -> list[str]:
+def _list_warnings(contract: Contract) -> list[str]:
     warnings = []
     if contract.key is not None and contract.key.retention is None:
         warnings.append("the retention period of idempotency keys is not known")
@@ -648,11 +650,11 @@ def _warnings(contract: Contract) -> list[str]:
     return warnings
 
 
-def _plain(value: object) -> Json:
+def _to_json(value: object) -> Json:
     if isinstance(value, dict):
-        return {str(name): _plain(item) for name, item in value.items()}
+        return {str(name): _to_json(item) for name, item in value.items()}
     if isinstance(value, list | tuple):
-        return [_plain(item) for item in value]
+        return [_to_json(item) for item in value]
     if value is None or isinstance(value, bool | int | float | str):
         return str(value) if isinstance(value, StrEnum) else value
     raise TypeError(f"A contract cannot contain a value of type {type(value).__name__}.")
@@ -680,7 +682,7 @@ def idempotency_key(
         tenant: The effect's tenant, if the application has tenants.
     """
     parts = (installation, api, function, effect_key, *([tenant] if tenant else []))
-    return _made_of(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))
+    return _uuid_from_digest(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))
 
 
 def key_after(rejected: UUID) -> UUID:
@@ -688,15 +690,15 @@ def key_after(rejected: UUID) -> UUID:
 
     With the old key, the API might only replay its rejection.
     """
-    return _made_of(digest_parts(b"landed-effect-again-1", rejected.bytes))
+    return _uuid_from_digest(digest_parts(b"landed-effect-again-1", rejected.bytes))
 
 
 def key_in_epoch(key: UUID, epoch: str) -> UUID:
     """Derive the idempotency key to send for an effect that was enqueued after a restore."""
-    return _made_of(digest_parts(b"landed-effect-restored-1", key.bytes, epoch.encode()))
+    return _uuid_from_digest(digest_parts(b"landed-effect-restored-1", key.bytes, epoch.encode()))
 
 
-def _made_of(digest: bytes) -> UUID:
+def _uuid_from_digest(digest: bytes) -> UUID:
     number = int.from_bytes(digest[:16], "big")
     # Set the RFC 9562 version (8, custom) and variant. UUID() accepts version 8 only from 3.14.
     number = number & ~(0xF << 76) | 8 << 76

@@ -38,7 +38,7 @@ class Send(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Attempt:
+class ObservedAttempt:
     """The observations from one call of an effect function, which determine its outcome.
 
     Attributes:
@@ -104,7 +104,7 @@ class Attempt:
         return code == "402" or code in self.expected_statuses or self.names_rejection
 
 
-def classify_attempt(attempt: Attempt) -> AttemptOutcome:
+def classify_attempt(attempt: ObservedAttempt) -> AttemptOutcome:
     """Decide whether one call of an effect function succeeded, failed or has an unknown outcome.
 
     Return an outcome such as ``Success``, ``NotSent`` or ``Ambiguous`` (unknown). An ``Ambiguous``
@@ -124,7 +124,7 @@ def classify_attempt(attempt: Attempt) -> AttemptOutcome:
     return _limit_retries(attempt, outcome)
 
 
-def _may_have_written_elsewhere(attempt: Attempt) -> bool:
+def _may_have_written_elsewhere(attempt: ObservedAttempt) -> bool:
     """Return whether a write to another host may be the effect's write, as after a failover."""
     if attempt.contract.ambiguity == "duplicates_tolerated":
         return False
@@ -133,7 +133,7 @@ def _may_have_written_elsewhere(attempt: Attempt) -> bool:
     return not attempt.is_keyed
 
 
-def _classify_recorded(attempt: Attempt) -> Send:
+def _classify_recorded(attempt: ObservedAttempt) -> Send:
     """Classify an attempt by the response to its write request.
 
     The response takes precedence over what the function returned or raised.
@@ -154,7 +154,7 @@ def _classify_recorded(attempt: Attempt) -> Send:
     return Send(Ambiguous(detail, halt=halt))
 
 
-def _classify_unrecorded(attempt: Attempt) -> Send:
+def _classify_unrecorded(attempt: ObservedAttempt) -> Send:
     """Determine the outcome of an attempt that bypassed Landed's HTTP client, as an SDK may.
 
     Landed saw no write request, so it relies on what the function returned or raised.
@@ -165,22 +165,26 @@ def _classify_unrecorded(attempt: Attempt) -> Send:
     if attempt.is_read_outage and not attempt.is_key_read:  # row 2
         return Send(NotSent(f"a read failed before the write: {attempt.error or 'outage'}"))
     # `Rejected` may come from `except Exception`, so it does not explain the exception that it wraps.
-    stated = attempt.declared if attempt.is_claim_chained else attempt.declared or attempt.claim
+    declared_outcome = (
+        attempt.declared if attempt.is_claim_chained else attempt.declared or attempt.claim
+    )
     # The SDKs of APIs that deduplicate retry by themselves and report only the last error.
     may_hide_a_send = attempt.is_keyed and isinstance(attempt.declared, NotSent)
-    if stated is not None and not attempt.is_lost and not may_hide_a_send:  # rows 2 and 3
-        return Send(stated)
+    if declared_outcome is not None and not attempt.is_lost and not may_hide_a_send:  # rows 2 and 3
+        return Send(declared_outcome)
     return Send(Ambiguous(attempt.error or attempt.doubt))  # row 4
 
 
-def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
+def _account_for_earlier_sends(attempt: ObservedAttempt, send: Send) -> AttemptOutcome:
     """Return the outcome of the last request, taking earlier requests into account.
 
     If an earlier request had an unknown outcome, a failed retry does not prove that the effect was
     not executed.
     """
     outcome = send.outcome
-    is_repeat = any(isinstance(one.outcome, UNKNOWN + EXECUTED) for one in attempt.sends[:-1])
+    is_repeat = any(
+        isinstance(earlier_send.outcome, UNKNOWN + EXECUTED) for earlier_send in attempt.sends[:-1]
+    )
     if not (is_repeat or attempt.follows_unknown) or isinstance(outcome, EXECUTED + UNKNOWN):
         return outcome
     if isinstance(outcome, NOT_EXECUTED):
@@ -206,7 +210,7 @@ def _account_for_earlier_sends(attempt: Attempt, send: Send) -> AttemptOutcome:
     )
 
 
-def _refine_rejection(outcome: RejectedByApi, attempt: Attempt) -> AttemptOutcome:
+def _refine_rejection(outcome: RejectedByApi, attempt: ObservedAttempt) -> AttemptOutcome:
     """Combine an API's rejection with the exception that the effect function raised.
 
     The function may add details to the rejection, or mark it as temporary.
@@ -220,7 +224,7 @@ def _refine_rejection(outcome: RejectedByApi, attempt: Attempt) -> AttemptOutcom
     return outcome._replace(is_expected=attempt.expects_rejection(outcome.code))
 
 
-def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
+def _limit_retries(attempt: ObservedAttempt, outcome: AttemptOutcome) -> AttemptOutcome:
     """Return an attempt's outcome, marked to stop automatic retries where necessary.
 
     Only an effect that may have been executed is marked. Reasons include a redirected write
@@ -258,7 +262,7 @@ def _limit_retries(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
     return Ambiguous(detail, code, halt=halt)
 
 
-def _mark_own_error(attempt: Attempt, outcome: AttemptOutcome) -> AttemptOutcome:
+def _mark_own_error(attempt: ObservedAttempt, outcome: AttemptOutcome) -> AttemptOutcome:
     """Tell a bug in the function from a failing recipient, which alerts nobody while it is retried."""
     if not isinstance(outcome, Ambiguous) or attempt.sends:
         return outcome

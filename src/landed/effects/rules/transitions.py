@@ -56,7 +56,7 @@ class OrderPolicy(StrEnum):
 # --- The transition table
 
 
-class Trigger(Enum):
+class EffectTrigger(Enum):
     """An event that can change an effect's state, such as a successful response or a timeout."""
 
     REQUESTED_AGAIN = "requested_again"
@@ -102,13 +102,13 @@ class TransitionKind(Enum):
     REJECT = "reject"
     """The trigger is not allowed, and nothing is written."""
     LATE = "late"
-    """The attempt is already closed. Its outcome is stored, and ``late`` determines the effect."""
+    """The attempt is already closed. Its outcome is stored, and ``decide_late`` determines the effect."""
     VOID = "void"
     """The combination cannot occur. It is handled like ``REJECT``."""
 
 
 @dataclass(frozen=True, slots=True)
-class Transition:
+class EffectTransition:
     """The result of applying an event to the effect state machine, including the next state.
 
     ``to`` is the current state unless ``kind`` is ``MOVE``.
@@ -135,50 +135,50 @@ class EffectSituation(Struct, frozen=True, kw_only=True):
 
 
 # The columns follow _COLUMNS. A cell is a state, `=` (stay), `x` (not allowed), `late`, `.` (cannot
-# occur), or `state?condition:otherwise`. The conditions are defined in `_holds`.
+# occur), or `state?condition:otherwise`. The conditions are defined in `_is_condition_met`.
 _COLUMNS: Final = ("pending", "retry", "sending", "accepted", "unknown", "parked", "terminal")
 TABLE: Final = MappingProxyType(
     {
-        Trigger.REQUESTED_AGAIN: "= = = = = = =",
-        Trigger.REQUESTED_OTHERWISE: "x x x x x x x",
-        Trigger.BEGIN: "sending sending x x sending?may_resend:x x x",
-        Trigger.NOT_SENT: ". late retry?sure:unknown late late late late",
-        Trigger.SUCCESS: ". late confirmed confirmed confirmed confirmed late",
-        Trigger.ACCEPTED: ". late accepted = accepted accepted late",
-        Trigger.REJECTED: ". late rejected?speaks:unknown rejected rejected?speaks:= late late",
-        Trigger.FENCED: ". late fenced?key_first:unknown fenced?key_first:= fenced?key_first:= late late",
-        Trigger.NOT_EXECUTED: ". late retry?sure:unknown late late late late",
-        Trigger.AMBIGUOUS: ". late unknown late = late late",
-        Trigger.IN_FLIGHT: ". late unknown late = late late",
-        Trigger.KEY_CONFLICT: ". late unknown late = late late",
-        Trigger.ABANDONED: "x x unknown x x x x",
-        Trigger.PRESENT: "x x x confirmed confirmed confirmed late",
-        Trigger.IN_PROGRESS: "x x x = = x x",
-        Trigger.ABSENT: "x x x = = x x",
-        Trigger.ABSENT_FINAL: "x x x = retry x x",
-        Trigger.ABSENT_FENCED: "x x x x fenced fenced x",
-        Trigger.TOMBSTONED: (
+        EffectTrigger.REQUESTED_AGAIN: "= = = = = = =",
+        EffectTrigger.REQUESTED_OTHERWISE: "x x x x x x x",
+        EffectTrigger.BEGIN: "sending sending x x sending?may_resend:x x x",
+        EffectTrigger.NOT_SENT: ". late retry?sure:unknown late late late late",
+        EffectTrigger.SUCCESS: ". late confirmed confirmed confirmed confirmed late",
+        EffectTrigger.ACCEPTED: ". late accepted = accepted accepted late",
+        EffectTrigger.REJECTED: ". late rejected?speaks:unknown rejected rejected?speaks:= late late",
+        EffectTrigger.FENCED: ". late fenced?key_first:unknown fenced?key_first:= fenced?key_first:= late late",
+        EffectTrigger.NOT_EXECUTED: ". late retry?sure:unknown late late late late",
+        EffectTrigger.AMBIGUOUS: ". late unknown late = late late",
+        EffectTrigger.IN_FLIGHT: ". late unknown late = late late",
+        EffectTrigger.KEY_CONFLICT: ". late unknown late = late late",
+        EffectTrigger.ABANDONED: "x x unknown x x x x",
+        EffectTrigger.PRESENT: "x x x confirmed confirmed confirmed late",
+        EffectTrigger.IN_PROGRESS: "x x x = = x x",
+        EffectTrigger.ABSENT: "x x x = = x x",
+        EffectTrigger.ABSENT_FINAL: "x x x = retry x x",
+        EffectTrigger.ABSENT_FENCED: "x x x x fenced fenced x",
+        EffectTrigger.TOMBSTONED: (
             "cancelled?cancelling:fenced cancelled?cancelling:fenced x x"
             " cancelled?cancelling:fenced cancelled?cancelling:fenced ="
         ),
-        Trigger.ALREADY_COMPLETED: "x x x confirmed confirmed confirmed late",
-        Trigger.RESEND_OVER: "x x x x = x x",
-        Trigger.RETRIES_EXHAUSTED: "x parked x x x x x",
-        Trigger.LOOKUPS_EXHAUSTED: "x x x = = x x",
-        Trigger.REQUEUE: "x x x x x retry x",
-        Trigger.CANCEL: "cancelled cancelled = x x cancelled x",
-        Trigger.DECIDED_SUCCEEDED: "x x x confirmed confirmed confirmed x",
-        Trigger.DECIDED_ABSENT: "x x x parked parked x x",
-        Trigger.GIVEN_UP: "x x x cancelled cancelled x x",
-        Trigger.EXPIRED: "cancelled cancelled = = = cancelled =",
-        Trigger.SUPERSEDED: "cancelled cancelled = = = cancelled =",
-        Trigger.ERASE: "x x x x x x =",
-        Trigger.RESTORED: "unknown unknown unknown = unknown unknown =",
+        EffectTrigger.ALREADY_COMPLETED: "x x x confirmed confirmed confirmed late",
+        EffectTrigger.RESEND_OVER: "x x x x = x x",
+        EffectTrigger.RETRIES_EXHAUSTED: "x parked x x x x x",
+        EffectTrigger.LOOKUPS_EXHAUSTED: "x x x = = x x",
+        EffectTrigger.REQUEUE: "x x x x x retry x",
+        EffectTrigger.CANCEL: "cancelled cancelled = x x cancelled x",
+        EffectTrigger.DECIDED_SUCCEEDED: "x x x confirmed confirmed confirmed x",
+        EffectTrigger.DECIDED_ABSENT: "x x x parked parked x x",
+        EffectTrigger.GIVEN_UP: "x x x cancelled cancelled x x",
+        EffectTrigger.EXPIRED: "cancelled cancelled = = = cancelled =",
+        EffectTrigger.SUPERSEDED: "cancelled cancelled = = = cancelled =",
+        EffectTrigger.ERASE: "x x x x x x =",
+        EffectTrigger.RESTORED: "unknown unknown unknown = unknown unknown =",
     }
 )
 
 
-def decide(trigger: Trigger, situation: EffectSituation) -> Transition:
+def decide(trigger: EffectTrigger, situation: EffectSituation) -> EffectTransition:
     """Look up an effect's next state, given an event such as a successful response.
 
     Nothing is written. An effect with an unknown outcome finishes only through evidence or an
@@ -189,21 +189,21 @@ def decide(trigger: Trigger, situation: EffectSituation) -> Transition:
     if "?" in cell:
         then, _, rest = cell.partition("?")
         condition, _, otherwise = rest.partition(":")
-        cell = then if _holds(condition, situation) else otherwise
+        cell = then if _is_condition_met(condition, situation) else otherwise
     match cell:
         case "=":
-            return Transition(TransitionKind.STAY, situation.state)
+            return EffectTransition(TransitionKind.STAY, situation.state)
         case "x":
-            return Transition(TransitionKind.REJECT, situation.state)
+            return EffectTransition(TransitionKind.REJECT, situation.state)
         case "late":
-            return Transition(TransitionKind.LATE, situation.state)
+            return EffectTransition(TransitionKind.LATE, situation.state)
         case ".":
-            return Transition(TransitionKind.VOID, situation.state)
+            return EffectTransition(TransitionKind.VOID, situation.state)
         case _:
-            return Transition(TransitionKind.MOVE, EffectState(cell))
+            return EffectTransition(TransitionKind.MOVE, EffectState(cell))
 
 
-def _holds(condition: str, situation: EffectSituation) -> bool:
+def _is_condition_met(condition: str, situation: EffectSituation) -> bool:
     match condition:
         case "sure":
             return not situation.has_unknown_attempt
@@ -237,8 +237,8 @@ class LateMove(Enum):
     """The success contradicts a terminal state. Open an incident, and leave the state unchanged."""
 
 
-def late(
-    trigger: Trigger, state: EffectState, *, is_newest: bool, is_same_result: bool
+def decide_late(
+    trigger: EffectTrigger, state: EffectState, *, is_newest: bool, is_same_result: bool
 ) -> LateMove:
     """Decide what to do with an outcome that arrives after its attempt was marked as ended.
 
@@ -252,7 +252,11 @@ def late(
         is_same_result: For a confirmed effect, whether the late result equals the stored one. Also
             true if the contract does not guarantee equal results.
     """
-    if trigger not in (Trigger.SUCCESS, Trigger.PRESENT, Trigger.ALREADY_COMPLETED):
+    if trigger not in (
+        EffectTrigger.SUCCESS,
+        EffectTrigger.PRESENT,
+        EffectTrigger.ALREADY_COMPLETED,
+    ):
         return LateMove.RECORD
     match state:
         case EffectState.SENDING:
@@ -316,12 +320,12 @@ def situation_of(
             an unknown outcome may not be retried.
         is_cancelling: Whether the API was asked to block the effect in order to cancel it.
     """
-    earlier = history.first_unknown_attempt is not None and (
+    has_earlier_unknown = history.first_unknown_attempt is not None and (
         attempt_no is None or history.first_unknown_attempt < attempt_no
     )
     return EffectSituation(
         state=history.state,
-        has_unknown_attempt=earlier,
+        has_unknown_attempt=has_earlier_unknown,
         may_resend=now_us is not None and may_resend(history, contract, now_us=now_us),
         is_response_final_for_all=contract.is_response_final_for_all,
         is_key_consulted_first=contract.fence is not None and contract.fence.is_key_consulted_first,
@@ -337,8 +341,8 @@ def may_resend(history: AttemptHistory, contract: Contract, *, now_us: int) -> b
         return False
     if contract.ambiguity == "duplicates_tolerated":
         return True
-    until = resend_limit_us(history, contract)
-    return contract.is_same_key_safe and (until is None or now_us < until)
+    limit_us = resend_limit_us(history, contract)
+    return contract.is_same_key_safe and (limit_us is None or now_us < limit_us)
 
 
 def resend_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
@@ -373,29 +377,29 @@ def _key_limit_us(history: AttemptHistory, contract: Contract) -> int | None:
     )
 
 
-def trigger_of(outcome: AttemptOutcome) -> Trigger:
+def trigger_of(outcome: AttemptOutcome) -> EffectTrigger:
     """Return the state machine event that corresponds to an attempt's outcome."""
     match outcome:
         case Success():
-            return Trigger.SUCCESS
+            return EffectTrigger.SUCCESS
         case Accepted():
-            return Trigger.ACCEPTED
+            return EffectTrigger.ACCEPTED
         case RejectedByApi():
-            return Trigger.REJECTED
+            return EffectTrigger.REJECTED
         case Fenced():
-            return Trigger.FENCED
+            return EffectTrigger.FENCED
         case NotExecuted():
-            return Trigger.NOT_EXECUTED
+            return EffectTrigger.NOT_EXECUTED
         case NotSent():
-            return Trigger.NOT_SENT
+            return EffectTrigger.NOT_SENT
         case InFlight():
-            return Trigger.IN_FLIGHT
+            return EffectTrigger.IN_FLIGHT
         case KeyConflict():
-            return Trigger.KEY_CONFLICT
+            return EffectTrigger.KEY_CONFLICT
         case Ambiguous():
-            return Trigger.AMBIGUOUS
+            return EffectTrigger.AMBIGUOUS
         case Abandoned():
-            return Trigger.ABANDONED
+            return EffectTrigger.ABANDONED
 
 
 def is_unknown_outcome(outcome: AttemptOutcome) -> bool:
@@ -417,10 +421,10 @@ def first_unknown_after(
             if history.first_unknown_attempt is None
             else min(history.first_unknown_attempt, attempt_no)
         )
-    earlier = (
+    has_earlier_unknown = (
         history.first_unknown_attempt is not None and history.first_unknown_attempt < attempt_no
     )
-    if not earlier:
+    if not has_earlier_unknown:
         return None
     match outcome:
         case Success() | Accepted():
@@ -428,8 +432,10 @@ def first_unknown_after(
         case RejectedByApi():
             return None if contract.is_response_final_for_all else history.first_unknown_attempt
         case Fenced():
-            first = contract.fence is not None and contract.fence.is_key_consulted_first
-            return None if first else history.first_unknown_attempt
+            is_key_consulted_first = (
+                contract.fence is not None and contract.fence.is_key_consulted_first
+            )
+            return None if is_key_consulted_first else history.first_unknown_attempt
         case _:
             return history.first_unknown_attempt
 
@@ -458,7 +464,11 @@ def weakest(*certainties: Certainty | None) -> Certainty:
     guarantees) and ``MANUAL`` (stated by an operator).
     """
     order = (Certainty.PROVEN, Certainty.CONTRACTUAL, Certainty.MANUAL)
-    return max((c for c in certainties if c is not None), key=order.index, default=Certainty.PROVEN)
+    return max(
+        (certainty for certainty in certainties if certainty is not None),
+        key=order.index,
+        default=Certainty.PROVEN,
+    )
 
 
 def _us(duration: timedelta | float) -> int:
@@ -494,23 +504,23 @@ def final_absence(
     lookup = contract.lookup
     if lookup is None or lookup.lag is None:
         return "none"
-    shown_us = checked_us - _us(lookup.lag)
+    visible_until_us = checked_us - _us(lookup.lag)
     if (
         contract.fence is not None
         and newer_confirmed_us is not None
-        and shown_us >= newer_confirmed_us
+        and visible_until_us >= newer_confirmed_us
     ):
         return "fence"
     if last_send_deadline_us is None:
         return "none"
     if lookup.absence == "expiry" and contract.expiry is not None:
         # The request carries its deadline as its expiry, and the API enforces it.
-        if shown_us >= last_send_deadline_us + _us(contract.expiry.tolerance):
+        if visible_until_us >= last_send_deadline_us + _us(contract.expiry.tolerance):
             return "expiry"
     elif (
         lookup.absence == "quiescence"
         and lookup.quiescence is not None
-        and shown_us >= last_send_deadline_us + _us(lookup.quiescence)
+        and visible_until_us >= last_send_deadline_us + _us(lookup.quiescence)
     ):
         return "quiescence"
     return "none"
@@ -523,5 +533,5 @@ def certainty_of(finality: Finality, *, so_far: Certainty | None) -> Certainty:
     and ``PROVEN`` otherwise. The result is never more reliable than ``so_far``, the certainty of
     earlier evidence.
     """
-    rests = Certainty.CONTRACTUAL if finality == "quiescence" else Certainty.PROVEN
-    return weakest(rests, so_far)
+    certainty = Certainty.CONTRACTUAL if finality == "quiescence" else Certainty.PROVEN
+    return weakest(certainty, so_far)

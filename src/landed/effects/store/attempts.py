@@ -67,13 +67,13 @@ from landed.effects.rules.states import (
 )
 from landed.effects.rules.transitions import (
     EffectSituation,
+    EffectTrigger,
     LateMove,
     OrderPolicy,
     TransitionKind,
-    Trigger,
     decide,
+    decide_late,
     first_unknown_after,
-    late,
     late_target,
     reason_of,
     resend_limit_us,
@@ -82,7 +82,7 @@ from landed.effects.rules.transitions import (
     weakest,
 )
 from landed.effects.store import restores, state_changes
-from landed.effects.store.records import EffectView, is_not_terminal, moved, view, views
+from landed.effects.store.records import EffectView, is_not_terminal, try_transition, view, views
 from landed.worker.store.subscriptions import effect_topic, select_subscribers
 
 _LOG: Final = logging.getLogger("landed")
@@ -168,8 +168,8 @@ def evidence_of(db: AppConnection, outcome: AttemptOutcome) -> dict[str, object]
 
 # --- Starting attempts
 
-_BEGUN: Final = decide(
-    Trigger.BEGIN, EffectSituation(state=EffectState.PENDING, has_unknown_attempt=False)
+_BEGUN_STATE: Final = decide(
+    EffectTrigger.BEGIN, EffectSituation(state=EffectState.PENDING, has_unknown_attempt=False)
 ).to
 """The state of an effect with an open attempt, according to the transition table."""
 
@@ -191,7 +191,7 @@ class AttemptNotBegun(NamedTuple):
     effect: EffectView | None
 
 
-class _Opened(Struct, frozen=True):
+class _OpenedRow(Struct, frozen=True):
     """The columns of an effect that the database computes when an attempt starts."""
 
     effect_id: UUID
@@ -218,14 +218,14 @@ def begin_all(
     """
     # Whether a retry is allowed cannot change while the state and the attempt number are unchanged,
     # except that its window can end. The statement below checks the window.
-    seen = lineage.last_sighting(db.context)
-    history = lineage.decode_restores(seen.restores)
-    tried = {
+    sighting = lineage.last_sighting(db.context)
+    known_restores = lineage.decode_restores(sighting.restores)
+    candidates = {
         effect.effect_id: (effect, contract)
         for effect, contract in requested
-        if decide(Trigger.BEGIN, situation_of(effect.history, contract, now_us=0)).kind
+        if decide(EffectTrigger.BEGIN, situation_of(effect.history, contract, now_us=0)).kind
         is TransitionKind.MOVE
-        and restores.suspicion_of(effect, history) is None
+        and restores.suspicion_of(effect, known_restores) is None
     }
     rows = [
         {
@@ -235,12 +235,12 @@ def begin_all(
             "begin_before": _begin_before(effect, contract),
             "timeout_us": int(to_seconds(contract.timeout) * 1_000_000),
             "worker": worker,
-            "pinned_key": restores.pinned_key_of(effect, history),
-            **lineage.seen_values(seen),
+            "pinned_key": restores.pinned_key_of(effect, known_restores),
+            **lineage.seen_values(sighting),
         }
-        for effect_id, (effect, contract) in tried.items()
+        for effect_id, (effect, contract) in candidates.items()
     ]
-    opened = {row.effect_id: row for row in _open(db, rows)}
+    opened_rows = {row.effect_id: row for row in _open(db, rows)}
     if not is_postgres(db.conn.dialect):
         _RECORD.run(
             db,
@@ -251,19 +251,20 @@ def begin_all(
                     "started_at": row.last_started_at,
                     "worker": worker,
                 }
-                for effect_id, row in opened.items()
+                for effect_id, row in opened_rows.items()
             ],
         )
-    missed = {
-        found.effect_id: found for found in views(db.conn, list(tried.keys() - opened.keys()))
+    changed_effects = {
+        effect.effect_id: effect
+        for effect in views(db.conn, list(candidates.keys() - opened_rows.keys()))
     }
     return [
         BegunAttempt(
             replace(
                 effect,
-                state=_BEGUN,
+                state=_BEGUN_STATE,
                 attempt_no=row.attempt_no,
-                pinned_key=restores.pinned_key_of(effect, history),
+                pinned_key=restores.pinned_key_of(effect, known_restores),
                 reason=None,
                 is_absence_final=False,
                 first_started_at=row.first_started_at,
@@ -274,20 +275,22 @@ def begin_all(
             row.attempt_no,
             row.send_deadline,
         )
-        if (row := opened.get(effect.effect_id)) is not None
-        else AttemptNotBegun(missed.get(effect.effect_id) if effect.effect_id in tried else effect)
+        if (row := opened_rows.get(effect.effect_id)) is not None
+        else AttemptNotBegun(
+            changed_effects.get(effect.effect_id) if effect.effect_id in candidates else effect
+        )
         for effect, _ in requested
     ]
 
 
-def _open(db: AppConnection, rows: Sequence[Values]) -> list[_Opened]:
+def _open(db: AppConnection, rows: Sequence[Values]) -> list[_OpenedRow]:
     """Set effects to ``sending``, skipping those that no longer meet the conditions to start."""
     # Lock the rows in a consistent order, so that two workers cannot deadlock.
-    in_order = sorted(rows, key=lambda row: row["effect_id"].int)
-    return [_Opened(*row) for row in _OPEN.run_returning(db, in_order)]
+    sorted_rows = sorted(rows, key=lambda row: row["effect_id"].int)
+    return [_OpenedRow(*row) for row in _OPEN.run_returning(db, sorted_rows)]
 
 
-def _opening(each: StatementParts) -> Update:
+def _build_open(parts: StatementParts) -> Update:
     older = effects.alias("older")
     waits_for_older = and_(
         effects.c.order_policy == OrderPolicy.STRICT.value,
@@ -301,49 +304,49 @@ def _opening(each: StatementParts) -> Update:
     return (
         update(effects)
         .where(
-            each.has_id(effects.c.effect_id, "effect_id"),
-            effects.c.state == each["state"],
-            effects.c.attempt_no == each["attempt_no"],
+            parts.has_id(effects.c.effect_id, "effect_id"),
+            effects.c.state == parts["state"],
+            effects.c.attempt_no == parts["attempt_no"],
             effects.c.is_cancel_requested.is_(False),
             effects.c.awaits_operator.is_(False),
-            or_(effects.c.not_before.is_(None), effects.c.not_before <= each.now),
-            or_(effects.c.not_after.is_(None), effects.c.not_after > each.now),
-            or_(each["begin_before"].is_(None), each["begin_before"] > each.now),
+            or_(effects.c.not_before.is_(None), effects.c.not_before <= parts.now),
+            or_(effects.c.not_after.is_(None), effects.c.not_after > parts.now),
+            or_(parts["begin_before"].is_(None), parts["begin_before"] > parts.now),
             ~func.coalesce(waits_for_older, False),
-            ~lineage.has_changed(each, on_postgres=each.is_postgres, or_paused=True),
+            ~lineage.has_changed(parts, on_postgres=parts.is_postgres, or_paused=True),
         )
         .values(
-            state=_BEGUN.value,
+            state=_BEGUN_STATE.value,
             attempt_no=effects.c.attempt_no + 1,
-            pinned_key=each["pinned_key"],
+            pinned_key=parts["pinned_key"],
             reason=None,
             is_absence_final=False,
-            first_started_at=func.coalesce(effects.c.first_started_at, each.now),
-            last_started_at=each.now,
-            key_known_since=func.coalesce(effects.c.key_known_since, each.now),
-            send_deadline=each.now + each["timeout_us"],
+            first_started_at=func.coalesce(effects.c.first_started_at, parts.now),
+            last_started_at=parts.now,
+            key_known_since=func.coalesce(effects.c.key_known_since, parts.now),
+            send_deadline=parts.now + parts["timeout_us"],
         )
-        .returning(*(effects.c[name] for name in _Opened.__struct_fields__))
+        .returning(*(effects.c[name] for name in _OpenedRow.__struct_fields__))
     )
 
 
-def _opening_and_recording(each: StatementParts) -> Executable:
+def _build_open_and_record(parts: StatementParts) -> Executable:
     """Build the SQL statement that starts attempts by setting their effects to ``sending``.
 
     On PostgreSQL it also inserts the attempt rows. On SQLite, a second statement does that.
     """
-    if not each.is_postgres:
-        return _opening(each)
-    opened = _opening(each).returning(each["worker"]).cte("opened")
+    if not parts.is_postgres:
+        return _build_open(parts)
+    opened = _build_open(parts).returning(parts["worker"]).cte("opened")
     recorded = insert(attempts).from_select(
         ["task_id", "attempt_no", "started_at", "worker"],
         select(*opened.c["effect_id", "attempt_no", "last_started_at", "worker"]),
     )
-    return select(*opened.c[_Opened.__struct_fields__]).add_cte(recorded.cte("recorded"))
+    return select(*opened.c[_OpenedRow.__struct_fields__]).add_cte(recorded.cte("recorded"))
 
 
 _OPEN: Final = BulkStatement(
-    _opening_and_recording,
+    _build_open_and_record,
     effect_id=ID,
     state=TEXT,
     attempt_no=NUMBER,
@@ -354,7 +357,7 @@ _OPEN: Final = BulkStatement(
     **lineage.SEEN_TYPES,
 )
 _RECORD: Final = BulkStatement(
-    lambda each: each.insert(attempts),
+    lambda parts: parts.insert(attempts),
     task_id=ID,
     attempt_no=NUMBER,
     started_at=NUMBER,
@@ -417,7 +420,7 @@ def end_late(
                 outcome_of(outcome),
             )
             return EffectState.UNKNOWN
-        state = _apply(db, effect, contract, outcome, attempt_no, delays)
+        state = _apply_late_outcome(db, effect, contract, outcome, attempt_no, delays)
         if state is not None:
             return state
     raise RetryTransactionError(
@@ -425,7 +428,7 @@ def end_late(
     )
 
 
-def _apply(
+def _apply_late_outcome(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
@@ -445,7 +448,7 @@ def _apply(
         or not contract.is_response_final_for_all
         or db.context.content_digest(result) == effect.result_digest
     )
-    step = late(
+    step = decide_late(
         trigger_of(outcome),
         effect.state,
         is_newest=attempt_no == effect.attempt_no,
@@ -464,17 +467,19 @@ def _apply(
                 **state_changes.terminal_values(db, result, Certainty.PROVEN),
             }
             to = late_target(step, effect.state)
-            if not moved(db.conn, effect, to, values):
+            if not try_transition(db.conn, effect, to, values):
                 return None
             state_changes.after_move(db, effect, contract, to, outcome=outcome, delays=delays)
             return to
         case LateMove.NOTE_SUCCESS:
             digest = None if result is None else db.context.content_digest(result)
             values = {"has_late_success": True, "result": result, "result_digest": digest}
-            if not moved(db.conn, effect, effect.state, values):
+            if not try_transition(db.conn, effect, effect.state, values):
                 return None
         case LateMove.CONTRADICT:
-            state_changes.contradict(db, effect, f"attempt {attempt_no} reported success late")
+            state_changes.report_contradiction(
+                db, effect, f"attempt {attempt_no} reported success late"
+            )
         case LateMove.RECORD:
             if effect.state is EffectState.CONFIRMED:
                 _report_duplicate(db, effect, contract)
@@ -535,41 +540,45 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
     The same transaction updates the queue and incidents, and enqueues the ``@effect.done``
     callbacks.
     """
-    if len({one.effect.effect_id for one in finished}) < len(finished):
+    if len({attempt.effect.effect_id for attempt in finished}) < len(finished):
         # The group has a late outcome and that of the retry. The second depends on the first.
-        return [end_all(db, [one])[0] for one in finished]
-    _CLOSE.run(db, [_closing_values(db, one) for one in finished if not one.is_newest])
-    moved = _move(db, [one for one in finished if one.is_newest])
-    ended = []
-    for one in finished:
-        to = (moved.get(one.effect.effect_id) or _move_again(db, one)) if one.is_newest else None
-        ended.append(_late(db, one) if to is None else AttemptEnd(to, was_late=False))
-    return ended
+        return [end_all(db, [attempt])[0] for attempt in finished]
+    _CLOSE.run(db, [_closing_values(db, attempt) for attempt in finished if not attempt.is_newest])
+    new_states = _move(db, [attempt for attempt in finished if attempt.is_newest])
+    ends = []
+    for attempt in finished:
+        to = (
+            (new_states.get(attempt.effect.effect_id) or _retry_move(db, attempt))
+            if attempt.is_newest
+            else None
+        )
+        ends.append(_end_as_late(db, attempt) if to is None else AttemptEnd(to, was_late=False))
+    return ends
 
 
-def _move_again(db: AppConnection, one: FinishedAttempt) -> EffectState | None:
+def _retry_move(db: AppConnection, attempt: FinishedAttempt) -> EffectState | None:
     """Try again to update an effect's state, after a conflict with another transaction.
 
     This happens only if the other transaction recorded that an earlier attempt had succeeded.
     Return the effect's new state, or ``None`` if nothing was updated.
     """
-    fresh = view(db.conn, one.effect.effect_id)
-    if fresh is None or fresh.has_late_success == one.effect.has_late_success:
+    current = view(db.conn, attempt.effect.effect_id)
+    if current is None or current.has_late_success == attempt.effect.has_late_success:
         return None
-    one = replace(one, effect=fresh)
-    return _move(db, [one]).get(fresh.effect_id) if one.is_newest else None
+    attempt = replace(attempt, effect=current)
+    return _move(db, [attempt]).get(current.effect_id) if attempt.is_newest else None
 
 
-def _late(db: AppConnection, one: FinishedAttempt) -> AttemptEnd:
-    stands = end_late(
+def _end_as_late(db: AppConnection, attempt: FinishedAttempt) -> AttemptEnd:
+    state = end_late(
         db,
-        one.effect.effect_id,
-        one.contract,
-        one.outcome,
-        attempt_no=one.attempt_no,
-        delays=one.delays,
+        attempt.effect.effect_id,
+        attempt.contract,
+        attempt.outcome,
+        attempt_no=attempt.attempt_no,
+        delays=attempt.delays,
     )
-    return AttemptEnd(stands, was_late=True)
+    return AttemptEnd(state, was_late=True)
 
 
 def abandon(
@@ -582,8 +591,8 @@ def abandon(
     """
     if effect.state is not EffectState.SENDING:
         return False
-    one = FinishedAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
-    return effect.effect_id in _move(db, [one])
+    attempt = FinishedAttempt(effect, contract, Abandoned(), delays, effect.attempt_no)
+    return effect.effect_id in _move(db, [attempt])
 
 
 def record_shutdown(db: AppConnection, begun: BegunAttempt) -> None:
@@ -603,8 +612,8 @@ def is_recorded(db: AppConnection, begun: BegunAttempt) -> bool:
     query = select(effects.c.attempt_no, effects.c.send_deadline).where(
         effects.c.effect_id == effect.effect_id
     )
-    found = db.conn.execute(query.with_for_update(key_share=True)).first()
-    return found is not None and tuple(found) == (begun.attempt_no, effect.send_deadline)
+    row = db.conn.execute(query.with_for_update(key_share=True)).first()
+    return row is not None and tuple(row) == (begun.attempt_no, effect.send_deadline)
 
 
 def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
@@ -613,7 +622,7 @@ def is_overdue(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     return and_(effects.c.state == sending, effects.c.send_deadline + GRACE_US < now_us)
 
 
-def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
+def find_overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     """Return the ids of effects still sending five seconds after their deadline, oldest first.
 
     Those that a transaction has locked are left out, so that they delay no others.
@@ -628,39 +637,39 @@ def overdue(db: AppConnection, *, limit: int) -> list[UUID]:
     return list(rows.scalars())
 
 
-def _closing_values(db: AppConnection, one: FinishedAttempt) -> Values:
+def _closing_values(db: AppConnection, attempt: FinishedAttempt) -> Values:
     return {
-        "effect_id": one.effect.effect_id,
-        "attempt_no": one.attempt_no,
-        "outcome": outcome_of(one.outcome),
-        "request": one.request,
-        "traceback": one.traceback,
-        **evidence_of(db, one.outcome),
+        "effect_id": attempt.effect.effect_id,
+        "attempt_no": attempt.attempt_no,
+        "outcome": outcome_of(attempt.outcome),
+        "request": attempt.request,
+        "traceback": attempt.traceback,
+        **evidence_of(db, attempt.outcome),
     }
 
 
-def _closing(each: StatementParts) -> Update:
+def _build_close(parts: StatementParts) -> Update:
     """Build the statement that writes the outcomes of attempts that have not ended yet."""
     return (
         update(attempts)
         .where(
-            each.has_id(attempts.c.task_id, "effect_id"),
-            attempts.c.attempt_no == each["attempt_no"],
+            parts.has_id(attempts.c.task_id, "effect_id"),
+            attempts.c.attempt_no == parts["attempt_no"],
             attempts.c.ended_at.is_(None),
         )
         .values(
-            ended_at=each.now,
-            outcome=each["outcome"],
-            response_code=each["response_code"],
-            response_digest=each["response_digest"],
-            error=func.coalesce(each["error"], attempts.c.error),  # see record_shutdown
-            request=each["request"],
-            traceback=each["traceback"],
+            ended_at=parts.now,
+            outcome=parts["outcome"],
+            response_code=parts["response_code"],
+            response_digest=parts["response_digest"],
+            error=func.coalesce(parts["error"], attempts.c.error),  # see record_shutdown
+            request=parts["request"],
+            traceback=parts["traceback"],
         )
     )
 
 
-_CLOSING: Final[Mapping[str, Any]] = {
+_CLOSE_TYPES: Final[Mapping[str, Any]] = {
     "effect_id": ID,
     "attempt_no": NUMBER,
     "outcome": TEXT,
@@ -670,7 +679,7 @@ _CLOSING: Final[Mapping[str, Any]] = {
     "request": PAYLOAD_TEXT,
     "traceback": PAYLOAD_TEXT,
 }
-_CLOSE: Final = BulkStatement(_closing, **_CLOSING)
+_CLOSE: Final = BulkStatement(_build_close, **_CLOSE_TYPES)
 
 
 class _Target(Struct, frozen=True, gc=False):
@@ -687,14 +696,16 @@ class _Target(Struct, frozen=True, gc=False):
     result: bytes | None
 
 
-def _target(one: FinishedAttempt) -> _Target:
+def _compute_target(attempt: FinishedAttempt) -> _Target:
     """Return the effect's next state and column values, given the outcome of its current attempt."""
-    effect = one.effect
-    contract = one.contract
-    outcome = one.outcome
-    first_unknown_attempt = first_unknown_after(effect.history, contract, outcome, one.attempt_no)
+    effect = attempt.effect
+    contract = attempt.contract
+    outcome = attempt.outcome
+    first_unknown_attempt = first_unknown_after(
+        effect.history, contract, outcome, attempt.attempt_no
+    )
     transition = decide(
-        trigger_of(outcome), situation_of(effect.history, contract, attempt_no=one.attempt_no)
+        trigger_of(outcome), situation_of(effect.history, contract, attempt_no=attempt.attempt_no)
     )
     assert transition.kind is TransitionKind.MOVE, (
         "every outcome changes the state of an open attempt"
@@ -731,89 +742,95 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
 
     Return the new states by effect id. Effects that another transaction changed first are left out.
     """
-    targets = {one.effect.effect_id: _target(one) for one in finished}
+    targets = {attempt.effect.effect_id: _compute_target(attempt) for attempt in finished}
     rows = [
         {
-            **_closing_values(db, one),
-            "has_late_success": one.effect.has_late_success,
+            **_closing_values(db, attempt),
+            "has_late_success": attempt.effect.has_late_success,
             "to": target.to.value,
             "first_unknown_attempt": target.first_unknown_attempt,
-            "endpoint_digest": one.effect.unknown_endpoint or one.endpoint_digest,
+            "endpoint_digest": attempt.effect.unknown_endpoint or attempt.endpoint_digest,
             "reason": target.reason,
             "is_proven_unsent": target.is_proven_unsent,
             "api_ref": target.api_ref,
-            "status_code": _final_status(one.outcome, target.to),
+            "status_code": _final_status(attempt.outcome, target.to),
             "certainty": None if target.certainty is None else target.certainty.value,
-            "result": bind_to_row(effects.c.result, one.effect.effect_id, target.result),
+            "result": bind_to_row(effects.c.result, attempt.effect.effect_id, target.result),
             "result_digest": None
             if target.result is None
             else db.context.content_digest(target.result),
         }
-        for one, target in ((one, targets[one.effect.effect_id]) for one in finished)
+        for attempt, target in (
+            (attempt, targets[attempt.effect.effect_id]) for attempt in finished
+        )
     ]
     if not is_postgres(db.conn.dialect):
-        _CLOSE.run(db, [{name: row[name] for name in _CLOSING} for row in rows])
-    written = dict(_MOVE.run_returning(db, rows))
-    moved = {effect_id: targets[effect_id].to for effect_id in targets if effect_id in written}
+        _CLOSE.run(db, [{name: row[name] for name in _CLOSE_TYPES} for row in rows])
+    subscribers_by_id = dict(_MOVE.run_returning(db, rows))
+    new_states = {
+        effect_id: targets[effect_id].to for effect_id in targets if effect_id in subscribers_by_id
+    }
     state_changes.after_moves(
         db,
         [
-            state_changes.Moved(
-                one.effect,
-                one.contract,
-                moved[one.effect.effect_id],
-                one.delays,
-                one.outcome,
-                written[one.effect.effect_id],
+            state_changes.StateChange(
+                attempt.effect,
+                attempt.contract,
+                new_states[attempt.effect.effect_id],
+                attempt.delays,
+                attempt.outcome,
+                subscribers_by_id[attempt.effect.effect_id],
             )
-            for one in finished
-            if one.effect.effect_id in moved
+            for attempt in finished
+            if attempt.effect.effect_id in new_states
         ],
     )
-    for one in finished:
-        if one.effect.has_late_success and one.effect.effect_id in moved:
-            _report_duplicate(db, one.effect, one.contract)
-    return moved
+    for attempt in finished:
+        if attempt.effect.has_late_success and attempt.effect.effect_id in new_states:
+            _report_duplicate(db, attempt.effect, attempt.contract)
+    return new_states
 
 
-def _moving(each: StatementParts) -> Update:
+def _build_move(parts: StatementParts) -> Update:
     """Build the statement that moves effects.
 
     To save round trips on PostgreSQL, it also ends their attempts and reads their ``done`` functions.
     """
-    is_terminal = each["certainty"].is_not(None)
-    moving = (
+    is_terminal = parts["certainty"].is_not(None)
+    move_statement = (
         update(effects)
         .where(
-            each.has_id(effects.c.effect_id, "effect_id"),
+            parts.has_id(effects.c.effect_id, "effect_id"),
             effects.c.state == EffectState.SENDING.value,
-            effects.c.attempt_no == each["attempt_no"],
-            effects.c.has_late_success == each["has_late_success"],
+            effects.c.attempt_no == parts["attempt_no"],
+            effects.c.has_late_success == parts["has_late_success"],
         )
         .values(
-            state=each["to"],
-            first_unknown_attempt=each["first_unknown_attempt"],
-            endpoint_digest=each["endpoint_digest"],
-            reason=each["reason"],
-            key_known_since=case((each["is_proven_unsent"], None), else_=effects.c.key_known_since),
-            api_ref=func.coalesce(each["api_ref"], effects.c.api_ref),
-            status_code=each["status_code"],
-            certainty=func.coalesce(each["certainty"], effects.c.certainty),
-            result=func.coalesce(each["result"], effects.c.result),
-            result_digest=func.coalesce(each["result_digest"], effects.c.result_digest),
-            finished_at=case((is_terminal, each.now), else_=effects.c.finished_at),
+            state=parts["to"],
+            first_unknown_attempt=parts["first_unknown_attempt"],
+            endpoint_digest=parts["endpoint_digest"],
+            reason=parts["reason"],
+            key_known_since=case(
+                (parts["is_proven_unsent"], None), else_=effects.c.key_known_since
+            ),
+            api_ref=func.coalesce(parts["api_ref"], effects.c.api_ref),
+            status_code=parts["status_code"],
+            certainty=func.coalesce(parts["certainty"], effects.c.certainty),
+            result=func.coalesce(parts["result"], effects.c.result),
+            result_digest=func.coalesce(parts["result_digest"], effects.c.result_digest),
+            finished_at=case((is_terminal, parts.now), else_=effects.c.finished_at),
         )
     )
-    if not each.is_postgres:
-        return moving.returning(effects.c.effect_id, null())
+    if not parts.is_postgres:
+        return move_statement.returning(effects.c.effect_id, null())
     subscribers = select_subscribers(effect_topic("") + effects.c.function)
-    closed = _closing(each).cte("closed")
-    return moving.returning(effects.c.effect_id, subscribers).add_cte(closed)
+    closed = _build_close(parts).cte("closed")
+    return move_statement.returning(effects.c.effect_id, subscribers).add_cte(closed)
 
 
 _MOVE: Final = BulkStatement(
-    _moving,
-    **_CLOSING,
+    _build_move,
+    **_CLOSE_TYPES,
     has_late_success=FLAG,
     to=TEXT,
     first_unknown_attempt=NUMBER,

@@ -32,18 +32,18 @@ from landed.effects.rules.states import (
     TombstoneWritten,
 )
 from landed.effects.rules.transitions import (
+    EffectTrigger,
     LateMove,
     TransitionKind,
-    Trigger,
     decide,
-    late,
+    decide_late,
     situation_of,
 )
 from landed.effects.store import state_changes
 from landed.effects.store.next_step import LOOKUPS_BEFORE_INCIDENT, is_routinely_unknown
-from landed.effects.store.records import EffectView, moved, view
+from landed.effects.store.records import EffectView, try_transition, view
 
-REPEATS_KEPT: Final = 10
+REPEATS_STORED_MAX: Final = 10
 """Identical inconclusive results that get their own row. Later ones only increment a counter."""
 
 
@@ -92,7 +92,7 @@ def record_lookup(
         to = transition.to
         decision = to.value
     elif transition.kind is TransitionKind.LATE:
-        _late(db, effect, contract, trigger, outcome)
+        _handle_late_result(db, effect, contract, trigger, outcome)
         decision = "recorded_late"
     _store_check(db, effect, evidence, outcome, decision)
     if transition.kind is not TransitionKind.MOVE:
@@ -108,12 +108,12 @@ def record_lookup(
     else:
         assert isinstance(outcome, Absent), "only a final absence allows a retry"
         values |= {"is_absence_final": True, "key_known_since": None, "certainty": certainty.value}
-    if not moved(db.conn, effect, to, values):
-        now = view(db.conn, effect.effect_id)
-        assert now is not None, (
+    if not try_transition(db.conn, effect, to, values):
+        current = view(db.conn, effect.effect_id)
+        assert current is not None, (
             "an effect outlives its attempts and lookups by the retention period"
         )
-        return CheckResult(now.state, is_terminal=now.state in TERMINAL)
+        return CheckResult(current.state, is_terminal=current.state in TERMINAL)
     state_changes.after_move(db, effect, contract, to, delays=delays)
     return CheckResult(to, is_terminal=to in TERMINAL)
 
@@ -138,7 +138,8 @@ def record_tombstone(
     if isinstance(outcome, Inconclusive):
         return record_lookup(db, effect, contract, outcome, evidence=evidence, delays=delays)
     transition = decide(
-        Trigger.TOMBSTONED, situation_of(effect.history, contract, is_cancelling=is_cancelling)
+        EffectTrigger.TOMBSTONED,
+        situation_of(effect.history, contract, is_cancelling=is_cancelling),
     )
     _store_check(db, effect, evidence, outcome, transition.to.value, finality="tombstone")
     if transition.kind is not TransitionKind.MOVE:
@@ -148,32 +149,32 @@ def record_tombstone(
         "first_unknown_attempt": None,
         **state_changes.terminal_values(db, None, Certainty.PROVEN),
     }
-    if moved(db.conn, effect, transition.to, values):
+    if try_transition(db.conn, effect, transition.to, values):
         state_changes.after_move(db, effect, contract, transition.to, delays=delays)
     return CheckResult(transition.to, is_terminal=True)
 
 
-def _trigger_of(outcome: LookupOutcome) -> Trigger:
+def _trigger_of(outcome: LookupOutcome) -> EffectTrigger:
     match outcome:
         case Present():
-            return Trigger.PRESENT
+            return EffectTrigger.PRESENT
         case InProgress():
-            return Trigger.IN_PROGRESS
+            return EffectTrigger.IN_PROGRESS
         case Absent(finality="none"):
-            return Trigger.ABSENT
+            return EffectTrigger.ABSENT
         case Absent(finality="fence"):
-            return Trigger.ABSENT_FENCED
+            return EffectTrigger.ABSENT_FENCED
         case Absent():
-            return Trigger.ABSENT_FINAL
+            return EffectTrigger.ABSENT_FINAL
         case Inconclusive():
-            return Trigger.ABSENT
+            return EffectTrigger.ABSENT
 
 
-def _late(
+def _handle_late_result(
     db: AppConnection,
     effect: EffectView,
     contract: Contract,
-    trigger: Trigger,
+    trigger: EffectTrigger,
     outcome: LookupOutcome,
 ) -> None:
     """Handle an API's status report that arrived after the effect had finished.
@@ -184,10 +185,15 @@ def _late(
         return
     is_same = True
     if isinstance(outcome, Present) and effect.result_digest is not None:
-        same = db.context.content_digest(outcome.result) == effect.result_digest
-        is_same = same or not contract.is_response_final_for_all
-    if late(trigger, effect.state, is_newest=True, is_same_result=is_same) is LateMove.CONTRADICT:
-        state_changes.contradict(db, effect, "a lookup found that the effect was executed")
+        is_same_digest = db.context.content_digest(outcome.result) == effect.result_digest
+        is_same = is_same_digest or not contract.is_response_final_for_all
+    if (
+        decide_late(trigger, effect.state, is_newest=True, is_same_result=is_same)
+        is LateMove.CONTRADICT
+    ):
+        state_changes.report_contradiction(
+            db, effect, "a lookup found that the effect was executed"
+        )
 
 
 def _schedule_next_check(
@@ -200,7 +206,7 @@ def _schedule_next_check(
     """
     if effect.state in TERMINAL:
         return
-    moved(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
+    try_transition(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
     if delays is not None:
         state_changes.schedule(db, effect.effect_id, contract, delays)
     if effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT and not is_routinely_unknown(
@@ -224,9 +230,9 @@ def _store_check(
     After ten inconclusive checks, a repeated result increments a counter instead of adding a row.
     """
     label = _label(outcome)
-    why = finality or (outcome.finality if isinstance(outcome, Absent) else "none")
-    if decision == "no_change" and effect.lookup_count >= REPEATS_KEPT:
-        last: UUID | None = db.conn.execute(
+    stored_finality = finality or (outcome.finality if isinstance(outcome, Absent) else "none")
+    if decision == "no_change" and effect.lookup_count >= REPEATS_STORED_MAX:
+        last_id: UUID | None = db.conn.execute(
             select(reconciliations.c.reconciliation_id)
             .where(
                 reconciliations.c.effect_id == effect.effect_id,
@@ -236,10 +242,10 @@ def _store_check(
             .order_by(reconciliations.c.checked_at.desc())
             .limit(1)
         ).scalar()
-        if last is not None:
+        if last_id is not None:
             db.conn.execute(
                 update(reconciliations)
-                .where(reconciliations.c.reconciliation_id == last)
+                .where(reconciliations.c.reconciliation_id == last_id)
                 .values(repeats=reconciliations.c.repeats + 1, checked_at=db.now)
             )
             return
@@ -250,7 +256,7 @@ def _store_check(
             checked_at=db.now,
             method=evidence.method.value,
             result=label,
-            finality=why,
+            finality=stored_finality,
             evidence_digest=None
             if evidence.digest is None
             else db.context.content_digest(evidence.digest),

@@ -45,13 +45,13 @@ def markers_of(row: Row[Any]) -> Iterator[Marker]:
 def call_markers_of(db: AppConnection, rows: Sequence[Row[Any]]) -> list[Marker]:
     """Return the markers of the causes that may repeat the ``later`` of an effect that was not executed."""
     keys = {
-        one.effect_id: one.idempotency_key for one in rows if one.state != EffectState.CONFIRMED
+        row.effect_id: row.idempotency_key for row in rows if row.state != EffectState.CONFIRMED
     }
     causes = select(*effect_causes.c["effect_id", "cause_id"]).where(
         effect_causes.c.effect_id.in_(keys), effect_causes.c.function.is_not(None)
     )
-    found = db.conn.execute(causes) if keys else ()
-    return [call_marker(keys[id].bytes, hash_text(cause)) for id, cause in found]
+    cause_rows = db.conn.execute(causes) if keys else ()
+    return [call_marker(keys[id].bytes, hash_text(cause)) for id, cause in cause_rows]
 
 
 def version_markers_of(row: Row[Any]) -> Iterator[Marker]:
@@ -75,21 +75,23 @@ def release_order(db: AppConnection, rows: Sequence[Any]) -> Sequence[Any]:
         return rows
     key = order_heads.c["order_domain", "order_key"]
     heads = select(order_heads).where(tuple_(*key).in_(keys)).with_for_update(skip_locked=True)
-    plain = {hash_text(name): name for _, name in keys}
-    confirmed = {
-        (head.order_domain, plain[head.order_key]): head.confirmed_version
+    key_by_hash = {hash_text(name): name for _, name in keys}
+    confirmed_versions = {
+        (head.order_domain, key_by_hash[head.order_key]): head.confirmed_version
         for head in db.conn.execute(heads)
     }
-    ordered = [row for row in rows if (row.order_domain, row.order_key) in confirmed]
-    newest = {}
-    for row in sorted(ordered, key=lambda row: row.version):
-        known = confirmed[row.order_domain, row.order_key]
-        if row.state == EffectState.CONFIRMED and (known is None or known < row.version):
-            newest[row.order_domain, row.order_key] = row
-    for (domain, name), row in newest.items():
+    ordered_rows = [row for row in rows if (row.order_domain, row.order_key) in confirmed_versions]
+    newest_rows = {}
+    for row in sorted(ordered_rows, key=lambda row: row.version):
+        confirmed_version = confirmed_versions[row.order_domain, row.order_key]
+        if row.state == EffectState.CONFIRMED and (
+            confirmed_version is None or confirmed_version < row.version
+        ):
+            newest_rows[row.order_domain, row.order_key] = row
+    for (domain, name), row in newest_rows.items():
         db.conn.execute(
             update(order_heads)
             .where(order_heads.c.order_domain == domain, order_heads.c.order_key == name)
             .values(confirmed_version=row.version, confirmed_at=row.finished_at)
         )
-    return [*ordered, *(row for row in rows if row.order_domain is None)]
+    return [*ordered_rows, *(row for row in rows if row.order_domain is None)]

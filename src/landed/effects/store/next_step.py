@@ -23,7 +23,7 @@ BEYOND_EVIDENCE: Final = (EffectReason.BLOCKED_WRITE, EffectReason.ENQUEUED_AGAI
 """A lookup or a tombstone could be about another write than the one in question."""
 
 
-class Step(Enum):
+class NextStep(Enum):
     """The next thing that happens to an effect."""
 
     NOTHING = auto()
@@ -52,7 +52,7 @@ def next_step(
     failed_attempts: int = 0,
     is_newer_waiting: bool = False,
     is_overtaken: bool = False,
-) -> Step:
+) -> NextStep:
     """Return an effect's next step. If ``can_look_up`` is true, a lookup precedes it.
 
     Args:
@@ -65,41 +65,41 @@ def next_step(
         is_overtaken: Whether a newer effect was sent, and the API cannot reject this one.
     """
     if effect.state in TERMINAL:
-        return Step.NOTHING
+        return NextStep.NOTHING
     if effect.state is EffectState.SENDING:
-        return Step.AWAIT_ATTEMPT
+        return NextStep.AWAIT_ATTEMPT
     if effect.state in UNRESOLVED:
         return _resolving_step(effect, contract, now_us, is_newer_waiting=is_newer_waiting)
     if effect.is_contradicted:
-        return Step.REVIEW
+        return NextStep.REVIEW
     if is_stopped(effect, now_us):
-        return Step.CANCEL
+        return NextStep.CANCEL
     if effect.state is EffectState.PARKED:
-        return Step.REVIEW
+        return NextStep.REVIEW
     is_exhausted = contract is not None and failed_attempts >= contract.max_attempts
     if is_exhausted or effect.awaits_operator:
-        return Step.PARK
-    return Step.TOMBSTONE if is_overtaken else Step.SEND
+        return NextStep.PARK
+    return NextStep.TOMBSTONE if is_overtaken else NextStep.SEND
 
 
 def _resolving_step(
     effect: EffectView, contract: Contract | None, now_us: int, *, is_newer_waiting: bool
-) -> Step:
+) -> NextStep:
     if effect.reason in BEYOND_EVIDENCE:
-        return Step.REVIEW
+        return NextStep.REVIEW
     # An operator who was told that nothing is sent may have repeated the operation by hand. After a
     # key conflict, the API has seen the key with another payload, so a retry proves nothing.
     is_manual = effect.awaits_operator or effect.reason == EffectReason.KEY_CONFLICT
     if contract is None or effect.state is EffectState.ACCEPTED:
-        return Step.REVIEW if is_manual else Step.RESOLVE
+        return NextStep.REVIEW if is_manual else NextStep.RESOLVE
     may_send = not is_manual and not is_stopped(effect, now_us)
     if may_send and may_resend(effect.history, contract, now_us=now_us):
-        return Step.RESEND
+        return NextStep.RESEND
     if contract.tombstone is not None and (
         effect.is_cancel_requested or (is_newer_waiting and contract.fence is None)
     ):
-        return Step.TOMBSTONE
-    return Step.REVIEW if is_manual or contract.lookup is None else Step.RESOLVE
+        return NextStep.TOMBSTONE
+    return NextStep.REVIEW if is_manual or contract.lookup is None else NextStep.RESOLVE
 
 
 def is_stopped(effect: EffectView, now_us: int) -> bool:
@@ -131,7 +131,7 @@ def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
     step = next_step(effect, None, now_us=now_us)
     may_send = not is_stopped(effect, now_us)
     if effect.is_contradicted:
-        return ("acknowledge",) if step is Step.NOTHING else ("mark-succeeded",)
+        return ("acknowledge",) if step is NextStep.NOTHING else ("mark-succeeded",)
     if effect.state in UNRESOLVED:
         if may_send and effect.reason == EffectReason.FUNCTION_ERROR:
             return "retry", "mark-succeeded", "mark-failed", "discard"
@@ -140,7 +140,7 @@ def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
         # A copy of an ordered effect would overwrite its successors.
         is_copyable = effect.erased_level == 0 and effect.order_key is None
         may_retry = may_send and is_copyable and effect.superseded_by is None
-    elif step in (Step.NOTHING, Step.AWAIT_ATTEMPT):
+    elif step in (NextStep.NOTHING, NextStep.AWAIT_ATTEMPT):
         return ()
     else:
         may_retry = may_send and effect.state is not EffectState.PENDING

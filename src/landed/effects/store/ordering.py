@@ -24,7 +24,7 @@ from landed.worker.store import claims
 
 # Each condition matches a partial index.
 _IS_CONFIRMED: Final = effects.c.state.in_(sql_literals("confirmed"))
-_IS_UNSETTLED: Final = is_not_terminal(effects.c.state)
+_IS_UNFINISHED: Final = is_not_terminal(effects.c.state)
 _START_LOCKS: Final = 1818521459
 """The class of the advisory locks under which attempts of one order key start."""
 
@@ -34,7 +34,7 @@ def _is_open_in_order_of(effect: EffectView) -> ColumnElement[bool]:
         effects.c.order_domain == effect.order_domain,
         effects.c.order_key == effect.order_key,
         effects.c.api == effect.api,
-        _IS_UNSETTLED,
+        _IS_UNFINISHED,
     )
 
 
@@ -48,13 +48,15 @@ def lock_older(
     older = select(effects.c.effect_id, effects.c.version).where(
         _is_open_in_order_of(effect), effects.c.version < effect.version
     )
-    locked = older.order_by(effects.c.version.desc()).limit(limit).with_for_update(key_share=True)
-    found = {row.effect_id: row.version for row in conn.execute(locked)}
-    if found:
+    lock_query = (
+        older.order_by(effects.c.version.desc()).limit(limit).with_for_update(key_share=True)
+    )
+    versions = {row.effect_id: row.version for row in conn.execute(lock_query)}
+    if versions:
         # A cancellation at REPEATABLE READ cannot see what now waits for it. The write makes it fail.
-        is_found = effects.c.effect_id.in_(found)
-        conn.execute(update(effects).where(is_found).values(reason=effects.c.reason))
-    return found
+        is_older = effects.c.effect_id.in_(versions)
+        conn.execute(update(effects).where(is_older).values(reason=effects.c.reason))
+    return versions
 
 
 def waits_for_older(conn: Connection, effect: EffectView) -> bool:
@@ -88,7 +90,7 @@ def hold_later_done_tasks(db: AppConnection, effect: EffectView) -> None:
 def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
     """Let the effects and ``done`` tasks continue that waited for these finished effects."""
     ordered = [effect for effect in finished if effect.order_key is not None]
-    claims.drop(db.conn, *(claims.placeholder_id(one.effect_id) for one in ordered))
+    claims.drop(db.conn, *(claims.placeholder_id(effect.effect_id) for effect in ordered))
     for effect in ordered:
         # Its own policy does not matter, because a later release may have removed latest_wins.
         if effect.version is None:  # it is not committed yet, so nothing waits for it
@@ -96,11 +98,11 @@ def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
         newer = select(effects.c.effect_id).where(
             _is_open_in_order_of(effect), effects.c.version > effect.version
         )
-        name = tasks.c.queue.concat("")  # not by its index
-        is_waiting = and_(name == effect_queue(effect.api), tasks.c.ready_at.is_(None))
+        queue_name = tasks.c.queue.concat("")  # not by its index
+        is_waiting = and_(queue_name == effect_queue(effect.api), tasks.c.ready_at.is_(None))
         if effect.order_policy == OrderPolicy.STRICT.value:
             is_waiting |= and_(
-                name == reconcile_queue(effect.api),
+                queue_name == reconcile_queue(effect.api),
                 tasks.c.ready_at > db.now,
                 tasks.c.lease_token.is_(None),
             )
@@ -115,7 +117,7 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
     """
     if effect.order_domain is None:
         return None
-    since: int | None = conn.execute(
+    confirmed_us: int | None = conn.execute(
         select(func.min(effects.c.finished_at)).where(
             effects.c.order_domain == effect.order_domain,
             effects.c.order_key == effect.order_key,
@@ -124,7 +126,7 @@ def newer_confirmed_us(conn: Connection, effect: EffectView) -> int | None:
             _IS_CONFIRMED,
         )
     ).scalar()
-    return min(filter(None, (since, _deleted_newer_us(conn, effect))), default=None)
+    return min(filter(None, (confirmed_us, _deleted_newer_us(conn, effect))), default=None)
 
 
 def _deleted_newer_us(conn: Connection, effect: EffectView) -> int | None:
@@ -164,14 +166,14 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
         key = func.hashtext(f"{effect.order_domain}/{effect.order_key}")
         conn.execute(select(func.pg_advisory_xact_lock(cast(_START_LOCKS, Integer), key)))
     may_have_executed = and_(
-        _IS_UNSETTLED,
+        _IS_UNFINISHED,
         effects.c.key_known_since.is_not(None),
         effects.c.state.in_(
             [EffectState.SENDING.value, EffectState.UNKNOWN.value, EffectState.ACCEPTED.value]
         ),
     )
     # In this order, a later query sees an effect that finishes in between.
-    is_sent = _any_newer(conn, effect, may_have_executed & (effects.c.api == effect.api))
+    is_sent = _has_newer(conn, effect, may_have_executed & (effects.c.api == effect.api))
     is_sent = is_sent or newer_confirmed_us(conn, effect) is not None
     return is_sent or _is_newer_unproven(conn, effect)
 
@@ -179,7 +181,7 @@ def is_overtaken(conn: Connection, effect: EffectView, contract: Contract) -> bo
 def _is_newer_unproven(conn: Connection, effect: EffectView) -> bool:
     """Return whether a newer effect may have been executed, although it did not end as succeeded."""
     is_unproven = (effects.c.reason == EffectReason.GIVEN_UP.value) | effects.c.is_contradicted
-    return _any_newer(conn, effect, is_unproven & effects.c.order_policy.is_not(None))
+    return _has_newer(conn, effect, is_unproven & effects.c.order_policy.is_not(None))
 
 
 def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
@@ -187,10 +189,10 @@ def is_newer_waiting(conn: Connection, effect: EffectView) -> bool:
     if effect.order_domain is None:
         return False
     waiting = effects.c.state.in_([EffectState.PENDING.value, EffectState.RETRY.value])
-    return _any_newer(conn, effect, and_(_IS_UNSETTLED, waiting))
+    return _has_newer(conn, effect, and_(_IS_UNFINISHED, waiting))
 
 
-def _any_newer(conn: Connection, effect: EffectView, condition: ColumnElement[bool]) -> bool:
+def _has_newer(conn: Connection, effect: EffectView, condition: ColumnElement[bool]) -> bool:
     return bool(
         conn.execute(
             select(

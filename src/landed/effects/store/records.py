@@ -1,6 +1,6 @@
 """Storage of effects: reading and inserting their rows, their order versions, and their contracts.
 
-A state is changed only by ``moved`` or by the conditional updates in attempts.py, and only as the
+A state is changed only by ``try_transition`` or by the conditional updates in attempts.py, and only as the
 table in transitions.py allows.
 """
 
@@ -60,11 +60,11 @@ from landed.effects.registry import effects_of
 from landed.effects.rules.contracts import Contract, contract_of, idempotency_key, key_after
 from landed.effects.rules.states import HALTING, TERMINAL, Certainty, EffectReason, EffectState
 from landed.effects.rules.transitions import AttemptHistory, OrderPolicy
-from landed.effects.store import markers as compacted
+from landed.effects.store.markers import version_digest
 from landed.worker.definitions.registry import Registry
 from landed.worker.definitions.signatures import changed_arguments
 from landed.worker.jobs import ResultState
-from landed.worker.store import claims as queue
+from landed.worker.store import claims
 from landed.worker.transaction.sessions import Cause
 
 # --- Reading and updating
@@ -184,7 +184,7 @@ class EffectView(Struct, frozen=True, gc=False):
 _COMPACTED: Final = 3
 _COLUMNS: Final = EffectView.__struct_fields__
 _PICK_COLUMNS: Final = itemgetter(*map(effects.c.keys().index, _COLUMNS))
-_STATE: Final = _COLUMNS.index("state")
+_STATE_INDEX: Final = _COLUMNS.index("state")
 _PAYLOADS: Final = [(_COLUMNS.index(name), effects.c[name]) for name in ("payload", "result")]
 _STATES: Final = {state.value: state for state in EffectState}
 
@@ -198,39 +198,41 @@ def views(conn: Connection, effect_ids: list[UUID]) -> list[EffectView]:
     """Read several effects in one statement, in no particular order."""
     if not effect_ids:
         return []
-    return [_view(row) for row in _VIEWS.execute(conn, ids=effect_ids).all()]
+    return [_to_view(row) for row in _VIEWS.execute(conn, ids=effect_ids).all()]
 
 
 def claimed_views(
-    db: AppConnection | None, claims: Sequence[queue.Claim]
+    db: AppConnection | None, batch: Sequence[claims.Claim]
 ) -> dict[UUID, EffectView]:
     """Return the effects of claimed schedules or ``done`` tasks by id.
 
     ``db`` is needed only for those that their claims have not read.
     """
-    found = [_view(_PICK_COLUMNS(one.subject)) for one in claims if one.subject is not None]
-    if missing := [one.row.cause_id or one.task_id for one in claims if one.subject is None]:
+    loaded_effects = [
+        _to_view(_PICK_COLUMNS(claim.subject)) for claim in batch if claim.subject is not None
+    ]
+    if missing := [claim.row.cause_id or claim.task_id for claim in batch if claim.subject is None]:
         assert db is not None, "a claim without its effect is loaded with a connection"
-        found += views(db.conn, missing)
-    return {effect.effect_id: effect for effect in found}
+        loaded_effects += views(db.conn, missing)
+    return {effect.effect_id: effect for effect in loaded_effects}
 
 
 def locked_view(db: AppConnection, effect_id: UUID) -> tuple[EffectView, int] | None:
     """Lock and read an effect in one of Landed's own transactions. Return it with the database time."""
     row = _LOCKED.execute(db, ids=[effect_id]).first()
-    return None if row is None else (_view(row[:-1]), row[-1])
+    return None if row is None else (_to_view(row[:-1]), row[-1])
 
 
-def lock_leased(db: AppConnection, claims: Sequence[queue.Claim]) -> set[UUID]:
+def lock_leased(db: AppConnection, batch: Sequence[claims.Claim]) -> set[UUID]:
     """Lock claimed effects, and return the ids of those whose leases have not ended.
 
     A slot of a concurrency limit lasts as long as its lease, so an attempt must not start without one.
     Whatever ends another worker's lease locks the effect first, and leaves an effect that is being sent alone.
     """
-    ids = [claim.task_id for claim in claims]
+    ids = [claim.task_id for claim in batch]
     _LOCKED.execute(db, ids=ids).all()
-    leases = queue.find_leases(db, ids)
-    return {claim.task_id for claim in claims if (claim.task_id, claim.token) in leases}
+    leases = claims.find_leases(db, ids)
+    return {claim.task_id for claim in batch if (claim.task_id, claim.token) in leases}
 
 
 def view_by_key(
@@ -248,10 +250,16 @@ def view_by_key(
 
 def is_not_terminal(state: ColumnElement[str]) -> ColumnElement[bool]:
     """Return a SQL condition for unfinished effects, written so that it uses the partial index."""
-    return state.not_in(sql_literals(*(one.value for one in EffectState if one in TERMINAL)))
+    return state.not_in(
+        sql_literals(
+            *(effect_state.value for effect_state in EffectState if effect_state in TERMINAL)
+        )
+    )
 
 
-def moved(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> bool:
+def try_transition(
+    conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]
+) -> bool:
     """Set an effect's state to ``to``, write the column ``values``, and return ``True``.
 
     If another transaction changed the effect since it was read, write nothing and return ``False``.
@@ -283,11 +291,11 @@ def view_by_identity(
     row = _BY_IDENTITY.execute(conn, identity=identity).first()
     if row is None and only_rows:
         return None
-    found = _view_of_marker(conn, identity) if row is None else _view(row)
-    if found is None:
+    effect = _view_of_marker(conn, identity) if row is None else _to_view(row)
+    if effect is None:
         return None
-    again = found.superseded_by and view_by_identity(conn, key_after(identity))
-    return again or found
+    retry = effect.superseded_by and view_by_identity(conn, key_after(identity))
+    return retry or effect
 
 
 def _view_of_marker(conn: Connection, identity: UUID) -> EffectView | None:
@@ -297,9 +305,9 @@ def _view_of_marker(conn: Connection, identity: UUID) -> EffectView | None:
     links = {
         name: UUID(id) for name, id in marker.details.items() if name in ("id", "superseded_by")
     }
-    unknown: dict[str, Any] = dict.fromkeys(_COLUMNS)
+    empty_values: dict[str, Any] = dict.fromkeys(_COLUMNS)
     return replace(
-        EffectView(**unknown),
+        EffectView(**empty_values),
         effect_id=links.get("id", identity),
         idempotency_key=identity,
         fingerprint=marker.fingerprint,
@@ -309,30 +317,30 @@ def _view_of_marker(conn: Connection, identity: UUID) -> EffectView | None:
     )
 
 
-def _view(row: Sequence[Any]) -> EffectView:
+def _to_view(row: Sequence[Any]) -> EffectView:
     values = list(row)
-    values[_STATE] = _STATES[values[_STATE]]
-    for at, column in _PAYLOADS:
-        values[at] = check_row(column, values[0], values[at])
+    values[_STATE_INDEX] = _STATES[values[_STATE_INDEX]]
+    for index, column in _PAYLOADS:
+        values[index] = check_row(column, values[0], values[index])
     return EffectView(*values)
 
 
 _VIEWS: Final = Prepared(
-    lambda shape: select(*(effects.c[name] for name in _COLUMNS)).where(
-        shape.among(effects.c.effect_id, "ids")
+    lambda parts: select(*(effects.c[name] for name in _COLUMNS)).where(
+        parts.among(effects.c.effect_id, "ids")
     )
 )
 _LOCKED: Final = Prepared(
-    lambda shape: (
-        select(*(effects.c[name] for name in _COLUMNS), shape.now.label("now"))
-        .where(shape.among(effects.c.effect_id, "ids"))
+    lambda parts: (
+        select(*(effects.c[name] for name in _COLUMNS), parts.now.label("now"))
+        .where(parts.among(effects.c.effect_id, "ids"))
         .order_by(effects.c.effect_id)
         .with_for_update(key_share=True, of=effects)
     )
 )
 _BY_IDENTITY: Final = Prepared(
-    lambda shape: select(*(effects.c[name] for name in _COLUMNS)).where(
-        effects.c.idempotency_key == shape["identity"]
+    lambda parts: select(*(effects.c[name] for name in _COLUMNS)).where(
+        effects.c.idempotency_key == parts["identity"]
     ),
     identity=ID,
 )
@@ -366,21 +374,25 @@ def _take_version(conn: Connection, order: OrderedEffect) -> int | None:
     version = order.version
     key = {"order_domain": order.domain, "order_key": order.key}
     if not order.is_numbered_at_commit:
-        head = insert_into(conn, order_heads).values(**key, last_seq=0)
-        locked = head.on_conflict_do_update(index_elements=list(key), set_={"last_seq": 0})
+        insert_head = insert_into(conn, order_heads).values(**key, last_seq=0)
+        lock_head = insert_head.on_conflict_do_update(
+            index_elements=list(key), set_={"last_seq": 0}
+        )
         floor = select(lineage.c.version_floor).scalar_subquery()
-        limit = literal_column(limit_idle_time(conn) if is_postgres(conn.dialect) else "NULL", Text)
-        last, restored, _ = conn.execute(
-            locked.returning(order_heads.c.last_version, floor, limit)
+        idle_limit = literal_column(
+            limit_idle_time(conn) if is_postgres(conn.dialect) else "NULL", Text
+        )
+        last_version, restore_floor, _ = conn.execute(
+            lock_head.returning(order_heads.c.last_version, floor, idle_limit)
         ).one()
-        version = max(last or 0, restored or 0) + 1 if version is None else version
-        if last is None or last < version:
+        version = max(last_version or 0, restore_floor or 0) + 1 if version is None else version
+        if last_version is None or last_version < version:
             conn.execute(update(order_heads).filter_by(**key).values(last_version=version))
     if order.version is not None:
-        used = select(effects.c.effect_id).filter_by(**key, version=order.version)
-        digest = compacted.version_digest(order.domain, order.key, order.version)
+        same_version = select(effects.c.effect_id).filter_by(**key, version=order.version)
+        digest = version_digest(order.domain, order.key, order.version)
         # The marker is read second, because retention replaces the row with it.
-        if conn.scalar(used.where(effects.c.order_policy.is_not(None))) or markers.find(
+        if conn.scalar(same_version.where(effects.c.order_policy.is_not(None))) or markers.find(
             conn, digest
         ):
             raise _version_conflict(order, order.version)
@@ -421,7 +433,7 @@ class EffectRequest(Struct, frozen=True, kw_only=True):
     fingerprint: Fingerprint
     contract_digest: bytes
     cause: Cause
-    order: Ordered | None = None
+    order: OrderedEffect | None = None
     after_us: int | None = None
     """The delay before the first attempt."""
     not_after_us: int | None = None
@@ -460,16 +472,16 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
     identity = _identity(db, intent)
     if intent.order is not None:
         # Look for a duplicate first, so that it does not wait for the lock on the order key.
-        found = view_by_identity(db.conn, identity, only_rows=True)
-        if found is not None:
-            return _found(db, intent, found)
+        existing = view_by_identity(db.conn, identity, only_rows=True)
+        if existing is not None:
+            return _join_existing(db, intent, existing)
     effect_id = db.new_id()
     try:
         version = None if intent.order is None else _take_version(db.conn, intent.order)
     except OrderConflictError:  # the version may be this effect's own, if its row was deleted
-        if (found := view_by_identity(db.conn, identity)) is None:
+        if (existing := view_by_identity(db.conn, identity)) is None:
             raise
-        return _found(db, intent, found)
+        return _join_existing(db, intent, existing)
     values = {
         "effect_id": effect_id,
         "api": intent.api,
@@ -496,7 +508,7 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
     }
     is_strict = intent.order is not None and intent.order.policy is OrderPolicy.STRICT
     order = intent.order if is_strict else None
-    entry = queue.QueueEntry(
+    entry = claims.QueueEntry(
         effect_id,
         EFFECT,
         effect_queue(intent.api),
@@ -511,13 +523,13 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         db,
         WriteStep(_INSERT, [values]),
         _cause_step(effect_id, intent.cause),
-        queue.put_step([entry]),
+        claims.put_step([entry]),
     ):
-        found = view_by_identity(db.conn, identity)
-        if found is None and intent.order is not None and version is not None:
+        existing = view_by_identity(db.conn, identity)
+        if existing is None and intent.order is not None and version is not None:
             raise _version_conflict(intent.order, version)  # a concurrent transaction took it
-        assert found is not None, "the conflicting row is visible in the same transaction"
-        return _found(db, intent, found)
+        assert existing is not None, "the conflicting row is visible in the same transaction"
+        return _join_existing(db, intent, existing)
     return EffectRef(effect_id, intent.effect_key, identity, EffectState.PENDING, is_created=True)
 
 
@@ -528,28 +540,24 @@ def revise(db: AppConnection, previous: UUID, intent: EffectRequest) -> EffectRe
         ActionRejectedError: The earlier effect does not exist.
         NotReplaceableError: The earlier effect may still be executed.
     """
-    before = view(db.conn, previous)
-    if before is None:
+    previous_effect = view(db.conn, previous)
+    if previous_effect is None:
         raise ActionRejectedError(f"Effect {previous} does not exist, so it cannot be replaced.")
-    never_begun = before.state is EffectState.PENDING and before.attempt_no == 0
-    if before.state not in TERMINAL and not never_begun:
+    is_unstarted = previous_effect.state is EffectState.PENDING and previous_effect.attempt_no == 0
+    if previous_effect.state not in TERMINAL and not is_unstarted:
         raise NotReplaceableError(
-            f"Effect {before.effect_key!r} is {before.state} and may still be executed. "
+            f"Effect {previous_effect.effect_key!r} is {previous_effect.state} and may still be executed. "
             "Resolve or cancel it first.",
             is_in_progress=True,
         )
-    requested = request(db, intent)
+    ref = request(db, intent)
     db.conn.execute(
-        update(effects)
-        .where(effects.c.effect_id == previous)
-        .values(superseded_by=requested.effect_id)
+        update(effects).where(effects.c.effect_id == previous).values(superseded_by=ref.effect_id)
     )
     db.conn.execute(
-        update(effects)
-        .where(effects.c.effect_id == requested.effect_id)
-        .values(supersedes=previous)
+        update(effects).where(effects.c.effect_id == ref.effect_id).values(supersedes=previous)
     )
-    return requested
+    return ref
 
 
 def revise_compacted(db: AppConnection, previous: EffectView, intent: EffectRequest) -> EffectRef:
@@ -558,19 +566,19 @@ def revise_compacted(db: AppConnection, previous: EffectView, intent: EffectRequ
     Raises:
         NotReplaceableError: Another transaction replaced it first. The caller must roll back.
     """
-    requested = request(db, intent)
+    ref = request(db, intent)
     marker = markers.find(db.conn, previous.idempotency_key.bytes)
     assert marker is not None, "markers are never deleted"
     if "superseded_by" in marker.details or not markers.amend(
-        db.conn, marker, superseded_by=requested.effect_id
+        db.conn, marker, superseded_by=ref.effect_id
     ):
         raise NotReplaceableError(
             f"{intent.function} {intent.effect_key!r} cannot replace an effect that already has "
             "a replacement. Pass the replacement's key as replaces= instead."
         )
-    is_new = effects.c.effect_id == requested.effect_id
+    is_new = effects.c.effect_id == ref.effect_id
     db.conn.execute(update(effects).where(is_new).values(supersedes=previous.effect_id))
-    return requested
+    return ref
 
 
 def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
@@ -592,9 +600,9 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
             f"Effect {rejected.effect_id} cannot be retried, because its arguments were "
             "erased or it has an order key (order_by=). Enqueue it again with a new key."
         )
-    mine = effects.c.effect_id == rejected.effect_id
+    is_rejected_effect = effects.c.effect_id == rejected.effect_id
     form = db.conn.execute(
-        select(effects.c.payload_form).where(mine).with_for_update(key_share=True)
+        select(effects.c.payload_form).where(is_rejected_effect).with_for_update(key_share=True)
     ).scalar_one()
     intent = EffectRequest(
         api=rejected.api,
@@ -609,18 +617,20 @@ def repeat(db: AppConnection, rejected: EffectView, cause: Cause) -> EffectRef:
         has_stable_key=rejected.has_stable_key,
         after=rejected,
     )
-    requested = request(db, intent)
+    ref = request(db, intent)
     db.conn.execute(
-        update(effects).where(mine).values(superseded_by=requested.effect_id, reason=None)
+        update(effects).where(is_rejected_effect).values(superseded_by=ref.effect_id, reason=None)
     )
-    return requested
+    return ref
 
 
 def _identity(db: AppConnection, intent: EffectRequest) -> UUID:
     if intent.after is not None:
         return key_after(intent.after.idempotency_key)
-    made_at = read_installation_id(db)
-    return idempotency_key(made_at, intent.api, intent.function, intent.effect_key, intent.tenant)
+    installation_id = read_installation_id(db)
+    return idempotency_key(
+        installation_id, intent.api, intent.function, intent.effect_key, intent.tenant
+    )
 
 
 def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
@@ -633,18 +643,18 @@ def _fingerprint(db: AppConnection, intent: EffectRequest) -> bytes:
     return db.context.content_digest(intent.fingerprint.digest)
 
 
-def _inserting(shape: StatementParts) -> Insert:
-    return shape.insert(
+def _build_insert(parts: StatementParts) -> Insert:
+    return parts.insert(
         effects,
-        markers.is_new(shape, "effect", shape["idempotency_key"]),
+        markers.is_new(parts, "effect", parts["idempotency_key"]),
         state=literal(EffectState.PENDING.value, TEXT),
         is_absence_final=literal(value=False),
         has_late_success=literal(value=False),
         is_contradicted=literal(value=False),
         is_cancel_requested=literal(value=False),
         awaits_operator=literal(value=False),
-        not_before=shape.now + shape["after_us"],
-        created_at=shape.now,
+        not_before=parts.now + parts["after_us"],
+        created_at=parts.now,
     ).on_conflict_do_nothing()  # with its idempotency key, or with its version
 
 
@@ -672,7 +682,7 @@ _NEW: Final[Mapping[str, TypeEngine[Any]]] = {
     "tenant": TEXT,
     "traceparent": TEXT,
 }
-_INSERT: Final = Prepared(lambda shape: _inserting(shape).returning(effects.c.effect_id), **_NEW)
+_INSERT: Final = Prepared(lambda parts: _build_insert(parts).returning(effects.c.effect_id), **_NEW)
 _CAUSE_COLUMNS: Final[Mapping[str, TypeEngine[Any]]] = {
     "effect_id": ID,
     "cause_kind": TEXT,
@@ -681,53 +691,55 @@ _CAUSE_COLUMNS: Final[Mapping[str, TypeEngine[Any]]] = {
     "origin": TEXT,
 }
 _CAUSE: Final = BulkStatement(
-    lambda each: each.insert(effect_causes, requested_at=each.now).on_conflict_do_nothing(),
+    lambda parts: parts.insert(effect_causes, requested_at=parts.now).on_conflict_do_nothing(),
     **_CAUSE_COLUMNS,
 )
 
 
-def _adding_cause(shape: StatementParts) -> Insert:
+def _build_cause_insert(parts: StatementParts) -> Insert:
     # The lock keeps retention from deleting the effect without its new cause.
-    effect = select(effects.c.effect_id).where(effects.c.effect_id == shape["effect_id"])
+    effect = select(effects.c.effect_id).where(effects.c.effect_id == parts["effect_id"])
     is_stored = exists(effect.with_for_update(read=True, key_share=True))
-    return shape.insert(effect_causes, is_stored, requested_at=shape.now).on_conflict_do_nothing()
+    return parts.insert(effect_causes, is_stored, requested_at=parts.now).on_conflict_do_nothing()
 
 
-_LATER_CAUSE: Final = Prepared(_adding_cause, **_CAUSE_COLUMNS)
+_LATER_CAUSE: Final = Prepared(_build_cause_insert, **_CAUSE_COLUMNS)
 
 
-def _found(db: AppConnection, intent: EffectRequest, found: EffectView) -> EffectRef:
-    if found.has_ended_unexecuted and not (intent.returns_result or _is_repeat(db, intent, found)):
-        raise KeyEndedError.of_keys(intent.function, {intent.effect_key: found.state.value})
-    if not found.has_arguments(_fingerprint(db, intent)):
-        changed = changed_arguments(if_readable(found.payload), if_readable(intent.payload))
+def _join_existing(db: AppConnection, intent: EffectRequest, existing: EffectView) -> EffectRef:
+    if existing.has_ended_unexecuted and not (
+        intent.returns_result or _is_repeat(db, intent, existing)
+    ):
+        raise KeyEndedError.of_keys(intent.function, {intent.effect_key: existing.state.value})
+    if not existing.has_arguments(_fingerprint(db, intent)):
+        changed = changed_arguments(if_readable(existing.payload), if_readable(intent.payload))
         raise PayloadMismatchError.of_key(intent.function, intent.effect_key, changed)
-    _LATER_CAUSE.execute(db, **_cause_step(found.effect_id, intent.cause).rows[0])
+    _LATER_CAUSE.execute(db, **_cause_step(existing.effect_id, intent.cause).rows[0])
     return EffectRef(
-        found.effect_id,
+        existing.effect_id,
         intent.effect_key,
-        found.idempotency_key,
-        found.state,
+        existing.idempotency_key,
+        existing.state,
         is_created=False,
-        reported_state=found.reported_state,
+        reported_state=existing.reported_state,
     )
 
 
-def _is_repeat(db: AppConnection, intent: EffectRequest, found: EffectView) -> bool:
+def _is_repeat(db: AppConnection, intent: EffectRequest, existing: EffectView) -> bool:
     """Return whether the request's cause has enqueued this key before."""
     digest = intent.cause.digest_as_repeat(intent.function, intent.effect_key)
     if digest is None:
         return False
     keys = [_identity(db, intent)]
-    while keys[-1] != found.idempotency_key:  # an operator's retries of a rejection
+    while keys[-1] != existing.idempotency_key:  # an operator's retries of a rejection
         keys.append(key_after(keys[-1]))
-    known = select(effects.c.effect_id).where(
+    same_cause = select(effects.c.effect_id).where(
         effects.c.idempotency_key.in_(keys),
         effect_causes.c.effect_id == effects.c.effect_id,
         effect_causes.c.cause_id == intent.cause.id,
     )
     calls = [markers.call_marker(key.bytes, digest).digest for key in keys]
-    return bool(db.conn.scalar(known) or markers.find_all(db.conn, calls))
+    return bool(db.conn.scalar(same_cause) or markers.find_all(db.conn, calls))
 
 
 def _cause_step(effect_id: UUID, cause: Cause) -> WriteStep:
@@ -781,10 +793,10 @@ def register_all(db: AppConnection, registry: Registry) -> None:
 
     Older contracts are needed because an effect keeps the one that it was enqueued with.
     """
-    own = [
+    effect_contracts = [
         (effect.api_name, effect.contract) for effect in effects_of(registry).definitions.values()
     ]
-    for api, contract in dict.fromkeys([*effects_of(registry).apis.items(), *own]):
+    for api, contract in dict.fromkeys([*effects_of(registry).apis.items(), *effect_contracts]):
         register(db, api, contract)
     try:
         effects_of(registry).contracts.update(load_all(db.conn))
@@ -800,14 +812,14 @@ def bound_contract(conn: Connection, registry: Registry, effect: EffectView) -> 
     The timeout and retry limits are taken from the effect's current definition.
     """
     contracts_by_digest = effects_of(registry).contracts
-    known = contracts_by_digest.get(effect.contract_digest)
-    if known is None:
+    contract = contracts_by_digest.get(effect.contract_digest)
+    if contract is None:
         try:
-            known = load(conn, effect.contract_digest)
+            contract = load(conn, effect.contract_digest)
         except ValueError:
             return None
-        if known is None:
+        if contract is None:
             return None
-        contracts_by_digest[effect.contract_digest] = known
+        contracts_by_digest[effect.contract_digest] = contract
     definition = effects_of(registry).definitions.get((effect.api, effect.function))
-    return known if definition is None else definition.adjust(known)
+    return contract if definition is None else definition.adjust(contract)

@@ -29,7 +29,7 @@ from landed.db.lineage import Restore
 from landed.db.tables import attempts
 from landed.effects.rules.contracts import Contract, key_in_epoch
 from landed.effects.rules.states import HALTING, TERMINAL, EffectReason, EffectState
-from landed.effects.rules.transitions import TransitionKind, Trigger, decide, situation_of
+from landed.effects.rules.transitions import EffectTrigger, TransitionKind, decide, situation_of
 from landed.effects.store import records
 from landed.effects.store.records import EFFECT, EffectView
 from landed.worker.store import claims, incidents
@@ -38,7 +38,9 @@ UNKNOWN_OUTCOME: Final = "unknown_outcome"
 """The incident kind for an unknown outcome that requires manual review."""
 _COMMIT_SKEW_US: Final = 1_000_000
 """Concurrent commits are not logged in the exact order of their times."""
-_KEPT_REASONS: Final = frozenset({*HALTING, EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED})
+_PRESERVED_REASONS: Final = frozenset(
+    {*HALTING, EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED}
+)
 
 
 class Suspicion(NamedTuple):
@@ -52,7 +54,7 @@ class Suspicion(NamedTuple):
 
 def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion | None:
     """Return when an effect may have been sent by lost transactions, or ``None`` if it was not."""
-    found = []
+    suspicions = []
     due_us = max(effect.created_at, effect.not_before or 0)
     for restore in restores:
         if effect.last_started_at is not None and effect.last_started_at >= restore.at:
@@ -65,10 +67,10 @@ def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion |
             continue
         if since_us < restore.at:
             is_key_known = is_copied or effect.has_stable_key
-            found.append(Suspicion(max(since_us, restore.lost_from), restore.at, is_key_known))
-    if not found:
+            suspicions.append(Suspicion(max(since_us, restore.lost_from), restore.at, is_key_known))
+    if not suspicions:
         return None
-    since, until, is_known = zip(*found, strict=True)
+    since, until, is_known = zip(*suspicions, strict=True)
     return Suspicion(min(since), max(until), all(is_known))
 
 
@@ -93,7 +95,10 @@ def pinned_key_of(effect: EffectView, restores: Sequence[Restore]) -> UUID | Non
 
 def restore_before(effect: EffectView, restores: Sequence[Restore]) -> Restore | None:
     """Return the latest restore after which an effect may have been enqueued, or ``None``."""
-    return next((one for one in reversed(restores) if one.copied_until < effect.created_at), None)
+    return next(
+        (restore for restore in reversed(restores) if restore.copied_until < effect.created_at),
+        None,
+    )
 
 
 def _is_new_after_failover(effect: EffectView, restore: Restore) -> bool:
@@ -145,11 +150,11 @@ def recheck(
     if suspicion is None:
         return effect
     contract = contract or records.load(db.conn, effect.contract_digest) or Contract()
-    transition = decide(Trigger.RESTORED, situation_of(effect.history, contract))
+    transition = decide(EffectTrigger.RESTORED, situation_of(effect.history, contract))
     if transition.kind is not TransitionKind.MOVE:
         return effect
     is_manual = needs_operator(suspicion, contract)
-    reason = effect.reason if effect.reason in _KEPT_REASONS else EffectReason.RESTORED.value
+    reason = effect.reason if effect.reason in _PRESERVED_REASONS else EffectReason.RESTORED.value
     if reason == EffectReason.FUNCTION_ERROR:  # a lost retry may have got further
         reason = EffectReason.UNRECORDED_ERROR.value
     attempt_no = effect.attempt_no + 1
@@ -157,8 +162,8 @@ def recheck(
     if is_sending:  # before the effect's row, which is the lock order of a finishing attempt
         is_open = attempts.c.task_id == effect.effect_id, attempts.c.ended_at.is_(None)
         is_same = attempts.c.attempt_no == effect.attempt_no
-        closed = {"ended_at": db.now, "outcome": "abandoned"}
-        db.conn.execute(update(attempts).where(*is_open, is_same).values(closed))
+        closing_values = {"ended_at": db.now, "outcome": "abandoned"}
+        db.conn.execute(update(attempts).where(*is_open, is_same).values(closing_values))
     values: dict[str, object] = {
         "reason": EffectReason.ENQUEUED_AGAIN.value if is_manual else reason,
         "pinned_key": pinned_key_of(effect, restores),
@@ -175,7 +180,7 @@ def recheck(
     }
     if is_cancelling:
         values["is_cancel_requested"] = True
-    if not records.moved(db.conn, effect, transition.to, values):
+    if not records.try_transition(db.conn, effect, transition.to, values):
         raise RetryTransactionError(
             f"Effect {effect.effect_id} was changed concurrently. Retry the transaction."
         )
@@ -191,10 +196,10 @@ def recheck(
             error="The database was restored, and may have lost the record of an attempt.",
         )
     )
-    marked = records.view(db.conn, effect.effect_id)
-    assert marked is not None, "this transaction has just updated the row"
-    _schedule(db, effect, is_manual=is_manual, cause=shared_cause(marked))
-    return marked
+    updated_effect = records.view(db.conn, effect.effect_id)
+    assert updated_effect is not None, "this transaction has just updated the row"
+    _schedule(db, effect, is_manual=is_manual, cause=shared_cause(updated_effect))
+    return updated_effect
 
 
 def _schedule(db: AppConnection, effect: EffectView, *, is_manual: bool, cause: str) -> None:

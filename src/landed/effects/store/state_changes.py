@@ -13,11 +13,11 @@ from sqlalchemy import ColumnElement, Connection, func, select, update
 
 from landed._internal.durations import to_seconds
 from landed._internal.task_errors import NotReplaceableError
+from landed.db import tables
 from landed.db.connection import AppConnection
 from landed.db.lineage import is_sending_blocked, read_restores
 from landed.db.statements import sql_literals
 from landed.db.tables import attempts, effect_causes, effects
-from landed.db.tables import tasks as task_rows
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import (
     DEFERRED,
@@ -33,9 +33,9 @@ from landed.effects.rules.states import (
 )
 from landed.effects.rules.transitions import (
     EffectSituation,
+    EffectTrigger,
     OrderPolicy,
     TransitionKind,
-    Trigger,
     decide,
     resend_limit_us,
     situation_of,
@@ -45,7 +45,7 @@ from landed.effects.store import ordering, records
 from landed.effects.store.next_step import (
     LOOKUPS_BEFORE_INCIDENT,
     UNRESOLVED,
-    Step,
+    NextStep,
     can_look_up,
     is_past_deadline,
     is_routinely_unknown,
@@ -56,8 +56,8 @@ from landed.effects.store.records import (
     EFFECT,
     EffectView,
     effect_queue,
-    moved,
     reconcile_queue,
+    try_transition,
     view,
     view_by_key,
     views,
@@ -78,14 +78,14 @@ CALL: Final = "call"
 """The cause kind of an effect whose result a caller is waiting for."""
 RECHECK_US: Final = 900_000_000
 """How often to check an effect that nothing can resolve, in case a later release adds a lookup."""
-_CALLER_US: Final = 5_000_000
+_CALLER_GRACE_US: Final = 5_000_000
 """How long a waiting caller has to receive a rejection before an incident is opened."""
-_CRITICAL: Final = (EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED)
+_CRITICAL_REASONS: Final = (EffectReason.KEY_CONFLICT, EffectReason.KEY_EXPIRED)
 """The reasons for an unknown outcome that are also the kinds of their incidents."""
 _ERROR_TYPE: Final = re.compile(r"\w+(?=: )")
-_CANCELLING: Final = {
-    EffectReason.EXPIRED: Trigger.EXPIRED,
-    EffectReason.SUPERSEDED: Trigger.SUPERSEDED,
+_CANCEL_TRIGGERS: Final = {
+    EffectReason.EXPIRED: EffectTrigger.EXPIRED,
+    EffectReason.SUPERSEDED: EffectTrigger.SUPERSEDED,
 }
 
 
@@ -118,7 +118,7 @@ def terminal_values(
     return values
 
 
-class Moved(Struct, frozen=True, gc=False):
+class StateChange(Struct, frozen=True, gc=False):
     """An effect's change of state that has been written to the database."""
 
     effect: EffectView
@@ -165,17 +165,17 @@ def after_move(
     callbacks instead. Open or close incidents as needed. ``effect`` is the row from before the
     change.
     """
-    after_moves(db, [Moved(effect, contract, to, delays, outcome)])
+    after_moves(db, [StateChange(effect, contract, to, delays, outcome)])
 
 
-def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
+def after_moves(db: AppConnection, moves: Sequence[StateChange]) -> None:
     """Do the follow-up work for several effects that have changed state.
 
     Finished effects leave the queue, and their ``@effect.done`` callbacks are enqueued. The others
     get their next step scheduled. Incidents are opened or closed as needed.
     """
     ended = [move for move in moves if move.to in TERMINAL]
-    notified = _finish(
+    ids_with_done = _finish(
         db,
         [
             (move.effect, move.to, None if move.is_held else move.delays.done_handlers)
@@ -186,9 +186,9 @@ def after_moves(db: AppConnection, moves: Sequence[Moved]) -> None:
     for move in ended:
         if move.is_held:
             assert isinstance(move.outcome, RejectedByApi)
-            _hold(db, move.effect, move.outcome.code)
+            _hold_rejection(db, move.effect, move.outcome.code)
         elif move.to is EffectState.REJECTED:
-            _after_rejection(db, move.effect, has_done=move.effect.effect_id in notified)
+            _after_rejection(db, move.effect, has_done=move.effect.effect_id in ids_with_done)
         if (
             move.to is EffectState.CONFIRMED
             and move.effect.order_policy == OrderPolicy.LATEST_WINS.value
@@ -213,23 +213,25 @@ def _finish(
     # During a rolling deploy, another release may have callbacks that this one lacks.
     topics = {effect_topic(effect.function) for effect, *_ in ended}
     subscribers = Subscribers(db.conn, () if is_done_local else topics)
-    done = [
+    done_tasks = [
         _done_task(effect, handler)
-        for effect, _, local in ended
-        if local is not None
-        for handler in subscribers.including(local, effect_topic(effect.function))
+        for effect, _, local_handlers in ended
+        if local_handlers is not None
+        for handler in subscribers.including(local_handlers, effect_topic(effect.function))
     ]
-    notified = {task.cause_id for task in done if task.cause_id is not None}
+    ids_with_done = {task.cause_id for task in done_tasks if task.cause_id is not None}
     finished = [effect for effect, *_ in ended]
     for effect in finished:
-        if effect.effect_id in notified:
+        if effect.effect_id in ids_with_done:
             ordering.hold_done_tasks(db, effect)
     ids = [effect.effect_id for effect in finished]
-    tasks.add(db, done, claims.drop_step(ids))
+    tasks.add(db, done_tasks, claims.drop_step(ids))
     ordering.wake_successors(db, finished)
     closed = [effect for effect, to, _ in ended if to is not EffectState.REJECTED]
-    incidents.close_subjects(db, [one.effect_id for one in closed if _may_have_incident(one)])
-    return notified
+    incidents.close_subjects(
+        db, [effect.effect_id for effect in closed if _may_have_incident(effect)]
+    )
+    return ids_with_done
 
 
 def _done_task(effect: EffectView, handler: str) -> tasks.NewTask:
@@ -247,7 +249,7 @@ def _done_task(effect: EffectView, handler: str) -> tasks.NewTask:
     )
 
 
-def _hold(db: AppConnection, effect: EffectView, status: str) -> None:
+def _hold_rejection(db: AppConnection, effect: EffectView, status: str) -> None:
     """Open the incident for an unexpected rejection, which also keeps it from retention."""
     ordering.hold_later_done_tasks(db, effect)
     kind = EffectState.REJECTED.value
@@ -278,14 +280,14 @@ def end_hold(
 
 def _after_rejection(db: AppConnection, effect: EffectView, *, has_done: bool) -> None:
     """Make sure that a ``done`` function, a waiting caller or an operator learns of a rejection."""
-    called = select(effect_causes.c.effect_id).where(
+    caller_query = select(effect_causes.c.effect_id).where(
         effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_kind == CALL
     )
-    if not has_done and db.conn.execute(called).first() is None:
+    if not has_done and db.conn.execute(caller_query).first() is None:
         report_rejection(db, effect)
         return
     if not has_done:  # the caller removes this entry, unless it was cancelled or its process died
-        _requeue(db, effect, reconcile_queue(effect.api), _CALLER_US)
+        _requeue(db, effect, reconcile_queue(effect.api), _CALLER_GRACE_US)
     if _may_have_incident(effect):
         incidents.close_subject(db, subject_id=effect.effect_id)
 
@@ -300,12 +302,12 @@ def report_rejection(db: AppConnection, effect: EffectView) -> None:
     open_incident(db, effect, kind, note, severity="warning", cause=cause)
 
 
-def end_call(db: AppConnection, seen: EffectView, call_id: str) -> None:
+def end_call(db: AppConnection, effect: EffectView, call_id: str) -> None:
     """Record that the caller with the cause ``call_id`` returns ``seen``, and waits no longer."""
-    if seen.state is EffectState.REJECTED:
-        claims.drop(db.conn, seen.effect_id)
+    if effect.state is EffectState.REJECTED:
+        claims.drop(db.conn, effect.effect_id)
         return
-    is_call = effect_causes.c.effect_id == seen.effect_id, effect_causes.c.cause_id == call_id
+    is_call = effect_causes.c.effect_id == effect.effect_id, effect_causes.c.cause_id == call_id
     db.conn.execute(update(effect_causes).where(*is_call).values(cause_kind="local"))
 
 
@@ -314,11 +316,11 @@ def _may_have_incident(effect: EffectView) -> bool:
 
     A new effect that is still in its first attempt cannot have an incident yet.
     """
-    is_first_answer = effect.attempt_no == 1 and effect.state is EffectState.SENDING
-    return not is_first_answer or effect.lookup_count > 0 or effect.supersedes is not None
+    is_first_attempt = effect.attempt_no == 1 and effect.state is EffectState.SENDING
+    return not is_first_attempt or effect.lookup_count > 0 or effect.supersedes is not None
 
 
-def step_of(db: AppConnection, effect: EffectView, contract: Contract, now_us: int) -> Step:
+def step_of(db: AppConnection, effect: EffectView, contract: Contract, now_us: int) -> NextStep:
     """Read the facts that ``next_step`` needs for an effect, and return its next step."""
     is_retry = effect.state is EffectState.RETRY
     has_tombstone = contract.tombstone is not None
@@ -330,7 +332,8 @@ def step_of(db: AppConnection, effect: EffectView, contract: Contract, now_us: i
         if is_retry
         else 0,
         is_newer_waiting=has_tombstone and ordering.is_newer_waiting(db.conn, effect),
-        is_overtaken=effect.state in _WAITING and ordering.is_overtaken(db.conn, effect, contract),
+        is_overtaken=effect.state in _WAITING_STATES
+        and ordering.is_overtaken(db.conn, effect, contract),
     )
 
 
@@ -345,43 +348,47 @@ def schedule(
 
     ``outcome`` is that of the attempt that has just ended, if any.
     """
-    if (found := records.locked_view(db, effect_id)) is None:
+    if (locked_row := records.locked_view(db, effect_id)) is None:
         return
-    effect, now_us = found
+    effect, now_us = locked_row
     step = step_of(db, effect, contract, now_us)
     is_mistake = isinstance(outcome, NotSent) and outcome.is_mistake
     wait_us = int((getattr(outcome, "retry_after_s", None) or 0) * 1_000_000)
-    if step is Step.CANCEL:
+    if step is NextStep.CANCEL:
         cancel_unsent(db, effect, _stop_reason(effect), delays.done_handlers)
-    elif step is Step.PARK or (step is Step.SEND and is_mistake):
+    elif step is NextStep.PARK or (step is NextStep.SEND and is_mistake):
         _park(db, effect)
-    elif step is Step.SEND:
+    elif step is NextStep.SEND:
         _requeue(db, effect, effect_queue(effect.api), max(delays.retry_us, wait_us), outcome)
-        for kind in (UNKNOWN_OUTCOME, *_CRITICAL) if outcome is None else ():
+        for kind in (UNKNOWN_OUTCOME, *_CRITICAL_REASONS) if outcome is None else ():
             incidents.close_subjects(db, [effect_id], only=kind, note="it was not executed")
     elif effect.state is EffectState.PARKED:
         claims.drop(db.conn, effect_id)
     elif (
-        step is not Step.TOMBSTONE
+        step is not NextStep.TOMBSTONE
         and delays.done_handlers
         and _can_give_up(effect, contract, outcome, now_us)
     ):
         _give_up(db, effect, contract, delays)
-    elif step not in (Step.NOTHING, Step.AWAIT_ATTEMPT):
+    elif step not in (NextStep.NOTHING, NextStep.AWAIT_ATTEMPT):
         is_idle = not can_look_up(effect, contract) and (
-            step in (Step.REVIEW, Step.RESOLVE)
+            step in (NextStep.REVIEW, NextStep.RESOLVE)
             # After a restore, an effect can be unknown although an older one has not finished.
-            or (step is Step.RESEND and ordering.waits_for_older(db.conn, effect))
+            or (step is NextStep.RESEND and ordering.waits_for_older(db.conn, effect))
         )
         delay_us = RECHECK_US if is_idle else max(delays.lookup_us, wait_us)
-        if step is Step.RESEND and contract.tolerates_duplicates and effect.not_after is not None:
+        if (
+            step is NextStep.RESEND
+            and contract.tolerates_duplicates
+            and effect.not_after is not None
+        ):
             delay_us = min(delay_us, effect.not_after - now_us)
         _requeue(db, effect, reconcile_queue(effect.api), delay_us, outcome)
         if is_key_expired(effect, contract, now_us=now_us):
             report_expired_key(db, effect, contract)
-        if step is Step.REVIEW:
+        if step is NextStep.REVIEW:
             request_review(db, effect)
-        elif step is not Step.RESEND and _have_retries_ended(effect, contract, now_us):
+        elif step is not NextStep.RESEND and _have_retries_ended(effect, contract, now_us):
             report_unknown(db, effect_id, why="it is no longer retried")
 
 
@@ -401,9 +408,9 @@ def _can_give_up(
 
 
 def _give_up(db: AppConnection, effect: EffectView, contract: Contract, delays: Delays) -> None:
-    to = decide(Trigger.GIVEN_UP, situation_of(effect.history, contract)).to
+    to = decide(EffectTrigger.GIVEN_UP, situation_of(effect.history, contract)).to
     values = terminal_values(db, None, Certainty.CONTRACTUAL)
-    if moved(db.conn, effect, to, {**values, "reason": EffectReason.GIVEN_UP.value}):
+    if try_transition(db.conn, effect, to, {**values, "reason": EffectReason.GIVEN_UP.value}):
         _finish(db, [(effect, to, delays.done_handlers)])
 
 
@@ -423,7 +430,7 @@ def request_review(
 ) -> None:
     """Open an incident for an unknown outcome, and send nothing until an operator has decided."""
     if effect.state in UNRESOLVED and not effect.awaits_operator:
-        moved(db.conn, effect, effect.state, {"awaits_operator": True})
+        try_transition(db.conn, effect, effect.state, {"awaits_operator": True})
     report_unknown(db, effect.effect_id, why=why)
 
 
@@ -435,7 +442,7 @@ def report_unknown(db: AppConnection, effect_id: UUID, *, why: str) -> bool:
     effect, _ = records.locked_view(db, effect_id) or (None, 0)
     if effect is None or effect.state in TERMINAL:
         return False
-    kind = str(effect.reason) if effect.reason in _CRITICAL else UNKNOWN_OUTCOME
+    kind = str(effect.reason) if effect.reason in _CRITICAL_REASONS else UNKNOWN_OUTCOME
     return _open_unknown(db, effect, kind, f"{effect.api}: {why}")
 
 
@@ -453,8 +460,8 @@ def _unknown_cause(conn: Connection, effect: EffectView, kind: str) -> str:
     the text of an incident must be true of all its effects.
     """
     is_halted = effect.history.is_halted
-    if (effect.awaits_operator or is_halted) and (restored := shared_cause(effect)):
-        return restored
+    if (effect.awaits_operator or is_halted) and (restore_cause := shared_cause(effect)):
+        return restore_cause
     number = effect.attempt_no if is_halted else effect.first_unknown_attempt or effect.attempt_no
     query = select(attempts.c.outcome, attempts.c.response_code, attempts.c.error).where(
         attempts.c.task_id == effect.effect_id, attempts.c.attempt_no == number
@@ -473,18 +480,19 @@ def _unknown_cause(conn: Connection, effect: EffectView, kind: str) -> str:
 def _park(db: AppConnection, effect: EffectView) -> None:
     """Stop retrying an effect that was not executed (state ``parked``), and open an incident."""
     transition = decide(
-        Trigger.RETRIES_EXHAUSTED, EffectSituation(state=effect.state, has_unknown_attempt=False)
+        EffectTrigger.RETRIES_EXHAUSTED,
+        EffectSituation(state=effect.state, has_unknown_attempt=False),
     )
     kind = EffectReason.RETRIES_EXHAUSTED.value
-    if transition.kind is not TransitionKind.MOVE or not moved(
+    if transition.kind is not TransitionKind.MOVE or not try_transition(
         db.conn, effect, transition.to, {"reason": kind}
     ):
         return
     claims.drop(db.conn, effect.effect_id)
     note = "automatic retries have stopped, and no attempt was executed"
     # An operator may have repeated an effect under review by hand, so it is not retried with others.
-    shared = incidents.cause_digest("not done", effect.api, effect.function)
-    cause = "" if effect.awaits_operator else shared
+    group_cause = incidents.cause_digest("not done", effect.api, effect.function)
+    cause = "" if effect.awaits_operator else group_cause
     open_incident(db, effect, kind, note, severity="warning", cause=cause)
 
 
@@ -503,13 +511,13 @@ def cancel_unsent(
 
     Its ``done`` functions are called, unless ``done_handlers`` is ``None``.
     """
-    trigger = _CANCELLING.get(reason, Trigger.CANCEL)
+    trigger = _CANCEL_TRIGGERS.get(reason, EffectTrigger.CANCEL)
     transition = decide(trigger, EffectSituation(state=effect.state, has_unknown_attempt=False))
     if transition.kind is not TransitionKind.MOVE or effect.is_contradicted:
         return False
     certainty = weakest(None if effect.certainty is None else Certainty(effect.certainty))
     values |= {"reason": reason.value, **terminal_values(db, None, certainty)}
-    if not moved(db.conn, effect, transition.to, values):
+    if not try_transition(db.conn, effect, transition.to, values):
         return False
     _finish(db, [(effect, transition.to, done_handlers)])
     return True
@@ -554,7 +562,7 @@ def cancel(
     No attempt begins afterwards. If the result is ``True``, the effect's ``@effect.done`` callbacks
     are not called, because the caller learns the result directly.
     """
-    effect = _locked(db, api, function, key, tenant)
+    effect = _lock_by_key(db, api, function, key, tenant)
     if effect is None:
         return False
     if effect.state is EffectState.CANCELLED or effect.reason == EffectReason.APPLICATION:
@@ -566,13 +574,13 @@ def cancel(
         incidents.close_subject(db, subject_id=effect.effect_id, note="cancelled")
         return True
     if not effect.is_cancel_requested:
-        moved(db.conn, effect, effect.state, {"is_cancel_requested": True})
+        try_transition(db.conn, effect, effect.state, {"is_cancel_requested": True})
         if effect.state is EffectState.UNKNOWN:
             claims.make_due(db, [effect.effect_id])
     return False
 
 
-def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
+def report_contradiction(db: AppConnection, effect: EffectView, evidence: str) -> None:
     """Flag a finished effect as contradicted by new evidence, and open an incident.
 
     An example is a success that is reported for a cancelled effect. The effect's state is
@@ -581,7 +589,7 @@ def contradict(db: AppConnection, effect: EffectView, what: str) -> None:
     _set_contradicted(db, effect)
     if effect.is_held:  # neither Retry nor Accept is right now, so `done` receives None
         end_hold(db, effect, EffectReason.GIVEN_UP, ())
-    note = f"the stored state is {effect.state.value}, but {what}"
+    note = f"the stored state is {effect.state.value}, but {evidence}"
     open_incident(db, effect, EffectReason.CONTRADICTION.value, note)
 
 
@@ -639,19 +647,21 @@ def _supersede_older(db: AppConnection, newer: EffectView, delays: Delays) -> No
     These effects have the same order key and a lower version number. Any that may already have been
     executed get an immediate status check instead.
     """
-    for found in views(db.conn, list(ordering.lock_older(db.conn, newer))):
-        older = found if found.state is EffectState.SENDING else recheck(db, found)
+    for effect in views(db.conn, list(ordering.lock_older(db.conn, newer))):
+        older = effect if effect.state is EffectState.SENDING else recheck(db, effect)
         # The done functions of another effect are found by their subscriptions.
-        local = delays.done_handlers if older.function == newer.function else ()
+        local_handlers = delays.done_handlers if older.function == newer.function else ()
         if older.state in UNRESOLVED:
             _requeue(db, older, reconcile_queue(older.api), 0)
         else:
-            cancel_unsent(db, older, EffectReason.SUPERSEDED, local, superseded_by=newer.effect_id)
+            cancel_unsent(
+                db, older, EffectReason.SUPERSEDED, local_handlers, superseded_by=newer.effect_id
+            )
 
 
 # --- Changes by the application
 
-_WAITING = (EffectState.PENDING, EffectState.RETRY)
+_WAITING_STATES = (EffectState.PENDING, EffectState.RETRY)
 
 
 def reschedule(
@@ -668,16 +678,16 @@ def reschedule(
 
     ``lost_due_us`` is the time that the same call may have set, in a transaction that a restore lost.
     """
-    effect = _locked(db, api, name, key, tenant)
-    if effect is None or effect.state not in _WAITING:
+    effect = _lock_by_key(db, api, name, key, tenant)
+    if effect is None or effect.state not in _WAITING_STATES:
         return False
     values: dict[str, object] = {"not_before": db.now + after_us}
     if lost_due_us is not None:
         since_us = min(lost_due_us, effect.triggered_at or lost_due_us)
-        lost: dict[str, object] = {"not_before": lost_due_us, "triggered_at": since_us}
-        if suspicion_of(replace(effect, **lost), read_restores(db.conn)) is not None:
-            values = lost  # it is marked as unknown when its new delay has passed
-    if not moved(db.conn, effect, effect.state, values):
+        lost_values: dict[str, object] = {"not_before": lost_due_us, "triggered_at": since_us}
+        if suspicion_of(replace(effect, **lost_values), read_restores(db.conn)) is not None:
+            values = lost_values  # it is marked as unknown when its new delay has passed
+    if not try_transition(db.conn, effect, effect.state, values):
         return False
     queue = records.effect_queue(api)
     claims.move(db, effect.effect_id, queue=queue, delay_us=after_us)
@@ -695,7 +705,7 @@ def replace_effect(
     """
     api = request.api
     name = request.function
-    old = _locked(db, api, name, old_key, request.tenant)
+    old = _lock_by_key(db, api, name, old_key, request.tenant)
     existing = view_by_key(db, api, name, request.effect_key, request.tenant)
     prefix = f"{name} {old_key!r} cannot be replaced:"
     if old is None:
@@ -717,7 +727,7 @@ def replace_effect(
         raise NotReplaceableError(
             f"{prefix} it was, or may have been, executed. To execute another one, omit replaces=."
         )
-    if old.state not in (*TERMINAL, *_WAITING, EffectState.PARKED):
+    if old.state not in (*TERMINAL, *_WAITING_STATES, EffectState.PARKED):
         raise NotReplaceableError(
             f"{prefix} it is {old.state.value} and may have been executed. Wait for its result.",
             is_in_progress=True,
@@ -729,20 +739,20 @@ def replace_effect(
     return records.revise(db, old.effect_id, request)
 
 
-def _locked(
+def _lock_by_key(
     db: AppConnection, api: str, name: str, key: str, tenant: str | None
 ) -> EffectView | None:
     """Read an effect, and keep workers from changing it until the transaction ends."""
-    found = view_by_key(db, api, name, key, tenant)
-    if found is None:
+    effect = view_by_key(db, api, name, key, tenant)
+    if effect is None:
         return None
     # An update, because SQLite has no FOR UPDATE and its driver begins a transaction only to write.
-    is_it = effects.c.effect_id == found.effect_id
-    db.conn.execute(update(effects).where(is_it).values(reason=effects.c.reason))
-    locked = view(db.conn, found.effect_id) or view_by_key(db, api, name, key, tenant)
-    if locked is not None and locked.superseded_by != found.superseded_by:
-        return _locked(db, api, name, key, tenant)  # an operator's retry may now have the key
-    return locked and recheck(db, locked)
+    is_same_effect = effects.c.effect_id == effect.effect_id
+    db.conn.execute(update(effects).where(is_same_effect).values(reason=effects.c.reason))
+    locked_effect = view(db.conn, effect.effect_id) or view_by_key(db, api, name, key, tenant)
+    if locked_effect is not None and locked_effect.superseded_by != effect.superseded_by:
+        return _lock_by_key(db, api, name, key, tenant)  # an operator's retry may now have the key
+    return locked_effect and recheck(db, locked_effect)
 
 
 # --- Deadlines and unresolved effects
@@ -762,7 +772,7 @@ def is_expired(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     return effects.c.not_after.is_not(None) & _MAY_EXPIRE & is_past & ~effects.c.is_contradicted
 
 
-def expired(db: AppConnection, *, limit: int) -> list[UUID]:
+def find_expired(db: AppConnection, *, limit: int) -> list[UUID]:
     """Return the ids of unlocked effects still waiting to be sent after their deadline, earliest first."""
     rows = db.conn.execute(
         select(effects.c.effect_id)
@@ -786,7 +796,7 @@ def expire(
 
     Return whether the effect was cancelled.
     """
-    if next_step(effect, contract, now_us=now_us) is not Step.CANCEL or is_sending_blocked(db):
+    if next_step(effect, contract, now_us=now_us) is not NextStep.CANCEL or is_sending_blocked(db):
         return False
     effect = recheck(db, effect, contract)
     return cancel_unsent(db, effect, _stop_reason(effect), delays.done_handlers)
@@ -828,12 +838,14 @@ def report_expired_key(db: AppConnection, effect: EffectView, contract: Contract
 
     Return ``False`` if nothing was changed, for example because this was already reported.
     """
-    if effect.reason in _CRITICAL:
+    if effect.reason in _CRITICAL_REASONS:
         return False
-    transition = decide(Trigger.RESEND_OVER, situation_of(effect.history, contract))
+    transition = decide(EffectTrigger.RESEND_OVER, situation_of(effect.history, contract))
     if transition.kind is not TransitionKind.STAY:
         return False
-    if not moved(db.conn, effect, transition.to, {"reason": EffectReason.KEY_EXPIRED.value}):
+    if not try_transition(
+        db.conn, effect, transition.to, {"reason": EffectReason.KEY_EXPIRED.value}
+    ):
         return False
     note = (
         f"{effect.api}: the outcome is unknown, and the idempotency key may have "
@@ -871,11 +883,11 @@ def get_unresolved_ages(db: AppConnection) -> Sequence[UnresolvedAge]:
 
 def alert_age_us(db: AppConnection) -> int:
     """Return the age of the oldest undelivered alert in microseconds, or 0 if there is none."""
-    row = task_rows.c
-    alerts = select(row.created_at).where(
-        row.kind == "alert", row.function == "alerts", row.state.is_not(None)
+    columns = tables.tasks.c
+    alerts = select(columns.created_at).where(
+        columns.kind == "alert", columns.function == "alerts", columns.state.is_not(None)
     )
     # The order of an index, so that it is used even if most tasks are alerts.
-    ordered = alerts.order_by(row.state, row.task_id).limit(10_000).subquery()
+    ordered = alerts.order_by(columns.state, columns.task_id).limit(10_000).subquery()
     age = db.conn.scalar(select(db.now - func.min(ordered.c.created_at)))
     return 0 if age is None else max(0, int(age))

@@ -14,14 +14,14 @@ from landed.db.connection import AppConnection
 from landed.db.tables import reconciliations
 from landed.effects.rules.contracts import Contract
 from landed.effects.rules.states import TERMINAL, Certainty, EffectReason, EffectState, Method
-from landed.effects.rules.transitions import TransitionKind, Trigger, decide, situation_of
+from landed.effects.rules.transitions import EffectTrigger, TransitionKind, decide, situation_of
 from landed.effects.store import records, restores, state_changes
 from landed.effects.store.records import (
     EFFECT,
     EffectView,
     effect_queue,
-    moved,
     reconcile_queue,
+    try_transition,
     view,
 )
 from landed.ops.audit import Action, ActionResult, Details, perform
@@ -61,7 +61,7 @@ def requeue(db: AppConnection, action: Action, target: EffectToChange) -> Action
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        verdict = decide(Trigger.REQUEUE, situation_of(effect.history, target.contract))
+        verdict = decide(EffectTrigger.REQUEUE, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
             raise _rejection(
                 effect,
@@ -127,7 +127,7 @@ def give_up(db: AppConnection, action: Action, target: EffectToChange) -> Action
     """
 
     def work(effect: EffectView) -> tuple[Details, Details]:
-        verdict = decide(Trigger.GIVEN_UP, situation_of(effect.history, target.contract))
+        verdict = decide(EffectTrigger.GIVEN_UP, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
             raise _rejection(
                 effect, "give up", "Only an effect with an unknown outcome can be given up."
@@ -158,7 +158,7 @@ def cancel(db: AppConnection, action: Action, target: EffectToChange) -> ActionR
         if checked is not effect:
             before, after = _states(effect, checked.state)
             return before, {**after, "is_cancel_requested": True}
-        verdict = decide(Trigger.CANCEL, situation_of(effect.history, target.contract))
+        verdict = decide(EffectTrigger.CANCEL, situation_of(effect.history, target.contract))
         if verdict.kind is TransitionKind.MOVE:
             values = {
                 "reason": EffectReason.OPERATOR.value,
@@ -246,7 +246,7 @@ def resolve_manually(
                 "decide",
                 "The decision needs evidence, such as a bank statement or a support ticket.",
             )
-        happening = Trigger.DECIDED_SUCCEEDED if has_acted else Trigger.DECIDED_ABSENT
+        happening = EffectTrigger.DECIDED_SUCCEEDED if has_acted else EffectTrigger.DECIDED_ABSENT
         verdict = decide(happening, situation_of(effect.history, target.contract))
         if verdict.kind is not TransitionKind.MOVE:
             raise _rejection(effect, "decide", "Only an unknown outcome can be resolved manually.")
@@ -292,7 +292,7 @@ def _act(
 
 
 def _move(conn: Connection, effect: EffectView, to: EffectState, values: dict[str, object]) -> None:
-    if not moved(conn, effect, to, values):
+    if not try_transition(conn, effect, to, values):
         raise ActionRejectedError(
             f"Effect {effect.effect_id} was {effect.state.value} and has changed since it was "
             "read, so the action was not applied. Review it again."

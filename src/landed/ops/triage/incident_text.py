@@ -26,7 +26,7 @@ from landed.db.tables import (
     receipts,
 )
 from landed.effects.rules.states import DEFERRED, TERMINAL, EffectReason, EffectState
-from landed.effects.store.next_step import UNRESOLVED, Step, actions_of, is_stopped, next_step
+from landed.effects.store.next_step import UNRESOLVED, NextStep, actions_of, is_stopped, next_step
 from landed.effects.store.records import EFFECT, EffectView, views
 from landed.effects.store.restores import may_have_lost_retry
 from landed.inbox.classification import QuarantineReason
@@ -821,14 +821,14 @@ def _describe_next(effect: EffectView, now_us: int) -> str:
     """Return the sentence that ends an incident's description: what Landed does with the effect."""
     step = next_step(effect, None, now_us=now_us)
     may_send = not is_stopped(effect, now_us)
-    if effect.is_contradicted or (step is Step.SEND and may_send):
+    if effect.is_contradicted or (step is NextStep.SEND and may_send):
         return ""
-    if step is Step.AWAIT_ATTEMPT:
+    if step is NextStep.AWAIT_ATTEMPT:
         return " Landed is sending it now. Do not repeat it by hand."
     if not may_send:
         why = "It was cancelled" if effect.is_cancel_requested else "Its deadline has passed"
         return f" {why}, so it is not sent again."
-    if step is Step.RESOLVE:
+    if step is NextStep.RESOLVE:
         return (
             " Landed is still trying to find out, and may send it again where that is safe. Do not "
             "repeat it by hand unless you discard it first."

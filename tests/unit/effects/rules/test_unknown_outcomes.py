@@ -34,13 +34,13 @@ from landed.effects.rules.states import (
 from landed.effects.rules.transitions import (
     AttemptHistory,
     EffectSituation,
+    EffectTrigger,
     LateMove,
     TransitionKind,
-    Trigger,
     decide,
+    decide_late,
     final_absence,
     first_unknown_after,
-    late,
     may_resend,
     resend_limit_us,
     situation_of,
@@ -197,23 +197,23 @@ STANDINGS = st.builds(
     is_key_consulted_first=st.booleans(),
     is_cancelling=st.booleans(),
 )
-HAPPENINGS = st.sampled_from(Trigger)
+HAPPENINGS = st.sampled_from(EffectTrigger)
 
 # What resolves an unknown outcome: a success, a final absence, a tombstone, or an operator.
 EVIDENCE = {
-    Trigger.SUCCESS,
-    Trigger.PRESENT,
-    Trigger.ALREADY_COMPLETED,
-    Trigger.ABSENT_FENCED,
-    Trigger.TOMBSTONED,
-    Trigger.DECIDED_SUCCEEDED,
-    Trigger.GIVEN_UP,
+    EffectTrigger.SUCCESS,
+    EffectTrigger.PRESENT,
+    EffectTrigger.ALREADY_COMPLETED,
+    EffectTrigger.ABSENT_FENCED,
+    EffectTrigger.TOMBSTONED,
+    EffectTrigger.DECIDED_SUCCEEDED,
+    EffectTrigger.GIVEN_UP,
 }
 
 
 @given(HAPPENINGS, STANDINGS)
 def test_an_effect_never_leaves_a_terminal_state(
-    happening: Trigger, situation: EffectSituation
+    happening: EffectTrigger, situation: EffectSituation
 ) -> None:
     if situation.state in TERMINAL:
         assert decide(happening, situation).to is situation.state
@@ -221,10 +221,10 @@ def test_an_effect_never_leaves_a_terminal_state(
 
 @given(HAPPENINGS, STANDINGS)
 def test_an_effect_with_an_unknown_outcome_finishes_only_on_conclusive_evidence_or_a_decision(
-    happening: Trigger, situation: EffectSituation
+    happening: EffectTrigger, situation: EffectSituation
 ) -> None:
     if situation.state is EffectState.UNKNOWN and decide(happening, situation).to in TERMINAL:
-        speaks = happening in (Trigger.REJECTED, Trigger.FENCED) and (
+        speaks = happening in (EffectTrigger.REJECTED, EffectTrigger.FENCED) and (
             not situation.has_unknown_attempt
             or situation.is_response_final_for_all
             or situation.is_key_consulted_first
@@ -232,9 +232,9 @@ def test_an_effect_with_an_unknown_outcome_finishes_only_on_conclusive_evidence_
         assert happening in EVIDENCE or speaks
 
 
-@pytest.mark.parametrize("happening", [Trigger.NOT_SENT, Trigger.NOT_EXECUTED])
+@pytest.mark.parametrize("happening", [EffectTrigger.NOT_SENT, EffectTrigger.NOT_EXECUTED])
 def test_an_effect_with_an_earlier_unknown_attempt_stays_unknown_if_a_later_one_was_not_executed(
-    happening: Trigger,
+    happening: EffectTrigger,
 ) -> None:
     sending = EffectSituation(state=EffectState.SENDING, has_unknown_attempt=True)
     assert EffectState.UNKNOWN is decide(happening, sending).to
@@ -244,9 +244,9 @@ def test_an_effect_with_an_earlier_unknown_attempt_stays_unknown_if_a_later_one_
 
 @given(HAPPENINGS, st.sampled_from(EffectState), st.booleans(), st.booleans())
 def test_a_late_outcome_of_an_attempt_never_changes_an_effects_terminal_state(
-    happening: Trigger, state: EffectState, is_newest: bool, is_same_result: bool
+    happening: EffectTrigger, state: EffectState, is_newest: bool, is_same_result: bool
 ) -> None:
-    move = late(happening, state, is_newest=is_newest, is_same_result=is_same_result)
+    move = decide_late(happening, state, is_newest=is_newest, is_same_result=is_same_result)
     if state in TERMINAL:
         assert move in (LateMove.RECORD, LateMove.CONTRADICT)
 
@@ -254,10 +254,10 @@ def test_a_late_outcome_of_an_attempt_never_changes_an_effects_terminal_state(
 def test_a_late_success_confirms_an_unknown_effect_and_is_flagged_as_a_conflict_on_a_rejected_one() -> (
     None
 ):
-    assert LateMove.CONFIRM is late(
-        Trigger.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
+    assert LateMove.CONFIRM is decide_late(
+        EffectTrigger.SUCCESS, EffectState.UNKNOWN, is_newest=True, is_same_result=True
     )
     for state in (EffectState.REJECTED, EffectState.FENCED, EffectState.CANCELLED):
-        assert LateMove.CONTRADICT is late(
-            Trigger.SUCCESS, state, is_newest=True, is_same_result=True
+        assert LateMove.CONTRADICT is decide_late(
+            EffectTrigger.SUCCESS, state, is_newest=True, is_same_result=True
         )
