@@ -312,6 +312,7 @@ class Contract:
         expiry = document["expiry"]
         fence = document["fence"]
         lookup = document["lookup"]
+        absence: Finality = "expiry" if expiry else "none"
         return cls(
             source=source,
             key=KeySupport(
@@ -335,9 +336,7 @@ class Contract:
             ),
             # Under `run`, a resend recovers. Under `once`, it is harmless and gets a 500 again.
             stores_errors="none",
-            lookup=None
-            if lookup is None
-            else Lookup(lag=0.0, absence="expiry" if expiry else "none"),
+            lookup=None if lookup is None else Lookup(lag=0.0, absence=absence),
             fence=None
             if fence is None
             else Fence(
@@ -507,7 +506,7 @@ def resend_margin_s(contract: Contract) -> float:
 
 
 def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
-    """Return the changes to ``stored`` that leave only the reasons for a resend that both give."""
+    """Return the changes to ``stored`` that keep only the guarantees that ``current`` also gives."""
     fields: dict[str, Any] = {}
     if current.ambiguity == "manual" and stored.ambiguity != "manual":
         fields |= {"ambiguity": "manual", "ambiguity_reason": ""}
@@ -520,9 +519,9 @@ def withdrawn_guarantees(stored: Contract, current: Contract) -> dict[str, Any]:
         ):
             fields["key"] = replace(stored.key, same_key="unsafe")
         else:
-            both = (stored, stored.key), (current, current.key)
             retention_s = min(
-                to_seconds(key.retention or contract.retry_window) for contract, key in both
+                to_seconds(stored.key.retention or stored.retry_window),
+                to_seconds(current.key.retention or current.retry_window),
             )
             fields["key"] = replace(stored.key, retention=retention_s)
     if stored.statuses.not_executed != current.statuses.not_executed:
@@ -549,8 +548,8 @@ def check_contract(contract: Contract, *, api: str) -> tuple[str, ...]:
     Raises:
         ConfigurationError: The contract is inconsistent, or a field is out of range.
     """
-    for fault in _list_faults(contract):
-        raise ConfigurationError(f"The contract of {api} is invalid: {fault}")
+    if faults := _list_faults(contract):
+        raise ConfigurationError(f"The contract of {api} is invalid: {faults[0]}")
     return tuple(_list_warnings(contract))
 
 
@@ -622,7 +621,8 @@ def _iter_field_faults(contract: Contract) -> Iterator[str]:
             key.format.isascii() and key.format.isprintable()
         ):
             yield f"key.format={key.format!r} must be printable ASCII that contains {{key}} once"
-        if key.max_length < (length := _KEY_LENGTH + len(key.format.replace("{key}", ""))):
+        length = _KEY_LENGTH + len(key.format.replace("{key}", ""))
+        if key.max_length < length:
             yield f"key.max_length={key.max_length} is too short. Idempotency keys have {length} characters"
     meanings = {name: set(getattr(statuses, name)) for name in _STATUS_LISTS}
     for first, second in combinations(_STATUS_LISTS, 2):
@@ -681,7 +681,9 @@ def idempotency_key(
         effect_key: The application's own key for the effect, such as an order id.
         tenant: The effect's tenant, if the application has tenants.
     """
-    parts = (installation, api, function, effect_key, *([tenant] if tenant else []))
+    parts = [installation, api, function, effect_key]
+    if tenant:
+        parts.append(tenant)
     return _uuid_from_digest(digest_parts(b"landed-effect-1", *(part.encode() for part in parts)))
 
 

@@ -63,7 +63,7 @@ class ObservedAttempt:
         is_network_error: It reports any failed connection or error response.
         error_status: The HTTP status that the exception or an unchecked response reports, or ``None``.
         doubt: Why returning does not show that an unrecorded write succeeded, or ``""``.
-        other_host: Another host than the API's, if the last write of a recorded client went there.
+        other_host: The host of a recorded client's last write, if it is not the API's host.
     """
 
     contract: Contract
@@ -165,9 +165,9 @@ def _classify_unrecorded(attempt: ObservedAttempt) -> Send:
     if attempt.is_read_outage and not attempt.is_key_read:  # row 2
         return Send(NotSent(f"a read failed before the write: {attempt.error or 'outage'}"))
     # `Rejected` may come from `except Exception`, so it does not explain the exception that it wraps.
-    declared_outcome = (
-        attempt.declared if attempt.is_claim_chained else attempt.declared or attempt.claim
-    )
+    declared_outcome: AttemptOutcome | None = attempt.declared
+    if not attempt.is_claim_chained:
+        declared_outcome = attempt.declared or attempt.claim
     # The SDKs of APIs that deduplicate retry by themselves and report only the last error.
     may_hide_a_send = attempt.is_keyed and isinstance(attempt.declared, NotSent)
     if declared_outcome is not None and not attempt.is_lost and not may_hide_a_send:  # rows 2 and 3
@@ -217,7 +217,8 @@ def _refine_rejection(outcome: RejectedByApi, attempt: ObservedAttempt) -> Attem
     """
     if isinstance(attempt.declared, NotSent) and not attempt.is_lost:
         return NotExecuted(code=outcome.code)
-    if isinstance(claim := attempt.claim, RejectedByApi):
+    claim = attempt.claim
+    if isinstance(claim, RejectedByApi):
         return outcome._replace(result=claim.result)
     if isinstance(claim, NotExecuted):
         return claim
@@ -263,7 +264,7 @@ def _limit_retries(attempt: ObservedAttempt, outcome: AttemptOutcome) -> Attempt
 
 
 def _mark_own_error(attempt: ObservedAttempt, outcome: AttemptOutcome) -> AttemptOutcome:
-    """Tell a bug in the function from a failing recipient, which alerts nobody while it is retried."""
+    """Mark an error that points to a bug in the function. Unlike a failing recipient, it alerts."""
     if not isinstance(outcome, Ambiguous) or attempt.sends:
         return outcome
     if attempt.is_read_outage or attempt.is_lost or attempt.declared:

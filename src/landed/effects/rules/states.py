@@ -1,4 +1,4 @@
-"""The states of an effect, the outcomes of its attempts and lookups, and worker settings."""
+"""The states of an effect, and the outcomes of its attempts and lookups."""
 
 from __future__ import annotations
 
@@ -173,7 +173,7 @@ class NotSent(NamedTuple):
 
     detail: str = ""
     is_mistake: bool = False
-    """Only another release can send it, so the effect is parked at once."""
+    """Only a change of the code can fix the failure, so the effect is parked at once."""
 
 
 class InFlight(NamedTuple):
@@ -275,6 +275,3 @@ class AlreadyCompleted(NamedTuple):
 
 
 TombstoneOutcome = TombstoneWritten | AlreadyCompleted | Inconclusive
-
-
-# --- Settings

@@ -416,11 +416,9 @@ def first_unknown_after(
     ``None`` if no unknown outcome remains, as after a success.
     """
     if is_unknown_outcome(outcome):
-        return (
-            attempt_no
-            if history.first_unknown_attempt is None
-            else min(history.first_unknown_attempt, attempt_no)
-        )
+        if history.first_unknown_attempt is None:
+            return attempt_no
+        return min(history.first_unknown_attempt, attempt_no)
     has_earlier_unknown = (
         history.first_unknown_attempt is not None and history.first_unknown_attempt < attempt_no
     )

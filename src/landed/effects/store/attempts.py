@@ -220,13 +220,13 @@ def begin_all(
     # except that its window can end. The statement below checks the window.
     sighting = lineage.last_sighting(db.context)
     known_restores = lineage.decode_restores(sighting.restores)
-    candidates = {
-        effect.effect_id: (effect, contract)
-        for effect, contract in requested
-        if decide(EffectTrigger.BEGIN, situation_of(effect.history, contract, now_us=0)).kind
-        is TransitionKind.MOVE
-        and restores.suspicion_of(effect, known_restores) is None
-    }
+    candidates: dict[UUID, tuple[EffectView, Contract]] = {}
+    for effect, contract in requested:
+        transition = decide(EffectTrigger.BEGIN, situation_of(effect.history, contract, now_us=0))
+        if transition.kind is not TransitionKind.MOVE:
+            continue
+        if restores.suspicion_of(effect, known_restores) is None:
+            candidates[effect.effect_id] = (effect, contract)
     rows = [
         {
             "effect_id": effect_id,
@@ -254,33 +254,36 @@ def begin_all(
                 for effect_id, row in opened_rows.items()
             ],
         )
-    changed_effects = {
-        effect.effect_id: effect
-        for effect in views(db.conn, list(candidates.keys() - opened_rows.keys()))
-    }
-    return [
-        BegunAttempt(
-            replace(
-                effect,
-                state=_BEGUN_STATE,
-                attempt_no=row.attempt_no,
-                pinned_key=restores.pinned_key_of(effect, known_restores),
-                reason=None,
-                is_absence_final=False,
-                first_started_at=row.first_started_at,
-                last_started_at=row.last_started_at,
-                key_known_since=row.key_known_since,
-                send_deadline=row.send_deadline,
-            ),
-            row.attempt_no,
-            row.send_deadline,
-        )
-        if (row := opened_rows.get(effect.effect_id)) is not None
-        else AttemptNotBegun(
-            changed_effects.get(effect.effect_id) if effect.effect_id in candidates else effect
-        )
-        for effect, _ in requested
-    ]
+    changed_ids = list(candidates.keys() - opened_rows.keys())
+    changed_effects = {effect.effect_id: effect for effect in views(db.conn, changed_ids)}
+    results: list[BegunAttempt | AttemptNotBegun] = []
+    for effect, _ in requested:
+        row = opened_rows.get(effect.effect_id)
+        if row is not None:
+            pinned_key = restores.pinned_key_of(effect, known_restores)
+            results.append(_to_begun_attempt(effect, row, pinned_key))
+        elif effect.effect_id in candidates:
+            results.append(AttemptNotBegun(changed_effects.get(effect.effect_id)))
+        else:
+            results.append(AttemptNotBegun(effect))
+    return results
+
+
+def _to_begun_attempt(effect: EffectView, row: _OpenedRow, pinned_key: UUID | None) -> BegunAttempt:
+    """Return a started attempt, with the effect as the start has changed it."""
+    started_effect = replace(
+        effect,
+        state=_BEGUN_STATE,
+        attempt_no=row.attempt_no,
+        pinned_key=pinned_key,
+        reason=None,
+        is_absence_final=False,
+        first_started_at=row.first_started_at,
+        last_started_at=row.last_started_at,
+        key_known_since=row.key_known_since,
+        send_deadline=row.send_deadline,
+    )
+    return BegunAttempt(started_effect, row.attempt_no, row.send_deadline)
 
 
 def _open(db: AppConnection, rows: Sequence[Values]) -> list[_OpenedRow]:
@@ -513,7 +516,7 @@ class FinishedAttempt(Struct, frozen=True, gc=False):
     """The delays for the next retry or lookup."""
     attempt_no: int
     traceback: str | None = None
-    """That of the exception that the effect's function raised."""
+    """The traceback of the exception that the effect's function raised."""
     endpoint_digest: bytes | None = None
     """The digest of the write's endpoint, if its outcome is unknown."""
     request: str | None = None
@@ -547,12 +550,13 @@ def end_all(db: AppConnection, finished: Sequence[FinishedAttempt]) -> list[Atte
     new_states = _move(db, [attempt for attempt in finished if attempt.is_newest])
     ends = []
     for attempt in finished:
-        to = (
-            (new_states.get(attempt.effect.effect_id) or _retry_move(db, attempt))
-            if attempt.is_newest
-            else None
-        )
-        ends.append(_end_as_late(db, attempt) if to is None else AttemptEnd(to, was_late=False))
+        to = None
+        if attempt.is_newest:
+            to = new_states.get(attempt.effect.effect_id) or _retry_move(db, attempt)
+        if to is None:
+            ends.append(_end_as_late(db, attempt))
+        else:
+            ends.append(AttemptEnd(to, was_late=False))
     return ends
 
 
@@ -596,7 +600,7 @@ def abandon(
 
 
 def record_shutdown(db: AppConnection, begun: BegunAttempt) -> None:
-    """Store in an open attempt that a shutdown has cut it off. Its incident shows that as the cause."""
+    """Record that a shutdown has cut off an open attempt, so that its incident shows the cause."""
     is_open = (
         attempts.c.task_id == begun.effect.effect_id,
         attempts.c.attempt_no == begun.attempt_no,
@@ -723,17 +727,18 @@ def _compute_target(attempt: FinishedAttempt) -> _Target:
             result=None,  # the earlier attempt's is already stored
         )
     is_terminal = to in TERMINAL
+    is_unexecuted = isinstance(outcome, NotSent | NotExecuted)
+    result = None
+    if is_terminal and isinstance(outcome, Success | RejectedByApi):
+        result = outcome.result
     return _Target(
         to=to,
         first_unknown_attempt=None if is_terminal else first_unknown_attempt,
         reason=_reason(outcome, to, first_unknown_attempt),
-        is_proven_unsent=first_unknown_attempt is None
-        and isinstance(outcome, NotSent | NotExecuted),
+        is_proven_unsent=first_unknown_attempt is None and is_unexecuted,
         api_ref=outcome.api_ref if isinstance(outcome, Success | Accepted) else None,
         certainty=_certainty(effect, outcome) if is_terminal else None,
-        result=outcome.result
-        if is_terminal and isinstance(outcome, Success | RejectedByApi)
-        else None,
+        result=result,
     )
 
 
@@ -743,52 +748,48 @@ def _move(db: AppConnection, finished: Sequence[FinishedAttempt]) -> dict[UUID, 
     Return the new states by effect id. Effects that another transaction changed first are left out.
     """
     targets = {attempt.effect.effect_id: _compute_target(attempt) for attempt in finished}
-    rows = [
-        {
-            **_closing_values(db, attempt),
-            "has_late_success": attempt.effect.has_late_success,
-            "to": target.to.value,
-            "first_unknown_attempt": target.first_unknown_attempt,
-            "endpoint_digest": attempt.effect.unknown_endpoint or attempt.endpoint_digest,
-            "reason": target.reason,
-            "is_proven_unsent": target.is_proven_unsent,
-            "api_ref": target.api_ref,
-            "status_code": _final_status(attempt.outcome, target.to),
-            "certainty": None if target.certainty is None else target.certainty.value,
-            "result": bind_to_row(effects.c.result, attempt.effect.effect_id, target.result),
-            "result_digest": None
-            if target.result is None
-            else db.context.content_digest(target.result),
-        }
-        for attempt, target in (
-            (attempt, targets[attempt.effect.effect_id]) for attempt in finished
-        )
-    ]
+    rows = [_move_values(db, attempt, targets[attempt.effect.effect_id]) for attempt in finished]
     if not is_postgres(db.conn.dialect):
         _CLOSE.run(db, [{name: row[name] for name in _CLOSE_TYPES} for row in rows])
     subscribers_by_id = dict(_MOVE.run_returning(db, rows))
     new_states = {
         effect_id: targets[effect_id].to for effect_id in targets if effect_id in subscribers_by_id
     }
-    state_changes.after_moves(
-        db,
-        [
-            state_changes.StateChange(
-                attempt.effect,
-                attempt.contract,
-                new_states[attempt.effect.effect_id],
-                attempt.delays,
-                attempt.outcome,
-                subscribers_by_id[attempt.effect.effect_id],
-            )
-            for attempt in finished
-            if attempt.effect.effect_id in new_states
-        ],
-    )
-    for attempt in finished:
-        if attempt.effect.has_late_success and attempt.effect.effect_id in new_states:
+    moved_attempts = [attempt for attempt in finished if attempt.effect.effect_id in new_states]
+    moves = [
+        state_changes.StateChange(
+            attempt.effect,
+            attempt.contract,
+            new_states[attempt.effect.effect_id],
+            attempt.delays,
+            attempt.outcome,
+            subscribers_by_id[attempt.effect.effect_id],
+        )
+        for attempt in moved_attempts
+    ]
+    state_changes.after_moves(db, moves)
+    for attempt in moved_attempts:
+        if attempt.effect.has_late_success:
             _report_duplicate(db, attempt.effect, attempt.contract)
     return new_states
+
+
+def _move_values(db: AppConnection, attempt: FinishedAttempt, target: _Target) -> Values:
+    result_digest = None if target.result is None else db.context.content_digest(target.result)
+    return {
+        **_closing_values(db, attempt),
+        "has_late_success": attempt.effect.has_late_success,
+        "to": target.to.value,
+        "first_unknown_attempt": target.first_unknown_attempt,
+        "endpoint_digest": attempt.effect.unknown_endpoint or attempt.endpoint_digest,
+        "reason": target.reason,
+        "is_proven_unsent": target.is_proven_unsent,
+        "api_ref": target.api_ref,
+        "status_code": _final_status(attempt.outcome, target.to),
+        "certainty": None if target.certainty is None else target.certainty.value,
+        "result": bind_to_row(effects.c.result, attempt.effect.effect_id, target.result),
+        "result_digest": result_digest,
+    }
 
 
 def _build_move(parts: StatementParts) -> Update:

@@ -209,9 +209,8 @@ def _schedule_next_check(
     try_transition(db.conn, effect, effect.state, {"lookup_count": effect.lookup_count + 1})
     if delays is not None:
         state_changes.schedule(db, effect.effect_id, contract, delays)
-    if effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT and not is_routinely_unknown(
-        effect, contract
-    ):
+    is_incident_due = effect.lookup_count + 1 == LOOKUPS_BEFORE_INCIDENT
+    if is_incident_due and not is_routinely_unknown(effect, contract):
         why = f"still {effect.state.value} after {LOOKUPS_BEFORE_INCIDENT} checks"
         state_changes.report_unknown(db, effect.effect_id, why=why)
 
@@ -249,6 +248,7 @@ def _store_check(
                 .values(repeats=reconciliations.c.repeats + 1, checked_at=db.now)
             )
             return
+    digest = None if evidence.digest is None else db.context.content_digest(evidence.digest)
     db.conn.execute(
         insert(reconciliations).values(
             reconciliation_id=db.new_id(),
@@ -257,9 +257,7 @@ def _store_check(
             method=evidence.method.value,
             result=label,
             finality=stored_finality,
-            evidence_digest=None
-            if evidence.digest is None
-            else db.context.content_digest(evidence.digest),
+            evidence_digest=digest,
             evidence=evidence.text[:2000] or None,
             decision=decision,
         )

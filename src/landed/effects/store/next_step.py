@@ -20,7 +20,7 @@ UNRESOLVED: Final = (EffectState.UNKNOWN, EffectState.ACCEPTED)
 LOOKUPS_BEFORE_INCIDENT: Final = 10
 """Inconclusive checks before an incident is opened."""
 BEYOND_EVIDENCE: Final = (EffectReason.BLOCKED_WRITE, EffectReason.ENQUEUED_AGAIN)
-"""A lookup or a tombstone could be about another write than the one in question."""
+"""Reasons for which a lookup or a tombstone proves nothing, because it may concern a different write."""
 
 
 class NextStep(Enum):
@@ -135,7 +135,8 @@ def actions_of(effect: EffectView, now_us: int) -> tuple[str, ...]:
     if effect.state in UNRESOLVED:
         if may_send and effect.reason == EffectReason.FUNCTION_ERROR:
             return "retry", "mark-succeeded", "mark-failed", "discard"
-        return "mark-succeeded", "mark-failed" if may_send else "mark-failed-only", "discard"
+        mark_failed = "mark-failed" if may_send else "mark-failed-only"
+        return "mark-succeeded", mark_failed, "discard"
     if effect.state is EffectState.REJECTED:
         # A copy of an ordered effect would overwrite its successors.
         is_copyable = effect.erased_level == 0 and effect.order_key is None

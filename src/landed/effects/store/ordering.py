@@ -98,7 +98,7 @@ def wake_successors(db: AppConnection, finished: Sequence[EffectView]) -> None:
         newer = select(effects.c.effect_id).where(
             _is_open_in_order_of(effect), effects.c.version > effect.version
         )
-        queue_name = tasks.c.queue.concat("")  # not by its index
+        queue_name = tasks.c.queue.concat("")  # keeps the planner from using the queue's index
         is_waiting = and_(queue_name == effect_queue(effect.api), tasks.c.ready_at.is_(None))
         if effect.order_policy == OrderPolicy.STRICT.value:
             is_waiting |= and_(

@@ -150,7 +150,7 @@ class EffectView(Struct, frozen=True, gc=False):
 
     @property
     def is_given_up_automatically(self) -> bool:
-        """Whether ``on_unknown="retry"`` gave the effect up. A late success then contradicts nobody."""
+        """Whether ``on_unknown="retry"`` gave the effect up. A late success is then no contradiction."""
         return self.is_given_up and self.certainty == Certainty.CONTRACTUAL
 
     @property
@@ -206,7 +206,7 @@ def claimed_views(
 ) -> dict[UUID, EffectView]:
     """Return the effects of claimed schedules or ``done`` tasks by id.
 
-    ``db`` is needed only for those that their claims have not read.
+    ``db`` is needed only for the effects that the claim statement has not already read.
     """
     loaded_effects = [
         _to_view(_PICK_COLUMNS(claim.subject)) for claim in batch if claim.subject is not None
@@ -227,7 +227,7 @@ def lock_leased(db: AppConnection, batch: Sequence[claims.Claim]) -> set[UUID]:
     """Lock claimed effects, and return the ids of those whose leases have not ended.
 
     A slot of a concurrency limit lasts as long as its lease, so an attempt must not start without one.
-    Whatever ends another worker's lease locks the effect first, and leaves an effect that is being sent alone.
+    Code that ends another worker's lease first locks the effect, and skips it if it is being sent.
     """
     ids = [claim.task_id for claim in batch]
     _LOCKED.execute(db, ids=ids).all()
@@ -385,16 +385,16 @@ def _take_version(conn: Connection, order: OrderedEffect) -> int | None:
         last_version, restore_floor, _ = conn.execute(
             lock_head.returning(order_heads.c.last_version, floor, idle_limit)
         ).one()
-        version = max(last_version or 0, restore_floor or 0) + 1 if version is None else version
+        if version is None:
+            version = max(last_version or 0, restore_floor or 0) + 1
         if last_version is None or last_version < version:
             conn.execute(update(order_heads).filter_by(**key).values(last_version=version))
     if order.version is not None:
         same_version = select(effects.c.effect_id).filter_by(**key, version=order.version)
         digest = version_digest(order.domain, order.key, order.version)
         # The marker is read second, because retention replaces the row with it.
-        if conn.scalar(same_version.where(effects.c.order_policy.is_not(None))) or markers.find(
-            conn, digest
-        ):
+        has_row = conn.scalar(same_version.where(effects.c.order_policy.is_not(None)))
+        if has_row or markers.find(conn, digest):
             raise _version_conflict(order, order.version)
     return version
 
@@ -408,7 +408,6 @@ def _version_conflict(order: OrderedEffect, version: int) -> OrderConflictError:
 
 # --- Enqueuing
 
-Ordered = OrderedEffect
 EFFECT = "effect"
 """The subject kind of an effect in the queue and in incidents."""
 
@@ -519,12 +518,13 @@ def request(db: AppConnection, intent: EffectRequest) -> EffectRef:
         after_us=intent.after_us or 0,
         tenant=intent.tenant,
     )
-    if not insert_and_run(
+    is_inserted = insert_and_run(
         db,
         WriteStep(_INSERT, [values]),
         _cause_step(effect_id, intent.cause),
         claims.put_step([entry]),
-    ):
+    )
+    if not is_inserted:
         existing = view_by_identity(db.conn, identity)
         if existing is None and intent.order is not None and version is not None:
             raise _version_conflict(intent.order, version)  # a concurrent transaction took it
@@ -569,9 +569,10 @@ def revise_compacted(db: AppConnection, previous: EffectView, intent: EffectRequ
     ref = request(db, intent)
     marker = markers.find(db.conn, previous.idempotency_key.bytes)
     assert marker is not None, "markers are never deleted"
-    if "superseded_by" in marker.details or not markers.amend(
-        db.conn, marker, superseded_by=ref.effect_id
-    ):
+    is_linked = False
+    if "superseded_by" not in marker.details:
+        is_linked = markers.amend(db.conn, marker, superseded_by=ref.effect_id)
+    if not is_linked:
         raise NotReplaceableError(
             f"{intent.function} {intent.effect_key!r} cannot replace an effect that already has "
             "a replacement. Pass the replacement's key as replaces= instead."

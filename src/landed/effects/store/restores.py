@@ -70,8 +70,11 @@ def suspicion_of(effect: EffectView, restores: Sequence[Restore]) -> Suspicion |
             suspicions.append(Suspicion(max(since_us, restore.lost_from), restore.at, is_key_known))
     if not suspicions:
         return None
-    since, until, is_known = zip(*suspicions, strict=True)
-    return Suspicion(min(since), max(until), all(is_known))
+    return Suspicion(
+        since_us=min(suspicion.since_us for suspicion in suspicions),
+        until_us=max(suspicion.until_us for suspicion in suspicions),
+        is_key_known=all(suspicion.is_key_known for suspicion in suspicions),
+    )
 
 
 def may_have_lost_retry(effect: EffectView, restores: Sequence[Restore]) -> bool:
@@ -164,11 +167,12 @@ def recheck(
         is_same = attempts.c.attempt_no == effect.attempt_no
         closing_values = {"ended_at": db.now, "outcome": "abandoned"}
         db.conn.execute(update(attempts).where(*is_open, is_same).values(closing_values))
+    first_suspect_attempt = effect.attempt_no if is_sending else attempt_no
     values: dict[str, object] = {
         "reason": EffectReason.ENQUEUED_AGAIN.value if is_manual else reason,
         "pinned_key": pinned_key_of(effect, restores),
         "attempt_no": attempt_no,
-        "first_unknown_attempt": effect.first_unknown_attempt or attempt_no - is_sending,
+        "first_unknown_attempt": effect.first_unknown_attempt or first_suspect_attempt,
         "first_started_at": effect.first_started_at or suspicion.since_us,
         "key_known_since": effect.key_known_since or suspicion.since_us,
         "last_started_at": suspicion.until_us,

@@ -213,12 +213,11 @@ def _finish(
     # During a rolling deploy, another release may have callbacks that this one lacks.
     topics = {effect_topic(effect.function) for effect, *_ in ended}
     subscribers = Subscribers(db.conn, () if is_done_local else topics)
-    done_tasks = [
-        _done_task(effect, handler)
-        for effect, _, local_handlers in ended
-        if local_handlers is not None
-        for handler in subscribers.including(local_handlers, effect_topic(effect.function))
-    ]
+    done_tasks: list[tasks.NewTask] = []
+    for effect, _, local_handlers in ended:
+        if local_handlers is not None:
+            handlers = subscribers.including(local_handlers, effect_topic(effect.function))
+            done_tasks += [_done_task(effect, handler) for handler in handlers]
     ids_with_done = {task.cause_id for task in done_tasks if task.cause_id is not None}
     finished = [effect for effect, *_ in ended]
     for effect in finished:
@@ -303,7 +302,7 @@ def report_rejection(db: AppConnection, effect: EffectView) -> None:
 
 
 def end_call(db: AppConnection, effect: EffectView, call_id: str) -> None:
-    """Record that the caller with the cause ``call_id`` returns ``seen``, and waits no longer."""
+    """Record that the caller ``call_id`` has stopped waiting. ``effect`` is the state that it returns."""
     if effect.state is EffectState.REJECTED:
         claims.drop(db.conn, effect.effect_id)
         return
@@ -322,15 +321,15 @@ def _may_have_incident(effect: EffectView) -> bool:
 
 def step_of(db: AppConnection, effect: EffectView, contract: Contract, now_us: int) -> NextStep:
     """Read the facts that ``next_step`` needs for an effect, and return its next step."""
-    is_retry = effect.state is EffectState.RETRY
+    failed_attempts = 0
+    if effect.state is EffectState.RETRY:
+        failed_attempts = _count_failed_attempts(db.conn, effect.effect_id, contract)
     has_tombstone = contract.tombstone is not None
     return next_step(
         effect,
         contract,
         now_us=now_us,
-        failed_attempts=_count_failed_attempts(db.conn, effect.effect_id, contract)
-        if is_retry
-        else 0,
+        failed_attempts=failed_attempts,
         is_newer_waiting=has_tombstone and ordering.is_newer_waiting(db.conn, effect),
         is_overtaken=effect.state in _WAITING_STATES
         and ordering.is_overtaken(db.conn, effect, contract),
@@ -360,8 +359,9 @@ def schedule(
         _park(db, effect)
     elif step is NextStep.SEND:
         _requeue(db, effect, effect_queue(effect.api), max(delays.retry_us, wait_us), outcome)
-        for kind in (UNKNOWN_OUTCOME, *_CRITICAL_REASONS) if outcome is None else ():
-            incidents.close_subjects(db, [effect_id], only=kind, note="it was not executed")
+        if outcome is None:
+            for kind in (UNKNOWN_OUTCOME, *_CRITICAL_REASONS):
+                incidents.close_subjects(db, [effect_id], only=kind, note="it was not executed")
     elif effect.state is EffectState.PARKED:
         claims.drop(db.conn, effect_id)
     elif (
@@ -415,7 +415,7 @@ def _give_up(db: AppConnection, effect: EffectView, contract: Contract, delays: 
 
 
 def _have_retries_ended(effect: EffectView, contract: Contract, now_us: int) -> bool:
-    """Return whether the incident is due that ``on_unknown="retry"`` has put off, although checks go on."""
+    """Return whether ``on_unknown="retry"`` has stopped retrying, so that an incident is due."""
     if not contract.tolerates_duplicates or effect.state is not EffectState.UNKNOWN:
         return False
     return (
@@ -439,8 +439,11 @@ def report_unknown(db: AppConnection, effect_id: UUID, *, why: str) -> bool:
 
     Return ``False`` if such an incident is already open.
     """
-    effect, _ = records.locked_view(db, effect_id) or (None, 0)
-    if effect is None or effect.state in TERMINAL:
+    locked_row = records.locked_view(db, effect_id)
+    if locked_row is None:
+        return False
+    effect, _ = locked_row
+    if effect.state in TERMINAL:
         return False
     kind = str(effect.reason) if effect.reason in _CRITICAL_REASONS else UNKNOWN_OUTCOME
     return _open_unknown(db, effect, kind, f"{effect.api}: {why}")
@@ -460,9 +463,13 @@ def _unknown_cause(conn: Connection, effect: EffectView, kind: str) -> str:
     the text of an incident must be true of all its effects.
     """
     is_halted = effect.history.is_halted
-    if (effect.awaits_operator or is_halted) and (restore_cause := shared_cause(effect)):
-        return restore_cause
-    number = effect.attempt_no if is_halted else effect.first_unknown_attempt or effect.attempt_no
+    if effect.awaits_operator or is_halted:
+        restore_cause = shared_cause(effect)
+        if restore_cause:
+            return restore_cause
+    number = effect.attempt_no
+    if not is_halted and effect.first_unknown_attempt:
+        number = effect.first_unknown_attempt
     query = select(attempts.c.outcome, attempts.c.response_code, attempts.c.error).where(
         attempts.c.task_id == effect.effect_id, attempts.c.attempt_no == number
     )
@@ -484,9 +491,9 @@ def _park(db: AppConnection, effect: EffectView) -> None:
         EffectSituation(state=effect.state, has_unknown_attempt=False),
     )
     kind = EffectReason.RETRIES_EXHAUSTED.value
-    if transition.kind is not TransitionKind.MOVE or not try_transition(
-        db.conn, effect, transition.to, {"reason": kind}
-    ):
+    if transition.kind is not TransitionKind.MOVE:
+        return
+    if not try_transition(db.conn, effect, transition.to, {"reason": kind}):
         return
     claims.drop(db.conn, effect.effect_id)
     note = "automatic retries have stopped, and no attempt was executed"
@@ -752,7 +759,7 @@ def _lock_by_key(
     locked_effect = view(db.conn, effect.effect_id) or view_by_key(db, api, name, key, tenant)
     if locked_effect is not None and locked_effect.superseded_by != effect.superseded_by:
         return _lock_by_key(db, api, name, key, tenant)  # an operator's retry may now have the key
-    return locked_effect and recheck(db, locked_effect)
+    return None if locked_effect is None else recheck(db, locked_effect)
 
 
 # --- Deadlines and unresolved effects
