@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from landed.log.commands.transitions import TRANSITIONS, End, Step, Transition
+from landed.log.commands.transitions import TRANSITIONS, End, LoopStep, LoopTransition
 
 PAGE = Path(__file__).parent.parent / "docs" / "development" / "moves.md"
 
@@ -39,8 +39,8 @@ def page() -> str:
     return HEAD + "".join(_row(at, saw, rule) for (at, saw), rule in TRANSITIONS.items())
 
 
-def _row(at: Step, saw: str, rule: Transition) -> str:
-    if rule.then is Step.BACK_OFF:
+def _row(at: LoopStep, saw: str, rule: LoopTransition) -> str:
+    if rule.then is LoopStep.BACK_OFF:
         assert rule.back_to is not None
         assert rule.otherwise is not None
         then = f"back off, then **{rule.back_to}**"

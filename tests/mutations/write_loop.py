@@ -14,7 +14,7 @@ from landed.log.commands import loop, steps
 from landed.log.commands import steps as failures
 from landed.log.commands.models import Reject, ServiceIdentity
 from landed.log.commands.steps import Execution
-from landed.log.commands.transitions import End, Step, StepResult, choose_final_state
+from landed.log.commands.transitions import End, LoopStep, StepResult, choose_final_state
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Read
 from tests.mutations.grounds import BESIDE, FLEET, GUARANTEED
@@ -71,7 +71,7 @@ def fresh_sequence_after_unknown(swap: Swap) -> None:
         return StepResult.DEAD if call.unknown else StepResult.CLEAR
 
     swap(steps, "_recognize", look_only_once)
-    swap.entry(steps.STEPS, Step.EVALUATE, validate_nothing)
+    swap.entry(steps.STEPS, LoopStep.EVALUATE, validate_nothing)
 
 
 @_rule(
@@ -193,7 +193,7 @@ def writes_without_guard(swap: Swap) -> None:
             call.write = call.write._replace(parts=parts)
         return saw
 
-    swap.entry(steps.STEPS, Step.DECIDE, unguarded)
+    swap.entry(steps.STEPS, LoopStep.DECIDE, unguarded)
 
 
 @_rule(
@@ -215,7 +215,7 @@ def decided_only_once(swap: Swap) -> None:
         finally:
             call.views = views
 
-    swap.entry(steps.STEPS, Step.DECIDE, once)
+    swap.entry(steps.STEPS, LoopStep.DECIDE, once)
 
 
 @_rule(

@@ -48,14 +48,19 @@ def list_aggregates(
     if (store := find_store(landed)) is None:
         raise ConfigurationError(f"{landed.name} has no Store, and therefore no aggregates.")
     try:
-        found = run_blocking(store._inspector.list_aggregates(name, limit + 1))
+        aggregates_read = run_blocking(store._inspector.list_aggregates(name, limit + 1))
     finally:
         landed.close_sync()
-    shown = found[:limit]
-    lines = [f"{one.subject}  version {one.version}  {when(one.changed_us)}" for one in shown]
-    if len(found) > limit:
+    shown = aggregates_read[:limit]
+    lines = [
+        f"{aggregate.subject}  version {aggregate.version}  {when(aggregate.changed_us)}"
+        for aggregate in shown
+    ]
+    if len(aggregates_read) > limit:
         typer.echo(f"There are more than {limit:,}. Raise --limit to see the others.", err=True)
-    return CommandResult([one._asdict() for one in shown], lines or ["There are no aggregates."])
+    return CommandResult(
+        [aggregate._asdict() for aggregate in shown], lines or ["There are no aggregates."]
+    )
 
 
 @command(projection, "list")
@@ -65,8 +70,14 @@ def list_projections(db: OpenedDatabase) -> CommandResult:
     Example: landed projection list --app shop:landed
     """
     cursors = db.read_sync(projection_cursors.load_cursors)
-    document = [{"name": c.name, "events": c.state.events, "lag_s": c.lag_s} for c in cursors]
-    lines = [f"{c.name}: {c.state.events:,} events, {c.lag_s:,.0f} s behind" for c in cursors]
+    document = [
+        {"name": cursor.name, "events": cursor.state.events, "lag_s": cursor.lag_s}
+        for cursor in cursors
+    ]
+    lines = [
+        f"{cursor.name}: {cursor.state.events:,} events, {cursor.lag_s:,.0f} s behind"
+        for cursor in cursors
+    ]
     return CommandResult(document, lines or ["No projection has started on this database."])
 
 
@@ -81,10 +92,10 @@ def rebuild(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comm
     """
     if db.app is None:
         raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
-    known = _find_projections(db.app)
-    if name not in known:
+    projections = _find_projections(db.app)
+    if name not in projections:
         raise ConfigurationError(
-            f"The application has no projection {name!r}. It has: {', '.join(known) or 'none'}."
+            f"The application has no projection {name!r}. It has: {', '.join(projections) or 'none'}."
         )
     if not is_confirmed:
         lines = [
@@ -92,7 +103,7 @@ def rebuild(db: OpenedDatabase, name: _Name, is_confirmed: _Yes = False) -> Comm
             "To do that, run the same command with --yes",
         ]
         return CommandResult({"name": name}, lines)
-    events = run_coroutine(_rebuild(db.app, known[name]))
+    events = run_coroutine(_rebuild(db.app, projections[name]))
     document = {"name": name, "events": events}
     return CommandResult(document, [f"Rebuilt {name} from {events:,} events"])
 
@@ -102,7 +113,7 @@ def _find_projections(app: Landed) -> dict[str, TableProjection]:
     return {} if store is None else store._projections.by_name
 
 
-async def _rebuild(app: Landed, found: TableProjection) -> int:
+async def _rebuild(app: Landed, table_projection: TableProjection) -> int:
     due_s = 0.0
 
     def show(progress: RebuildProgress) -> None:
@@ -113,11 +124,13 @@ async def _rebuild(app: Landed, found: TableProjection) -> int:
                 f" of about {progress.estimate:,}" if progress.estimate > progress.events else ""
             )
             lag_s = progress.lag.total_seconds()
-            line = f"{found.name}: {progress.events:,}{total} events, {lag_s:,.0f} s behind"
+            line = (
+                f"{table_projection.name}: {progress.events:,}{total} events, {lag_s:,.0f} s behind"
+            )
             typer.echo(line, err=True)
 
     try:
-        return await found.rebuild(show)
+        return await table_projection.rebuild(show)
     finally:
         await app.close()
 

@@ -36,22 +36,22 @@ from landed.aggregates.model import (
     INTERNAL,
     RECEIPT,
     UNCHANGED,
-    Address,
     Aggregate,
+    AggregateAddress,
     Loaded,
     Names,
     Ref,
     Target,
     parse_ids,
 )
-from landed.aggregates.states import TIMEOUT_S, Folded, Folder, Receipt, States
+from landed.aggregates.states import TIMEOUT_S, FoldedState, Folder, Receipt, States
 from landed.aggregates.values import Event
 from landed.log import model
 from landed.log.client.base import Log, for_decisions
 from landed.log.commands import models as loop
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.loop import SafeLoop
-from landed.log.commands.transitions import StepResult, after_read
+from landed.log.commands.transitions import StepResult, classify_read_error
 from landed.log.errors import AggregateClosedError, AggregateMissingError, UndecodableEventError
 from landed.log.ids import AggregateKey
 from landed.log.projections.base import Advance
@@ -75,17 +75,17 @@ _NEVER_WRITTEN: Final = UUID(int=0)
 _NO_CHANGE: Final = (loop.NewEvent(UNCHANGED, b""),)
 
 AnyTarget = Target[Any, Any, Any, Any]
-Group = dict[Any, Address]
+Group = dict[Any, AggregateAddress]
 """The aggregates of one target, by their ids as the application gave them."""
 
 
-def shape(target: AnyTarget, values: dict[Any, Any]) -> Any:
+def shape_like(target: AnyTarget, values: dict[Any, Any]) -> Any:
     """Return the one value of a single aggregate, and otherwise the values by id."""
     return next(iter(values.values())) if isinstance(target, Ref) else values
 
 
 @dataclass(slots=True)
-class Call:
+class CommandCall:
     """One call of ``Store.execute``. Its methods are pure."""
 
     names: Names
@@ -100,7 +100,7 @@ class Call:
     request_id: UUID
     fingerprint: bytes
 
-    def choose(self, states: Mapping[AggregateKey, Folded]) -> Sequence[Group]:
+    def choose(self, states: Mapping[AggregateKey, FoldedState]) -> Sequence[Group]:
         """Return the aggregates of each target, given the states of the named ones.
 
         Raises:
@@ -108,7 +108,7 @@ class Call:
         """
         groups = self.named
         if any(target._choose for target in self.targets):
-            first = self._take(self.targets[0], self.named[0], states)
+            first = self._states_for(self.targets[0], self.named[0], states)
             groups = [
                 group if target._choose is None else self._locate(target, target._choose(first))
                 for target, group in zip(self.targets, self.named, strict=True)
@@ -120,16 +120,18 @@ class Call:
         return groups
 
     def run(
-        self, groups: Sequence[Group], states: Mapping[AggregateKey, Folded]
+        self, groups: Sequence[Group], states: Mapping[AggregateKey, FoldedState]
     ) -> dict[AggregateKey, tuple[loop.NewEvent, ...]]:
         """Call the command, and return the encoded events of each aggregate that it changes."""
-        given = [self._take(*each, states) for each in zip(self.targets, groups, strict=True)]
+        given = [self._states_for(*each, states) for each in zip(self.targets, groups, strict=True)]
         # A copy, because a run that changes an argument must not affect the next run.
-        returned = self.command(*given, *deepcopy(self.arguments))
-        if inspect.iscoroutine(returned):
-            returned.close()
+        command_result = self.command(*given, *deepcopy(self.arguments))
+        if inspect.iscoroutine(command_result):
+            command_result.close()
             raise TypeError("A command is a `def` without I/O. Do that before the call of execute.")
-        if self.is_tuple and not (isinstance(returned, tuple) and len(returned) == len(groups)):
+        if self.is_tuple and not (
+            isinstance(command_result, tuple) and len(command_result) == len(groups)
+        ):
             raise TypeError(
                 f"The command got {len(groups)} states, so it must return a tuple with the events of "
                 "each, such as `return [Debited(cents)], [Credited(cents)]`."
@@ -137,22 +139,27 @@ class Call:
         return {
             address.key: tuple(self._encode(address, events))
             for each in zip(
-                self.targets, groups, returned if self.is_tuple else [returned], strict=True
+                self.targets,
+                groups,
+                command_result if self.is_tuple else [command_result],
+                strict=True,
             )
-            for address, events in _pair(*each)
+            for address, events in _pair_events(*each)
         }
 
     def _locate(self, target: AnyTarget, ids: Iterable[Any]) -> Group:
         return locate(self.names, target._aggregate, parse_ids(ids), self.tenant)
 
-    def _take(self, target: AnyTarget, group: Group, states: Mapping[AggregateKey, Folded]) -> Any:
+    def _states_for(
+        self, target: AnyTarget, group: Group, states: Mapping[AggregateKey, FoldedState]
+    ) -> Any:
         for address in group.values():
             if states[address.key].is_erased:
-                raise erased()
+                raise build_erased_error()
             target._check(states[address.key].version)
-        return shape(target, {id: states[address.key].state for id, address in group.items()})
+        return shape_like(target, {id: states[address.key].state for id, address in group.items()})
 
-    def _encode(self, address: Address, events: Any) -> Iterator[loop.NewEvent]:
+    def _encode(self, address: AggregateAddress, events: Any) -> Iterator[loop.NewEvent]:
         if isinstance(events, Event | Mapping) or not isinstance(events, Iterable):
             raise TypeError(
                 f"A command must return a list of events for the {address.aggregate.name}, not "
@@ -163,12 +170,14 @@ class Call:
             yield loop.NewEvent(EVENT, stored)
 
 
-def _pair(target: AnyTarget, group: Group, returned: Any) -> Iterator[tuple[Address, Any]]:
+def _pair_events(
+    target: AnyTarget, group: Group, command_result: Any
+) -> Iterator[tuple[AggregateAddress, Any]]:
     """Pair the aggregates of one target with what the command has returned for each."""
     if isinstance(target, Ref):
-        yield shape(target, group), returned
-    elif isinstance(returned, Mapping) and returned.keys() <= group.keys():
-        yield from ((group[id], events) for id, events in returned.items())
+        yield shape_like(target, group), command_result
+    elif isinstance(command_result, Mapping) and command_result.keys() <= group.keys():
+        yield from ((group[id], events) for id, events in command_result.items())
     else:
         raise TypeError(
             f"For several {target._aggregate.name} aggregates, a command must return a mapping such "
@@ -181,7 +190,10 @@ def locate(
 ) -> Group:
     """Return the addresses for the result of ``parse_ids``."""
     check_count(len(ids))
-    return {given: Address.of(names, aggregate, id, tenant) for given, id in ids.items()}
+    return {
+        original_id: AggregateAddress.of(names, aggregate, id, tenant)
+        for original_id, id in ids.items()
+    }
 
 
 def check_count(count: int) -> None:
@@ -196,14 +208,14 @@ def keys_of(groups: Sequence[Group]) -> list[AggregateKey]:
     return list(dict.fromkeys(address.key for group in groups for address in group.values()))
 
 
-def erased() -> Rejected:
+def build_erased_error() -> Rejected:
     """Build the error for the use of an erased aggregate."""
     return Rejected(
         "erased", "The aggregate was erased, and its id cannot be used again.", status=410
     )
 
 
-def unavailable(reason: str, kind: type[Problem] = Problem) -> Problem:
+def build_unavailable_error(reason: str, kind: type[Problem] = Problem) -> Problem:
     """Build the error for a log that is busy or unreachable. ``reason`` is logged, and not sent."""
     _LOG.warning("The event log is unavailable: %s", reason)
     advice = "Retry with the same idempotency key." if kind is KeyProblem else "Retry the request."
@@ -214,31 +226,31 @@ def unavailable(reason: str, kind: type[Problem] = Problem) -> Problem:
 
 
 @contextmanager
-def reading() -> Iterator[None]:
+def translating_log_errors() -> Iterator[None]:
     """Convert the log's errors in the block to those of the public API."""
     try:
         yield
     except AggregateMissingError:
-        raise erased() from None
+        raise build_erased_error() from None
     except Problem:
         raise
     except LandedError as error:
-        if after_read(error) is StepResult.READ_FAILED:
-            raise unavailable(str(error)) from error
+        if classify_read_error(error) is StepResult.READ_FAILED:
+            raise build_unavailable_error(str(error)) from error
         raise
 
 
 class _Decider:
     """The ``decide`` function of a call for one list of aggregates, and what its last run found."""
 
-    def __init__(self, call: Call, keys: Sequence[AggregateKey], cache: States) -> None:
+    def __init__(self, call: CommandCall, keys: Sequence[AggregateKey], cache: States) -> None:
         self.keys = keys
         self.groups: Sequence[Group] = ()
         self.rejection: Rejected | None = None
         self._call = call
         self._cache = cache
 
-    def __call__(self, folded: tuple[Folded, ...]) -> loop.Decision:
+    def __call__(self, folded: tuple[FoldedState, ...]) -> loop.Decision:
         states = dict(zip(self.keys, folded[1:], strict=True))
         self.rejection = None
         events = {}
@@ -252,8 +264,8 @@ class _Decider:
             if rejection.retryable or not is_final(rejection.status):
                 return loop.Reject(rejection.code)
         versions = {
-            key.id: (one.version, one.version + len(events.get(key, ())))
-            for key, one in states.items()
+            key.id: (state.version, state.version + len(events.get(key, ())))
+            for key, state in states.items()
         }
         unchanged = () if self._cache.epoch is not None else _NO_CHANGE
         receipt = _encode_receipt(self._call, versions, self.rejection)
@@ -261,14 +273,14 @@ class _Decider:
 
 
 def _encode_receipt(
-    call: Call, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
+    call: CommandCall, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
 ) -> tuple[loop.NewEvent]:
     stored = None if rejection is None else (f"{rejection.code}", int(rejection.status))
     receipt = Receipt(call.fingerprint, versions, stored, subclass_name(rejection))
     return (loop.NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
 
 
-class Executor:
+class CommandExecutor:
     """The aggregates of one application on one open log. Use it from the log's event loop.
 
     Args:
@@ -296,7 +308,7 @@ class Executor:
 
     # --- Commands
 
-    async def execute(self, call: Call) -> Any:
+    async def execute(self, call: CommandCall) -> Any:
         """Decide a call at most once, and return or raise its decision. See ``Store.execute``."""
         keys = keys_of(call.named)
         for _ in range(_CHOICES_MAX):
@@ -311,19 +323,24 @@ class Executor:
             if isinstance(outcome, loop.Fault) and outcome.kind is loop.FaultKind.CLOSED:
                 # The log accepts no write that names a deleted aggregate, so the receipt goes alone.
                 outcome = await self._write(
-                    call, (), lambda _: loop.Accept((_encode_receipt(call, {}, erased()),))
+                    call,
+                    (),
+                    lambda _: loop.Accept((_encode_receipt(call, {}, build_erased_error()),)),
                 )
             if not isinstance(outcome, loop.CommandRejected):
-                return await self._repeat(call, await self._find_receipt(call, outcome))
+                return await self._repeat_decision(call, await self._find_receipt(call, outcome))
             if decider.rejection is not None:
                 raise decider.rejection
             keys = keys_of(decider.groups)
-        raise unavailable("The related aggregates keep changing.", KeyProblem)
+        raise build_unavailable_error("The related aggregates keep changing.", KeyProblem)
 
     def _write(
-        self, call: Call, keys: Sequence[AggregateKey], decide: Callable[[Any], loop.Decision]
-    ) -> Awaitable[loop.CommandOutcome[Folded, Folded]]:
-        command: loop.Command[Folded, Folded] = loop.Command(
+        self,
+        call: CommandCall,
+        keys: Sequence[AggregateKey],
+        decide: Callable[[Any], loop.Decision],
+    ) -> Awaitable[loop.CommandOutcome[FoldedState, FoldedState]]:
+        command: loop.Command[FoldedState, FoldedState] = loop.Command(
             event_id=call.request_id,
             fingerprint=call.fingerprint,
             targets=(self._receipt_key(call), *keys),
@@ -333,32 +350,34 @@ class Executor:
         )
         return self._loop.execute(command)
 
-    def _receipt_key(self, call: Call) -> AggregateKey:
+    def _receipt_key(self, call: CommandCall) -> AggregateKey:
         return AggregateKey(self._names.org, INTERNAL, call.request_id)
 
     async def _find_receipt(
-        self, call: Call, outcome: loop.CommandOutcome[Folded, Folded]
+        self, call: CommandCall, outcome: loop.CommandOutcome[FoldedState, FoldedState]
     ) -> Receipt:
         """Return the receipt of a key that has been decided, or raise the reason why there is none."""
-        found: object = outcome
+        receipt_source: object = outcome
         if outcome.applied is loop.Applied.APPLIED and not isinstance(outcome, loop.Done):
-            found = await self._loop.read_state(self._receipt_key(call))
-        match found:
-            case loop.Done((Folded(Receipt() as receipt), *_)) | loop.StateAt(
-                Folded(Receipt() as receipt)
+            receipt_source = await self._loop.read_state(self._receipt_key(call))
+        match receipt_source:
+            case loop.Done((FoldedState(Receipt() as receipt), *_)) | loop.StateAt(
+                FoldedState(Receipt() as receipt)
             ):
                 if receipt.fingerprint == call.fingerprint:
                     return receipt
-            case loop.Fault(applied=loop.Applied.NOT_APPLIED) if found is outcome:
-                _raise_fault(found)
+            case loop.Fault(applied=loop.Applied.NOT_APPLIED) if receipt_source is outcome:
+                _raise_fault(receipt_source)
             case loop.KeyReused():
                 pass
             case _:
-                raise unavailable(getattr(found, "detail", type(found).__name__), KeyProblem)
+                raise build_unavailable_error(
+                    getattr(receipt_source, "detail", type(receipt_source).__name__), KeyProblem
+                )
         detail = "This idempotency key was already used for a different request."
         raise KeyProblem("idempotency_key_reused", detail, status=422)
 
-    async def _repeat(self, call: Call, receipt: Receipt) -> Any:
+    async def _repeat_decision(self, call: CommandCall, receipt: Receipt) -> Any:
         """Return or raise a decision that is already committed."""
         if receipt.rejection is not None:
             raise await self._rebuild_rejection(call, receipt, *receipt.rejection)
@@ -376,7 +395,7 @@ class Executor:
             raise KeyProblem("result_unavailable", detail, status=500) from error
 
     async def _rebuild_rejection(
-        self, call: Call, receipt: Receipt, code: str, status: int
+        self, call: CommandCall, receipt: Receipt, code: str, status: int
     ) -> Rejected:
         """Return a stored rejection with its details, which may be personal and are not stored.
 
@@ -394,13 +413,13 @@ class Executor:
                 False,
             ):
                 return error
-        is_erased = (code, status) == (erased().code, erased().status)
-        plain = erased() if is_erased else Rejected(code, status=status)
-        return as_subclass(plain, receipt.rejection_subclass, {})
+        is_erased = (code, status) == (build_erased_error().code, build_erased_error().status)
+        rejection = build_erased_error() if is_erased else Rejected(code, status=status)
+        return as_subclass(rejection, receipt.rejection_subclass, {})
 
     async def _read_at(
         self, keys: Sequence[AggregateKey], receipt: Receipt, when: int
-    ) -> dict[AggregateKey, Folded]:
+    ) -> dict[AggregateKey, FoldedState]:
         """Return the states as they were before or after a decision."""
         if any(key.id not in receipt.versions for key in keys):
             raise ConfigurationError(
@@ -408,17 +427,17 @@ class Executor:
                 "use store.new_id(key). To choose aggregates from a state, use related()."
             )
 
-        async def read(key: AggregateKey) -> Folded:
+        async def read(key: AggregateKey) -> FoldedState:
             version = receipt.versions[key.id][when]
             if (
-                found := await self._rewind(key, await self._read(key), version)
+                state := await self._rewind(key, await self._read(key), version)
             ).version != version:
-                raise unavailable(f"Version {version} of {key} is not readable yet.")
-            return found
+                raise build_unavailable_error(f"Version {version} of {key} is not readable yet.")
+            return state
 
         return dict(zip(keys, await _map_concurrently(read, keys), strict=True))
 
-    async def append(self, write: model.Write, state: Folded) -> None:
+    async def append(self, write: model.Write, state: FoldedState) -> None:
         """Commit a write that no command has decided, and cache ``state`` for its first aggregate."""
         part = write.parts[0]
         epoch = self._cache.epoch
@@ -433,7 +452,7 @@ class Executor:
     async def load(self, target: AnyTarget, group: Group) -> Any:
         """Return the states of a target's aggregates. See ``Store.load``."""
 
-        async def load_one(address: Address) -> Loaded[Any]:
+        async def load_one(address: AggregateAddress) -> Loaded[Any]:
             folded = await self._read(address.key)
             if isinstance(version := target._expected, int):
                 if not 0 <= version <= folded.version:
@@ -443,41 +462,41 @@ class Executor:
             target._check(folded.version)
             return Loaded(address.id, folded.version, folded.state)
 
-        found = await _map_concurrently(load_one, list(group.values()))
-        return shape(target, dict(zip(group, found, strict=True)))
+        loaded = await _map_concurrently(load_one, list(group.values()))
+        return shape_like(target, dict(zip(group, loaded, strict=True)))
 
-    async def read_latest(self, key: AggregateKey) -> loop.StateAt[Folded]:
+    async def read_latest(self, key: AggregateKey) -> loop.StateAt[FoldedState]:
         """Return an aggregate's current state, with the version that the log expects in a write.
 
         Raises:
             Problem: The aggregate was erased, or the log is unavailable.
         """
-        found = await self._loop.read_state(key)
-        if isinstance(found, loop.Unavailable):
-            raise unavailable(found.detail)
-        if isinstance(found, loop.Fault):
-            _raise_fault(found)
-        if found.state.is_erased:
-            raise erased()
-        return found
+        latest = await self._loop.read_state(key)
+        if isinstance(latest, loop.Unavailable):
+            raise build_unavailable_error(latest.detail)
+        if isinstance(latest, loop.Fault):
+            _raise_fault(latest)
+        if latest.state.is_erased:
+            raise build_erased_error()
+        return latest
 
-    async def _read(self, key: AggregateKey) -> Folded:
+    async def _read(self, key: AggregateKey) -> FoldedState:
         return (await self.read_latest(key)).state
 
-    async def _rewind(self, key: AggregateKey, latest: Folded, version: int) -> Folded:
+    async def _rewind(self, key: AggregateKey, latest: FoldedState, version: int) -> FoldedState:
         if latest.version <= version:
             return latest
-        with reading():
+        with translating_log_errors():
             return await self._cache.replay(key, version)
 
     async def read_history(self, key: AggregateKey) -> list[model.Batch]:
         """Return all writes to an aggregate. Raise ``Rejected`` if they have been deleted."""
-        with reading():
+        with translating_log_errors():
             with suppress(AggregateMissingError):
                 return [batch async for batch in self._cache.read_batches(key)]
             details = await self._find_details(key)
         if details is not None and details.is_deleted:
-            raise erased()
+            raise build_erased_error()
         return []
 
     async def _find_details(self, key: AggregateKey) -> model.Details | None:
@@ -499,7 +518,7 @@ class Executor:
         await self._delete(AggregateKey(self._names.org, INTERNAL, _NEVER_WRITTEN))
         event = model.Event.new(ERASING, b"", client_seq=0, event_id=None)
         write = model.Write(self._names.client_id, (model.Part(key, (event,), None, True, False),))
-        with reading(), suppress(AggregateClosedError, AggregateMissingError):
+        with translating_log_errors(), suppress(AggregateClosedError, AggregateMissingError):
             await self.log.write(write, timeout_s=TIMEOUT_S)
             return True
         return False
@@ -508,23 +527,23 @@ class Executor:
         """Delete a closed aggregate and its snapshots. Return whether they have left the storage."""
         await self._delete(self._names.snapshots_of(key))
         await self._delete(key)
-        with reading():
+        with translating_log_errors():
             return await self.log.reclaim()
 
     async def _delete(self, key: AggregateKey) -> None:
         part = model.DeletePart(key, None, allow_recreate=False, allow_continuation=False)
-        with reading(), suppress(AggregateMissingError):
+        with translating_log_errors(), suppress(AggregateMissingError):
             await self.log.delete(model.Delete(self._names.client_id, (part,)), timeout_s=TIMEOUT_S)
 
 
 def _build_result(
-    call: Call, groups: Sequence[Group], states: Mapping[AggregateKey, Folded]
+    call: CommandCall, groups: Sequence[Group], states: Mapping[AggregateKey, FoldedState]
 ) -> Any:
-    def load(address: Address) -> Loaded[Any]:
+    def load(address: AggregateAddress) -> Loaded[Any]:
         return Loaded(address.id, states[address.key].version, states[address.key].state)
 
     results = [
-        shape(target, {id: load(address) for id, address in group.items()})
+        shape_like(target, {id: load(address) for id, address in group.items()})
         for target, group in zip(call.targets, groups, strict=True)
     ]
     return tuple(results) if call.is_tuple else results[0]
@@ -532,12 +551,12 @@ def _build_result(
 
 def _raise_if_transient(error: Exception) -> None:
     if type(error) is Problem and error.retryable:
-        raise unavailable(str(error), KeyProblem) from error
+        raise build_unavailable_error(str(error), KeyProblem) from error
 
 
 def _raise_fault(fault: loop.Fault) -> NoReturn:
     if fault.kind is loop.FaultKind.CLOSED:
-        raise erased()
+        raise build_erased_error()
     if fault.kind is loop.FaultKind.UNDECODABLE:
         raise UndecodableEventError(fault.detail.partition(": ")[2])  # without the log's key
     raise StorageError(fault.detail)
@@ -546,7 +565,7 @@ def _raise_fault(fault: loop.Fault) -> NoReturn:
 async def _map_concurrently(read: Callable[[T], Awaitable[U]], items: Sequence[T]) -> list[U]:
     if len(items) == 1:  # without the cost of a task
         return [await read(items[0])]
-    found: list[U] = []
+    results: list[U] = []
     for at in range(0, len(items), _READS_MAX):
-        found += await asyncio.gather(*map(read, items[at : at + _READS_MAX]))
-    return found
+        results += await asyncio.gather(*map(read, items[at : at + _READS_MAX]))
+    return results

@@ -79,7 +79,7 @@ class HistoryEntry(Generic[T]):
     id: str
 
 
-class StoredEvent(msgspec.Struct, omit_defaults=True):
+class StoredAggregateEvent(msgspec.Struct, omit_defaults=True):
     """An event with its fields still encoded. The inbox stores this as JSON for the handlers."""
 
     event: Envelope
@@ -119,7 +119,7 @@ class LoggedEvent(NamedTuple):
     event_type: str
     subject: str
     occurred_us: int
-    stored: StoredEvent
+    stored: StoredAggregateEvent
 
     def as_delivered(self) -> DeliveredEvent:
         """Return the event in the form that the inbox stores."""
@@ -181,14 +181,14 @@ def read_events(names: Names, name: str, key: AggregateKey, batch: Batch) -> Ite
     """
     for event in batch.events:
         if event.type_major not in (ERASING, UNCHANGED):
-            stored = open_event(names, name, key, event)
+            envelope = open_event(names, name, key, event)
             yield LoggedEvent(
                 # A version recurs after a restore, but not with the same time and request.
                 uuid5(key.id, f"{event.event_seq}@{batch.server_ms}/{event.event_id}"),
-                f"{name}.{stored.name}",
-                f"{name}/{stored.id}",
+                f"{name}.{envelope.name}",
+                f"{name}/{envelope.id}",
                 batch.server_ms * 1000,
-                StoredEvent(stored, event.event_seq, event.event_ms),
+                StoredAggregateEvent(envelope, event.event_seq, event.event_ms),
             )
 
 
@@ -199,11 +199,11 @@ def check_events(aggregate: object, kinds: Sequence[object]) -> None:
             f"on() takes an aggregate and its event classes, not {aggregate!r}. Write "
             "on(cards, Redeemed)."
         )
-    known = aggregate._events
-    if others := [kind for kind in kinds if kind not in known.values()]:
+    event_classes = aggregate._events
+    if others := [kind for kind in kinds if kind not in event_classes.values()]:
         raise ConfigurationError(
             f"{getattr(others[0], '__name__', others[0])} is not an event of {aggregate.name}. Its "
-            f"events are {', '.join(kind.__name__ for kind in known.values())}."
+            f"events are {', '.join(kind.__name__ for kind in event_classes.values())}."
         )
 
 
@@ -221,13 +221,13 @@ def select_events(
             f"{spec.name} handles an aggregate's event, but its parameters do not match. Write "
             f"`{spec.format_signature('event: AggregateEvent[...]')}`, and read event.data."
         )
-    known = aggregate._events
+    event_classes = aggregate._events
     if kinds:
-        return [name for name, kind in known.items() if kind in kinds]
+        return [name for name, kind in event_classes.items() if kind in kinds]
     members = members_of(next(iter(typing.get_args(annotation)), Any))
-    if not all(isinstance(one, type) and issubclass(one, Event) for one in members):
-        return list(known)
-    if not (names := [name for name, kind in known.items() if issubclass(kind, members)]):
+    if not all(isinstance(member, type) and issubclass(member, Event) for member in members):
+        return list(event_classes)
+    if not (names := [name for name, kind in event_classes.items() if issubclass(kind, members)]):
         raise ConfigurationError(
             f"The annotation of {spec.name} names no event of {aggregate.name}."
         )

@@ -20,12 +20,12 @@ from sqlalchemy import Connection
 from landed._internal.clock import SystemClock
 from landed._internal.errors import ConfigurationError
 from landed._internal.instrumentation import EventCallback
-from landed.aggregates.commands import Executor
+from landed.aggregates.commands import CommandExecutor
 from landed.aggregates.events import (
     SOURCE,
     AggregateEvent,
     LoggedEvent,
-    StoredEvent,
+    StoredAggregateEvent,
     check_events,
     read_events,
     select_events,
@@ -73,7 +73,7 @@ class _Cursor(msgspec.Struct):
         return entry.position <= self.after and not is_newer
 
 
-class _Handler(NamedTuple):
+class _EventHandler(NamedTuple):
     """The registration of one handler function for one type of aggregate event."""
 
     function: FunctionSpec
@@ -91,9 +91,11 @@ class _Handler(NamedTuple):
 
     def decode(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         try:
-            converted = msgspec.json.decode(event.data, type=StoredEvent).convert(self.aggregate)
-        except UndecodableEventError as e:
-            raise Invalid(str(e)) from None
+            converted = msgspec.json.decode(event.data, type=StoredAggregateEvent).convert(
+                self.aggregate
+            )
+        except UndecodableEventError as error:
+            raise Invalid(str(error)) from None
         common = {field.name: getattr(event, field.name) for field in fields(event)}
         return AggregateEvent(**common | converted)
 
@@ -105,7 +107,7 @@ class AggregateHandlers:
         self._names = names
         self._runtime = runtime
         self._log = log
-        self._handlers: list[_Handler] = []
+        self._handlers: list[_EventHandler] = []
         log.on_first_use.append(self._open_cursor)
         runtime.declarations.append(self._declare)
         runtime.followers.append(self)
@@ -121,15 +123,20 @@ class AggregateHandlers:
     ) -> Callable[[F], F]:
         """Return the decorator of ``Store.on``."""
         check_events(aggregate, kinds)
-        former = check_strings("store.on", "aliases", aliases)
+        former_names = check_strings("store.on", "aliases", aliases)
 
         def register(function: F) -> F:
             spec = self._runtime.inspect_task(
                 function, name, options, [AggregateEvent, ReceivedEvent]
             )
             self._runtime.check_not_started(spec.name)
-            types = [f"{aggregate.name}.{one}" for one in select_events(aggregate, kinds, spec)]
-            self._handlers += [_Handler(spec, aggregate, one, former) for one in types]
+            types = [
+                f"{aggregate.name}.{event_name}"
+                for event_name in select_events(aggregate, kinds, spec)
+            ]
+            self._handlers += [
+                _EventHandler(spec, aggregate, event_type, former_names) for event_type in types
+            ]
             return function
 
         return register
@@ -140,27 +147,27 @@ class AggregateHandlers:
         Also add the background loop that reads new events from the log and queues them for the
         handlers.
         """
-        types = {one.event_type for one in self._handlers}
+        types = {handler.event_type for handler in self._handlers}
         add_source(
             registry,
             SourceConfig(
                 name=SOURCE,
                 types=tuple(types),
                 order_by=lambda event: event.subject,
-                module=min((one.function.module for one in self._handlers), default=""),
+                module=min((handler.function.module for handler in self._handlers), default=""),
             ),
         )
-        for one in self._handlers:
-            call = self._runtime.wrap_task(one.function, one.function.call)
+        for handler in self._handlers:
+            call = self._runtime.wrap_task(handler.function, handler.function.call)
             registry.add_handler(
                 Handler(
-                    name=one.name,
+                    name=handler.name,
                     function=call,
                     source=SOURCE,
-                    event_type=one.event_type,
-                    decode=one.decode,
-                    aliases=one.former_names,
-                    module=one.function.module,
+                    event_type=handler.event_type,
+                    decode=handler.decode,
+                    aliases=handler.former_names,
+                    module=handler.function.module,
                 )
             )
         registry.loop_factories.append(
@@ -168,12 +175,12 @@ class AggregateHandlers:
         )
         registry.subscriptions += [
             Subscription(
-                event_topic(SOURCE, one.event_type),
-                one.name,
-                one.name.partition("/")[0],
-                tuple(f"{SOURCE}.{alias}" for alias in one.aliases),
+                event_topic(SOURCE, handler.event_type),
+                handler.name,
+                handler.name.partition("/")[0],
+                tuple(f"{SOURCE}.{alias}" for alias in handler.aliases),
             )
-            for one in self._handlers
+            for handler in self._handlers
         ]
 
     async def start(self, test_database: Database | None = None) -> None:
@@ -219,7 +226,7 @@ class AggregateHandlers:
 
     def handles(self, aggregate: Aggregate[Any, Any]) -> bool:
         """Return whether any handler takes events of this kind of aggregate."""
-        return any(one.aggregate is aggregate for one in self._handlers)
+        return any(handler.aggregate is aggregate for handler in self._handlers)
 
     async def follow(self, *, within_s: float) -> None:
         """Queue the visible events and finish their erasures, as a worker would.
@@ -274,14 +281,14 @@ class _FeedFollower:
             if page.next_after <= cursor.after or await is_restored(self._log, info):
                 return 0
             entries, cursor.after = await self._finish_erasure(page)
-            times = [one.batch.server_ms for one in entries if one.batch is not None]
+            times = [entry.batch.server_ms for entry in entries if entry.batch is not None]
             cursor.newest_ms = max([cursor.newest_ms, *times])
         cursor.log = (info.log_id, info.restore_epoch)
 
         def store(db: AppConnection) -> None:
             if receipts.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
                 store_receipts(db, list(self._build_receipts(db.conn, info, entries)))
-                receipts.save(db, SOURCE, _encode(cursor))
+                receipts.save(db, SOURCE, _encode_cursor(cursor))
                 self._on_event("crash_point", {"point": "before_receipt_commit"})
 
         await self._database.transact(store)
@@ -293,15 +300,15 @@ class _FeedFollower:
         An aggregate is therefore deleted after its events are queued, and before the cursor passes it.
         Return the entries to queue, and the position after them.
         """
-        for at, entry in enumerate(page.entries):
+        for index, entry in enumerate(page.entries):
             if (
                 entry.batch is not None
                 and entry.batch.events[0].type_major == ERASING
                 and entry.batch.client_id == self._names.client_id
             ):
-                if at:
-                    return page.entries[:at], page.entries[at - 1].position
-                await self._log.run(partial(Executor.delete_aggregate, key=entry.key))
+                if index:
+                    return page.entries[:index], page.entries[index - 1].position
+                await self._log.run(partial(CommandExecutor.delete_aggregate, key=entry.key))
         return page.entries, page.next_after
 
     async def _read_page(self, after: int) -> FeedPage:
@@ -340,13 +347,15 @@ class _FeedFollower:
             if entry.batch is None or (name := kinds.get(entry.key.type)) is None:
                 continue
             origin: Any = {"transport": "log", "transport_ref": str(entry.position)}
-            for event in _read(self._names, name, entry.key, entry.batch):
+            for event in _read_decodable_events(self._names, name, entry.key, entry.batch):
                 if event.event_type in subscribed:
                     receipt = build(event.as_delivered(), tenant=event.stored.event.tenant)
                     yield replace(receipt, **origin)
 
 
-def _read(names: Names, name: str, key: AggregateKey, batch: Batch) -> Iterator[LoggedEvent]:
+def _read_decodable_events(
+    names: Names, name: str, key: AggregateKey, batch: Batch
+) -> Iterator[LoggedEvent]:
     """Yield the events of a write. Anything else in it is logged, because it has no handler."""
     for event in batch.events:
         try:
@@ -357,7 +366,9 @@ def _read(names: Names, name: str, key: AggregateKey, batch: Batch) -> Iterator[
 
 async def is_restored(log: SharedLog, before: LogInfo) -> bool:
     """Return whether the log has another epoch now. A process that never writes learns it by reading."""
-    return (await log.run_on_log(lambda it: it.info())).restore_epoch != before.restore_epoch
+    return (
+        await log.run_on_log(lambda open_log: open_log.info())
+    ).restore_epoch != before.restore_epoch
 
 
 def _start_cursor(info: LogInfo, db: AppConnection) -> None:
@@ -368,7 +379,7 @@ def _start_cursor(info: LogInfo, db: AppConnection) -> None:
         cursor.log = (info.log_id, info.restore_epoch)
         cursor.after = info.position
         cursor.newest_ms = SystemClock().wall_ms()
-        receipts.save(db, SOURCE, _encode(cursor))
+        receipts.save(db, SOURCE, _encode_cursor(cursor))
 
 
 def _check_same_log(cursor: _Cursor, info: LogInfo) -> None:
@@ -384,5 +395,5 @@ def _decode_cursor(stored: str | None) -> _Cursor:
     return msgspec.json.decode(stored or "{}", type=_Cursor)
 
 
-def _encode(cursor: _Cursor) -> str:
+def _encode_cursor(cursor: _Cursor) -> str:
     return msgspec.json.encode(cursor).decode()

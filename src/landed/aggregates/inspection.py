@@ -12,8 +12,8 @@ import msgspec
 
 from landed._internal.errors import ConfigurationError, LandedError, Problem, Rejected
 from landed._internal.tenants import format_subject
-from landed.aggregates.commands import Executor, erased
-from landed.aggregates.model import ERASING, UNCHANGED, Address, Aggregate, Names
+from landed.aggregates.commands import CommandExecutor, build_erased_error
+from landed.aggregates.model import ERASING, UNCHANGED, Aggregate, AggregateAddress, Names
 from landed.aggregates.shared_log import SharedLog
 from landed.aggregates.states import TIMEOUT_S, open_event
 from landed.log.errors import AggregateMissingError, TrimmedError, UndecodableEventError
@@ -22,7 +22,7 @@ from landed.log.model import Batch, Event, Read, ReadFilters
 from landed.ops.aggregates import EventLine, History
 
 
-class Listed(NamedTuple):
+class ListedAggregate(NamedTuple):
     """An aggregate in a list."""
 
     subject: str
@@ -46,14 +46,16 @@ class Inspector:
         self._aggregates = aggregates
         self._has_tenants = has_tenants
 
-    def _locate(self, subject: str) -> Address | None:
+    def _locate(self, subject: str) -> AggregateAddress | None:
         """Return the address of ``account/42`` or ``acme:account/42``, or ``None`` for any other string."""
         prefix, _, id = subject.strip().partition("/")
         tenant, _, name = prefix.rpartition(":")
-        aggregate = next((one for one in self._aggregates.values() if one.name == name), None)
+        aggregate = next(
+            (aggregate for aggregate in self._aggregates.values() if aggregate.name == name), None
+        )
         if aggregate is None or not id:
             return None
-        return Address.of(self._names, aggregate, id, tenant or None)
+        return AggregateAddress.of(self._names, aggregate, id, tenant or None)
 
     def find_id(self, subject: str) -> UUID | None:
         """Return the id of an aggregate's key in the log, whether or not it has events."""
@@ -70,64 +72,70 @@ class Inspector:
             return history._replace(problem=f"Each tenant has its own. Search for TENANT:{name}.")
         try:
             batches = await self._log.inspect(lambda executor: executor.read_history(address.key))
-            stored = [(batch, event) for batch in batches for event in batch.events]
-            if any(event.type_major == ERASING for _, event in stored):
-                return history._replace(problem=_describe(erased()))
-            stored = [(batch, event) for batch, event in stored if event.type_major != UNCHANGED]
-            if not stored:
+            events = [(batch, event) for batch in batches for event in batch.events]
+            if any(event.type_major == ERASING for _, event in events):
+                return history._replace(problem=_describe_error(build_erased_error()))
+            events = [(batch, event) for batch, event in events if event.type_major != UNCHANGED]
+            if not events:
                 return None
             lines = [
                 self._build_line(address, version, *pair, has_payload=has_payloads)
-                for version, pair in enumerate(stored, 1)
+                for version, pair in enumerate(events, 1)
             ]
             history = history._replace(events=lines)
             if has_payloads:  # only then, because an error of evolve may quote one
                 state = await self._log.inspect(partial(_load_state, address, len(lines)))
                 history = history._replace(state=state)
         except LandedError as error:
-            return history._replace(problem=_describe(error))
+            return history._replace(problem=_describe_error(error))
         return history
 
     def _build_line(
-        self, address: Address, version: int, batch: Batch, event: Event, *, has_payload: bool
+        self,
+        address: AggregateAddress,
+        version: int,
+        batch: Batch,
+        event: Event,
+        *,
+        has_payload: bool,
     ) -> EventLine:
         """Describe an event without its class, so that one which cannot be decoded is shown too."""
         try:
-            stored = open_event(self._names, address.aggregate.name, address.key, event)
-            name, caller, fields = stored.name, stored.caller, _format(stored.data)
+            envelope = open_event(self._names, address.aggregate.name, address.key, event)
+            name, caller, fields = envelope.name, envelope.caller, _format_json(envelope.data)
         except UndecodableEventError:
             name, caller, fields = "(not an event of this aggregate)", None, bytes(event.value)
         payload = fields.decode(errors="replace") if has_payload else None
         return EventLine(version, batch.server_ms * 1000, name, caller, payload)
 
-    async def list_aggregates(self, name: str | None, limit: int) -> list[Listed]:
+    async def list_aggregates(self, name: str | None, limit: int) -> list[ListedAggregate]:
         """Return up to ``limit`` aggregates of one kind or of all kinds, sorted by subject.
 
         Raises:
             ConfigurationError: No kind of aggregate has that name.
         """
-        known = sorted(one.name for one in self._aggregates.values())
-        if name is not None and name not in known:
+        known_names = sorted(aggregate.name for aggregate in self._aggregates.values())
+        if name is not None and name not in known_names:
             raise ConfigurationError(
-                f"The application has no aggregate {name!r}. It has: {', '.join(known) or 'none'}."
+                f"The application has no aggregate {name!r}. It has: {', '.join(known_names) or 'none'}."
             )
 
-        async def find(executor: Executor) -> list[Listed]:
-            found: list[Listed] = []
-            for kind in known if name is None else [name]:
+        async def find(executor: CommandExecutor) -> list[ListedAggregate]:
+            aggregates: list[ListedAggregate] = []
+            for kind in known_names if name is None else [name]:
                 keys = executor.log.aggregates(org=self._names.org, type=self._names.type_of(kind))
                 async for key, log_version in keys:
-                    if len(found) == limit:
-                        return found
+                    if len(aggregates) == limit:
+                        return aggregates
                     if listed := await self._read_latest(executor, kind, key, log_version):
-                        found.append(listed)
-            return found
+                        aggregates.append(listed)
+            return aggregates
 
         return sorted(await self._log.inspect(find))
 
     async def _read_latest(
-        self, executor: Executor, name: str, key: AggregateKey, log_version: int
-    ) -> Listed | None:
+        self, executor: CommandExecutor, name: str, key: AggregateKey, log_version: int
+    ) -> ListedAggregate | None:
         """Describe an aggregate by its last event, which has its id. Return ``None`` if it is erased."""
         with suppress(AggregateMissingError, TrimmedError):
             for version in range(log_version, 0, -1):
@@ -136,24 +144,24 @@ class Inspector:
                 if (event := batch.events[-1]).type_major == ERASING:
                     return None
                 with suppress(UndecodableEventError):
-                    stored = open_event(self._names, name, key, event)
-                    subject = format_subject(f"{name}/{stored.id}", stored.tenant)
-                    return Listed(subject, event.event_seq, batch.server_ms * 1000)
+                    envelope = open_event(self._names, name, key, event)
+                    subject = format_subject(f"{name}/{envelope.id}", envelope.tenant)
+                    return ListedAggregate(subject, event.event_seq, batch.server_ms * 1000)
         return None
 
 
-async def _load_state(address: Address, version: int, executor: Executor) -> str:
+async def _load_state(address: AggregateAddress, version: int, executor: CommandExecutor) -> str:
     aggregate = address.aggregate
     loaded = await executor.load(aggregate[address.id].at(version), {address.id: address})
-    return _format(msgspec.json.encode(aggregate._codec.dump(loaded.state))).decode()
+    return _format_json(msgspec.json.encode(aggregate._codec.dump(loaded.state))).decode()
 
 
-def _format(document: bytes | msgspec.Raw) -> bytes:
+def _format_json(document: bytes | msgspec.Raw) -> bytes:
     """Return JSON on one line, with the spaces at which it can wrap."""
     return msgspec.json.format(bytes(document), indent=0)
 
 
-def _describe(error: LandedError) -> str:
+def _describe_error(error: LandedError) -> str:
     """Return an error's message for an operator, who may see the reason that a client does not get."""
     if isinstance(error, Rejected):
         return error.detail

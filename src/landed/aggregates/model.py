@@ -197,10 +197,12 @@ class Aggregate(Generic[S, E]):
         return context.copy().run(self._call_evolve, state, event)
 
     def _call_evolve(self, state: S, event: E) -> S:
-        if (after := self._evolve(state, event)) is None:  # a missing case would reset the state
+        if (
+            new_state := self._evolve(state, event)
+        ) is None:  # a missing case would reset the state
             raise TypeError("It must return the new state, which cannot be None.")
         try:
-            frozen: S = self._codec.freeze(after)
+            frozen: S = self._codec.freeze(new_state)
         except TypeError as error:
             raise TypeError(f"It must return the new state. {error}") from None
         return frozen
@@ -233,30 +235,30 @@ class Aggregate(Generic[S, E]):
         converted = self._deciding.copy().run(upcast, data)
         return msgspec.json.decode(msgspec.json.encode(converted))
 
-    def _decode(self, stored: Envelope, version: int) -> E:
+    def _decode(self, envelope: Envelope, version: int) -> E:
         """Return a stored event as an instance of its current class.
 
         Raises:
             UndecodableEventError: This release has no such class, or its fields differ.
         """
-        about = f"Version {version} of {self.name}/{stored.id}, the event {stored.name!r},"
-        if (kind := self._events.get(stored.name)) is None:
+        about = f"Version {version} of {self.name}/{envelope.id}, the event {envelope.name!r},"
+        if (kind := self._events.get(envelope.name)) is None:
             raise UndecodableEventError(
-                f"{about} has no class. Keep a class with name={stored.name!r} in the annotation of "
+                f"{about} has no class. Keep a class with name={envelope.name!r} in the annotation of "
                 "evolve, or deploy the release that wrote it.",
                 version=version,
             )
         upcasts = kind.__landed_upcasts__
-        if stored.upcasts < 0 or stored.upcasts - stored.optional_upcasts > len(upcasts):
+        if envelope.upcasts < 0 or envelope.upcasts - envelope.optional_upcasts > len(upcasts):
             raise UndecodableEventError(
-                f"{about} was written with {stored.upcasts} upcasts, but {kind.__name__} has "
+                f"{about} was written with {envelope.upcasts} upcasts, but {kind.__name__} has "
                 f"{len(upcasts)}. Deploy the release that wrote it, and never remove an upcast.",
                 version=version,
             )
         data = None
         try:
-            data = msgspec.json.decode(stored.data)
-            for upcast in upcasts[stored.upcasts :]:
+            data = msgspec.json.decode(envelope.data)
+            for upcast in upcasts[envelope.upcasts :]:
                 data = self._upcast(upcast, data)
             event: E = load_value(kind, data)
         except Exception as error:  # an upcast may raise anything
@@ -281,7 +283,7 @@ def _inspect_evolve(name: str, evolve: Callable[..., Any]) -> tuple[Any, dict[st
     except NameError as error:
         need = f"The types in {name}'s evolve are needed to decode its events and its state"
         raise undefined_type(need, error) from None
-    is_typed = kinds and all(isinstance(one, type) and issubclass(one, Event) for one in kinds)
+    is_typed = kinds and all(isinstance(kind, type) and issubclass(kind, Event) for kind in kinds)
     if (
         not is_typed
         or signature.return_annotation is signature.empty
@@ -326,10 +328,14 @@ def _suggest_upcast(kind: type[Event], data: object) -> str:
     fields = kind.__landed_fields__
     added = [name for name in fields if name not in stored and not _accepts_none(kind, name)]
     removed = [name for name in stored if name not in fields]
-    kept = f"{{k: v for k, v in old.items() if k not in {removed}}}" if removed else "old"
+    remaining_code = f"{{k: v for k, v in old.items() if k not in {removed}}}" if removed else "old"
     if added:
-        return f"lambda old: {{{''.join(f'{name!r}: ..., ' for name in added)}**{kept}}}"
-    return f"lambda old: {kept}" if removed else "lambda old: {**old, FIELD: convert(old[FIELD])}"
+        return f"lambda old: {{{''.join(f'{name!r}: ..., ' for name in added)}**{remaining_code}}}"
+    return (
+        f"lambda old: {remaining_code}"
+        if removed
+        else "lambda old: {**old, FIELD: convert(old[FIELD])}"
+    )
 
 
 def _accepts_none(kind: type[Event], name: str) -> bool:
@@ -412,9 +418,9 @@ class Target(Generic[First_contra, States_co, Events_contra, Result_co]):
     def _expect(self, expected: Literal["existing", "new"] | int) -> Self:
         if self._expected is not None:
             raise TypeError("Use only one of existing(), new() and at().")
-        changed = copy.copy(self)
-        changed._expected = expected
-        return changed
+        target = copy.copy(self)
+        target._expected = expected
+        return target
 
     def _check(self, version: int) -> None:
         """Raise ``Rejected`` unless an aggregate at this version is as the caller requires."""
@@ -461,7 +467,7 @@ class Ref(Target[object, S, Iterable[E], Loaded[S]], Generic[S, E]):
         return f"<Ref {self._aggregate.name}/{self.id}>"
 
 
-class Address(NamedTuple):
+class AggregateAddress(NamedTuple):
     """One aggregate of one tenant."""
 
     key: AggregateKey

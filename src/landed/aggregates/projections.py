@@ -17,8 +17,8 @@ from landed._internal.durations import parse_wait_s
 from landed._internal.errors import ConfigurationError, Problem, StorageError, StorageInUseError
 from landed._internal.process import run_coroutine
 from landed.aggregates.events import AggregateEvent, check_events, select_events
-from landed.aggregates.model import ERASING, Address, Aggregate, Names, Ref, create_context
-from landed.aggregates.projector import ERASED, Definition, Projector
+from landed.aggregates.model import ERASING, Aggregate, AggregateAddress, Names, Ref, create_context
+from landed.aggregates.projector import ERASED, ProjectionDefinition, Projector
 from landed.aggregates.shared_log import SharedLog
 from landed.aggregates.values import Event
 from landed.db.connection import AppConnection
@@ -61,7 +61,7 @@ class TableProjection:
     exactly once. Create it with ``Store.projection``. See docs/log/projections.md.
     """
 
-    def __init__(self, owner: Projections, definition: Definition) -> None:
+    def __init__(self, owner: Projections, definition: ProjectionDefinition) -> None:
         self.name = definition.name
         self._runtime = owner.runtime
         self._log = owner.log
@@ -89,7 +89,7 @@ class TableProjection:
             check_events(aggregate, events)
 
         def register(function: F) -> F:
-            spec = _inspect(self._runtime, function, ["event: AggregateEvent"])
+            spec = _inspect_projection_function(self._runtime, function, ["event: AggregateEvent"])
             names = [""] if isinstance(aggregate, UUID) else select_events(aggregate, events, spec)
             for name in names:
                 self._definition.add(aggregate, name, spec)
@@ -109,7 +109,7 @@ class TableProjection:
         check_events(aggregate, ())
 
         def register(function: F) -> F:
-            spec = _inspect(self._runtime, function, ["aggregate_id: str"])
+            spec = _inspect_projection_function(self._runtime, function, ["aggregate_id: str"])
             self._definition.add(aggregate, ERASED, spec)
             return function
 
@@ -182,7 +182,9 @@ class TableProjection:
 
     def _has_applied(self, key: AggregateKey, version: int | None, db: AppConnection) -> bool:
         # A rebuild empties the tables before it has deleted the versions of every tenant.
-        if any(one.state.log is None for one in projection_cursors.load_cursors(db, self.name)):
+        if any(
+            cursor.state.log is None for cursor in projection_cursors.load_cursors(db, self.name)
+        ):
             return False
         applied = projection_cursors.load_versions(db, self.name, [key.packed]).get(key.packed)
         if version is None:  # erased
@@ -246,7 +248,11 @@ class Projections:
     """The projections of one application."""
 
     def __init__(
-        self, runtime: Runtime, log: SharedLog, names: Names, locate: Callable[[Any], Address]
+        self,
+        runtime: Runtime,
+        log: SharedLog,
+        names: Names,
+        locate: Callable[[Any], AggregateAddress],
     ) -> None:
         self.by_name: dict[str, TableProjection] = {}
         self.runtime = runtime
@@ -271,8 +277,12 @@ class Projections:
         if name in self.by_name:
             raise ConfigurationError(f"Two projections have the name {name}. Rename one of them.")
         limits = FunctionLimits.parse(f"The projection {name}", {"timeout": timeout})
-        definition = Definition(
-            name, self._names, version, _inspect(self.runtime, reset, []), limits
+        definition = ProjectionDefinition(
+            name,
+            self._names,
+            version,
+            _inspect_projection_function(self.runtime, reset, []),
+            limits,
         )
         self.by_name[name] = TableProjection(self, definition)
         return self.by_name[name]
@@ -286,31 +296,35 @@ class Projections:
         cursors = await self.runtime.database.read(projection_cursors.load_cursors)
         stopped = await self.runtime.database.read(projection_cursors.find_stopped)
         return any(
-            one.name in self.by_name
-            and one.subject not in stopped
-            and one.state.after < info.position
-            for one in cursors
+            cursor.name in self.by_name
+            and cursor.subject not in stopped
+            and cursor.state.after < info.position
+            for cursor in cursors
         )
 
     def _declare(self, registry: Registry) -> None:
-        for one in self.by_name.values():
-            if not one._definition.functions:
+        for projection in self.by_name.values():
+            if not projection._definition.functions:
                 raise ConfigurationError(
-                    f"The projection {one.name} has no function. Add one with "
-                    f"@{one.name}.on(cards, Redeemed), and import its module at startup."
+                    f"The projection {projection.name} has no function. Add one with "
+                    f"@{projection.name}.on(cards, Redeemed), and import its module at startup."
                 )
-            registry.loop_factories.append(partial(self._create_projector, one._definition))
+            registry.loop_factories.append(partial(self._create_projector, projection._definition))
 
-    def _create_projector(self, definition: Definition, context: Any) -> Projector:
+    def _create_projector(self, definition: ProjectionDefinition, context: Any) -> Projector:
         return Projector(definition, self.runtime, self.log, context.database)
 
     def _record_definitions(self, db: AppConnection) -> None:
-        stored = {one.name: one.state for one in projection_cursors.load_cursors(db)}
-        for name, one in sorted(self.by_name.items()):
+        stored_states = {
+            cursor.name: cursor.state for cursor in projection_cursors.load_cursors(db)
+        }
+        for name, projection in sorted(self.by_name.items()):
             # Recording takes the cursor's lock, which a worker holds while it applies events.
-            if name not in stored or not one._definition.is_recorded_in(stored[name]):
+            if name not in stored_states or not projection._definition.is_recorded_in(
+                stored_states[name]
+            ):
                 projection_cursors.add_definition(
-                    db, name, one._definition.version, one._definition.handled
+                    db, name, projection._definition.version, projection._definition.handled
                 )
 
     async def _record_before_writing(self) -> None:
@@ -328,12 +342,14 @@ async def _current_version(key: AggregateKey, timeout_s: float, log: Log) -> int
         return 0
     with suppress(AggregateMissingError):
         last = await log.read(Read(key, ReadFilters(details.version)), timeout_s=timeout_s)
-        if not any(one.events[0].type_major == ERASING for one in last.batches):
+        if not any(batch.events[0].type_major == ERASING for batch in last.batches):
             return details.event_seq
     return None
 
 
-def _inspect(runtime: Runtime, function: Callable[..., Any], before: list[str]) -> FunctionSpec:
+def _inspect_projection_function(
+    runtime: Runtime, function: Callable[..., Any], before: list[str]
+) -> FunctionSpec:
     """Return the spec of a projection's function, which takes the parameters ``before`` and a session."""
     spec = inspect_function(function, receives=[AggregateEvent])
     runtime.check_not_started(spec.name)

@@ -58,7 +58,7 @@ _PAUSE_MAX_MS: Final = 30_000.0
 
 
 @dataclass
-class Definition:
+class ProjectionDefinition:
     """The functions of a projection in this release."""
 
     name: str
@@ -82,9 +82,9 @@ class Definition:
             event_type = f"{source.name}.{event}"
             self.aggregates[type_id] = source
         self.handled[event_type] = str(type_id)
-        known = self.functions.setdefault(event_type, [])
-        if not any(one.function is function.function for one in known):
-            known.append(function)
+        functions = self.functions.setdefault(event_type, [])
+        if not any(other.function is function.function for other in functions):
+            functions.append(function)
 
     def is_recorded_in(self, state: ProjectionState) -> bool:
         """Return whether other releases know all event types of this one."""
@@ -109,7 +109,7 @@ class _StopError(Exception):
         self.since_us = since_us
 
 
-class _Call(NamedTuple):
+class _FunctionCall(NamedTuple):
     function: FunctionSpec
     arguments: Iterator[object]
     """One for each attempt, because a function may change its event's ``object``."""
@@ -123,7 +123,7 @@ class _Write:
     at_us: int | None = None
     tenant: str | None = None
     about: str = ""
-    calls: list[_Call] = field(default_factory=list)
+    calls: list[_FunctionCall] = field(default_factory=list)
     versions: dict[bytes, AppliedVersion | None] = field(default_factory=dict)
     skipped: set[str] = field(default_factory=set)
     anchor: tuple[int, str] | None = None
@@ -135,7 +135,7 @@ def _request_of(entry: FeedEntry) -> object:
     return (entry.batch and entry.batch.events[0].event_id) or entry.position
 
 
-def _identify(entry: FeedEntry) -> tuple[int, str]:
+def _identify_entry(entry: FeedEntry) -> tuple[int, str]:
     time = entry.batch and entry.batch.server_ms
     return entry.position, f"{entry.key.packed.hex()}/{entry.kind.value}/{entry.version}@{time}"
 
@@ -145,7 +145,7 @@ class _Planner:
 
     def __init__(
         self,
-        definition: Definition,
+        definition: ProjectionDefinition,
         state: ProjectionState,
         applied: dict[bytes, AppliedVersion],
         *,
@@ -168,7 +168,7 @@ class _Planner:
                 if is_other_tenant or entry.key.packed in write.versions:
                     yield write
                     write = _Write()
-                write = _merge([write, part])
+                write = _merge_writes([write, part])
             yield write
 
     def _plan_entry(self, entry: FeedEntry) -> _Write:
@@ -177,26 +177,27 @@ class _Planner:
         definition = self._definition
         if type_id not in definition.aggregates:
             if type_id != INTERNAL:
-                self._functions(write, str(type_id))
+                self._find_functions(write, str(type_id))
             return write
-        write.anchor, aggregate = _identify(entry), definition.aggregates[type_id]
+        write.anchor, aggregate = _identify_entry(entry), definition.aggregates[type_id]
         if aggregate is None:
             write.about = str(entry.key)
             write.events = 1
             write.calls = [
-                _Call(one, repeat(entry)) for one in self._functions(write, str(type_id))
+                _FunctionCall(function, repeat(entry))
+                for function in self._find_functions(write, str(type_id))
             ]
         elif entry.batch is not None:
             try:
                 self._plan_events(write, entry, entry.batch, aggregate)
-            except UndecodableEventError as e:  # a newer release may be able to decode it
-                raise _StopError(str(e), may_pass=True, since_us=write.at_us) from e
+            except UndecodableEventError as error:  # a newer release may be able to decode it
+                raise _StopError(str(error), may_pass=True, since_us=write.at_us) from error
         elif entry.kind is FeedKind.DELETED and entry.key.packed in self._applied:
             _, id, write.tenant = self._applied.pop(entry.key.packed)
             write.about = f"the erasure of a {aggregate.name}"
             write.versions[entry.key.packed] = None
-            functions = self._functions(write, f"{aggregate.name}.{ERASED}")
-            write.calls = [_Call(one, repeat(id)) for one in functions]
+            functions = self._find_functions(write, f"{aggregate.name}.{ERASED}")
+            write.calls = [_FunctionCall(function, repeat(id)) for function in functions]
             write.events = int(bool(functions))
             if self._has_tenants:
                 write.versions |= projection_cursors.remember_tenant(write.tenant)
@@ -205,33 +206,33 @@ class _Planner:
     def _plan_events(
         self, write: _Write, entry: FeedEntry, batch: Batch, aggregate: Aggregate[Any, Any]
     ) -> None:
-        known = self._applied.get(entry.key.packed)
+        last_applied = self._applied.get(entry.key.packed)
         for event in read_events(self._definition.names, aggregate.name, entry.key, batch):
             stored = event.stored.event
             version = event.stored.version
-            if version != (applied := known.version if known else 0) + 1:
+            if version != (applied := last_applied.version if last_applied else 0) + 1:
                 raise _StopError(
                     f"The log has version {version} of {event.subject} after version {applied}, so it "
                     f"has lost events or was trimmed. {_rebuild_hint(self._definition)}",
                     since_us=write.at_us,
                 )
-            known = AppliedVersion(version, stored.id, stored.tenant)
+            last_applied = AppliedVersion(version, stored.id, stored.tenant)
             write.tenant = stored.tenant
-            functions = self._functions(write, event.event_type)
+            functions = self._find_functions(write, event.event_type)
             write.events += bool(functions)
             for one in functions:
                 write.about = f"{event.event_type} of {event.subject}, version {version}"
                 decode = partial(event.decode, aggregate)
-                write.calls.append(_Call(one, chain([decode()], iter(decode, None))))
-        if known is not None:
+                write.calls.append(_FunctionCall(one, chain([decode()], iter(decode, None))))
+        if last_applied is not None:
             # The mark that begins an erasure has a number too.
-            known = known._replace(version=batch.events[-1].event_seq)
-            write.versions[entry.key.packed] = self._applied[entry.key.packed] = known
+            last_applied = last_applied._replace(version=batch.events[-1].event_seq)
+            write.versions[entry.key.packed] = self._applied[entry.key.packed] = last_applied
 
-    def _functions(self, write: _Write, event_type: str) -> Sequence[FunctionSpec]:
+    def _find_functions(self, write: _Write, event_type: str) -> Sequence[FunctionSpec]:
         """Return the functions for an event type, and record that it was skipped if there are none."""
-        if found := self._definition.functions.get(event_type):
-            return found
+        if functions := self._definition.functions.get(event_type):
+            return functions
         if event_type in self._foreign:
             raise _StopError(
                 f"Another release has a function for {event_type}, and this one has none. If you "
@@ -243,18 +244,18 @@ class _Planner:
         return ()
 
 
-def _merge(writes: Iterable[_Write]) -> _Write:
+def _merge_writes(writes: Iterable[_Write]) -> _Write:
     merged = _Write()
-    for one in writes:
-        merged.after, merged.at_us = one.after, one.at_us or merged.at_us
-        merged.anchor = one.anchor or merged.anchor
-        merged.events += one.events
-        merged.versions |= one.versions
-        merged.skipped |= one.skipped
-        if one.calls:
-            merged.tenant = one.tenant
-            merged.about = one.about
-            merged.calls += one.calls
+    for write in writes:
+        merged.after, merged.at_us = write.after, write.at_us or merged.at_us
+        merged.anchor = write.anchor or merged.anchor
+        merged.events += write.events
+        merged.versions |= write.versions
+        merged.skipped |= write.skipped
+        if write.calls:
+            merged.tenant = write.tenant
+            merged.about = write.about
+            merged.calls += write.calls
     return merged
 
 
@@ -269,7 +270,7 @@ def _count_same_tenant(writes: Sequence[_Write]) -> int:
     return len(writes)
 
 
-def _rebuild_hint(definition: Definition) -> str:
+def _rebuild_hint(definition: ProjectionDefinition) -> str:
     return f"Run `landed projection rebuild {definition.name} --app MODULE:APP`"
 
 
@@ -291,7 +292,7 @@ def _call_work(session: Any, work: _Work) -> Any:
     return session.run_sync(work, apply)
 
 
-def _apply_calls(calls: Sequence[_Call], session: Session | None, apply: _Apply) -> None:
+def _apply_calls(calls: Sequence[_FunctionCall], session: Session | None, apply: _Apply) -> None:
     """Call the functions so that their result does not depend on which events share a session."""
     for call in calls:
         apply(call.function, next(call.arguments))
@@ -329,7 +330,7 @@ class Projector:
 
     def __init__(
         self,
-        definition: Definition,
+        definition: ProjectionDefinition,
         runtime: Runtime,
         log: SharedLog,
         database: Database,
@@ -346,7 +347,9 @@ class Projector:
             functions[0],
             name=f"The projection {definition.name}",
             limits=definition.limits,
-            session_class=next((one.session_class for one in functions if one.session_class), None),
+            session_class=next(
+                (function.session_class for function in functions if function.session_class), None
+            ),
         )
         self._handler = Handler(name=self.name, function=runtime.wrap_handler(spec, _call_work))
         self._is_async = spec.is_async
@@ -362,9 +365,9 @@ class Projector:
     async def load_cursor(self) -> ProjectionCursor:
         """Return the projection's cursor. Create it if necessary."""
         name = self._definition.name
-        found = await self._database.read(lambda db: projection_cursors.load_cursors(db, name))
-        if found:
-            return found[0]
+        cursors = await self._database.read(lambda db: projection_cursors.load_cursors(db, name))
+        if cursors:
+            return cursors[0]
         return await self._database.transact(lambda db: projection_cursors.lock_cursor(db, name))
 
     async def run_once(self) -> int:
@@ -409,14 +412,14 @@ class Projector:
                 may_pass=definition.version < (state.version or 0),  # a newer release is running it
             )
         if state.version is None or not definition.is_recorded_in(state):
-            missed = await self._database.transact(
+            missed_types = await self._database.transact(
                 lambda db: projection_cursors.add_definition(
                     db, definition.name, definition.version, definition.handled
                 )
             )
-            if missed:
+            if missed_types:
                 raise _StopError(
-                    f"This release has a function for {missed[0]}, but the projection has already "
+                    f"This release has a function for {missed_types[0]}, but the projection has already "
                     f"passed such events. {_rebuild_hint(definition)}"
                 )
             return 1
@@ -436,8 +439,8 @@ class Projector:
         """
         definition = self._definition
         state = self._cursor.state
-        started = replace_state(state, log=(info.log_id, info.restore_epoch))
-        calls = [_Call(definition.reset, repeat(None))]
+        started_state = replace_state(state, log=(info.log_id, info.restore_epoch))
+        calls = [_FunctionCall(definition.reset, repeat(None))]
         reset = partial(_apply_calls, calls)
         tenants: dict[str | None, bool] = {None: True}
         if self._runtime.tenants is not None:
@@ -445,24 +448,24 @@ class Projector:
                 lambda db: projection_cursors.find_tenants(db, definition.name)
             )
         if not tenants:
-            return int(await self._commit(started, self._cursor.behind_since))
-        for left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
-            following = state if left else started
+            return int(await self._commit(started_state, self._cursor.behind_since))
+        for tenants_left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
+            next_state = state if tenants_left else started_state
             forget = partial(
                 projection_cursors.delete_versions, name=definition.name, tenant=tenant
             )
-            commit = partial(self._commit, following, self._cursor.behind_since)
+            commit = partial(self._commit, next_state, self._cursor.behind_since)
             try:
-                is_first = await commit(reset, tenant, forget)
-            except _FunctionError as e:
+                is_committed = await commit(reset, tenant, forget)
+            except _FunctionError as error:
                 # A tenant whose aggregates were all erased may be gone.
-                if has_events or not isinstance(e.__cause__, ActivationError):
-                    raise _StopError(f"Its reset failed: {e}") from e.__cause__
+                if has_events or not isinstance(error.__cause__, ActivationError):
+                    raise _StopError(f"Its reset failed: {error}") from error.__cause__
                 _LOG.warning(
-                    "The rebuild of %s skipped the tenant %s: %s", definition.name, tenant, e
+                    "The rebuild of %s skipped the tenant %s: %s", definition.name, tenant, error
                 )
-                is_first = await commit(None, tenant, forget)
-            if not is_first:
+                is_committed = await commit(None, tenant, forget)
+            if not is_committed:
                 return 0
         return 1
 
@@ -475,14 +478,14 @@ class Projector:
         position = 0 if state.anchor is None else state.anchor[0]
         if state.anchor is not None:
             page = await self._read(position - 1, 1)
-            if [_identify(one) for one in page.entries] != [state.anchor]:
+            if [_identify_entry(entry) for entry in page.entries] != [state.anchor]:
                 raise _StopError(
                     "The log was restored from a backup or replaced, and lacks events that the tables "
                     f"contain. {_rebuild_hint(self._definition)}",
                     may_pass=page.next_after < position <= info.position,  # it may only be hidden
                 )
-        resumed = replace_state(state, log=(info.log_id, info.restore_epoch), after=position)
-        return int(await self._commit(resumed, self._cursor.behind_since))
+        resumed_state = replace_state(state, log=(info.log_id, info.restore_epoch), after=position)
+        return int(await self._commit(resumed_state, self._cursor.behind_since))
 
     # --- Events
 
@@ -496,7 +499,7 @@ class Projector:
         entries = page.entries
         while entries and not page.is_at_end:
             last = _request_of(entries[-1])
-            complete = [at for at, one in enumerate(entries) if _request_of(one) != last]
+            complete = [index for index, entry in enumerate(entries) if _request_of(entry) != last]
             if complete:
                 entries = entries[: complete[-1] + 1]
                 return FeedPage(entries, entries[-1].position, False)
@@ -521,7 +524,9 @@ class Projector:
             ):
                 await self._commit(cursor.state, None)
             return 0
-        keys = {one.key.packed for one in page.entries if definition.aggregates.get(one.key.type)}
+        keys = {
+            entry.key.packed for entry in page.entries if definition.aggregates.get(entry.key.type)
+        }
         applied = await self._database.read(
             lambda db: projection_cursors.load_versions(db, definition.name, keys)
         )
@@ -531,8 +536,8 @@ class Projector:
         stop = None
         try:
             writes.extend(planner.plan(page.entries))
-        except _StopError as e:
-            stop = e
+        except _StopError as error:
+            stop = error
         else:
             writes.append(_Write(page.next_after))
         if not await self._apply_writes(writes, is_current=is_current and stop is None):
@@ -548,9 +553,9 @@ class Projector:
         """
         while writes:
             count = _count_same_tenant(writes[: self._writes_max])
-            write = _merge(writes[:count])
+            write = _merge_writes(writes[:count])
             state = self._cursor.state
-            following = replace_state(
+            next_state = replace_state(
                 state,
                 after=write.after,
                 anchor=write.anchor or state.anchor,
@@ -561,7 +566,7 @@ class Projector:
             work = partial(_apply_calls, write.calls)
             try:
                 if not await self._commit(
-                    following,
+                    next_state,
                     None if is_last else write.at_us or self._cursor.behind_since,
                     work if write.calls else None,
                     write.tenant,
@@ -572,10 +577,10 @@ class Projector:
                     ),
                 ):
                     return False
-            except _FunctionError as e:
+            except _FunctionError as error:
                 if count == 1:
-                    reason = f"It failed at {write.about}: {e}"
-                    raise _StopError(reason, since_us=write.at_us) from e.__cause__
+                    reason = f"It failed at {write.about}: {error}"
+                    raise _StopError(reason, since_us=write.at_us) from error.__cause__
                 self._writes_max = count // 2
             else:
                 self._writes_max = min(PAGE, 2 * self._writes_max)
@@ -601,19 +606,19 @@ class Projector:
         cursor = self._cursor
 
         def move(db: AppConnection) -> bool:
-            if is_first := projection_cursors.advance(db, cursor, state, behind_since):
+            if is_committed := projection_cursors.advance(db, cursor, state, behind_since):
                 record(db)
-            return is_first
+            return is_committed
 
         if work is None:
-            is_first = await self._database.transact(move)
+            is_committed = await self._database.transact(move)
         else:
-            is_first = await self._call(work, tenant, move)
+            is_committed = await self._call(work, tenant, move)
         revision = cursor.revision + (state != cursor.state)
         self._cursor = cursor._replace(
             revision=revision, state=state, behind_since=behind_since, checked_at=cursor.read_us
         )
-        return is_first
+        return is_committed
 
     async def _call(
         self, work: _Work, tenant: str | None, move: Callable[[AppConnection], bool]
@@ -632,16 +637,16 @@ class Projector:
                 return await self._caller.run(invocation)
         except TimeoutError:
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")
-        except HandlerError as e:
-            error = e.cause
+        except HandlerError as failure_cause:
+            error = failure_cause.cause
         except RetryTransactionError:
             raise
-        except StorageError as e:
-            if not e.is_outcome_known or is_retryable(e.__cause__):
+        except StorageError as failure_cause:
+            if not failure_cause.is_outcome_known or is_retryable(failure_cause.__cause__):
                 raise
-            error = e
-        except (SQLAlchemyError, ConfigurationError) as e:
-            error = e
+            error = failure_cause
+        except (SQLAlchemyError, ConfigurationError) as failure_cause:
+            error = failure_cause
         if is_outage(error) or (isinstance(error, TimeoutError) and not invocation.has_started):
             raise StorageError(f"the database failed: {error}") from error
         failure = describe_failure(error, self.name)

@@ -28,16 +28,16 @@ from landed._internal.errors import (
     import_optional,
 )
 from landed._internal.process import running_loop, start_loop
-from landed.aggregates.commands import Executor, unavailable
+from landed.aggregates.commands import CommandExecutor, build_unavailable_error
 from landed.aggregates.urls import LogLocation
 from landed.log.client.base import Log, LogInfo
-from landed.log.commands.transitions import StepResult, after_read
+from landed.log.commands.transitions import StepResult, classify_read_error
 from landed.log.factory import connect
 from landed.log.limits import Limits
 from landed.log.postgres.dsn import require_driver
 
 T = TypeVar("T")
-Work = Callable[[Executor], Coroutine[Any, Any, T]]
+Work = Callable[[CommandExecutor], Coroutine[Any, Any, T]]
 
 _LOOPS: Final = import_optional("uvloop") or asyncio
 """Cross-thread wakeups are half the cost of a request, and uvloop needs fewer system calls for
@@ -69,7 +69,7 @@ class SharedLog:
     def __init__(
         self,
         location: LogLocation,
-        create_executor: Callable[[Log], Executor],
+        create_executor: Callable[[Log], CommandExecutor],
         *,
         auto_migrate: bool,
     ) -> None:
@@ -103,7 +103,7 @@ class SharedLog:
             return
         await self.close()
         with self._starting:
-            self._begin(asyncio.get_running_loop())
+            self._bind_loop(asyncio.get_running_loop())
             self._is_hosted = True
         try:
             yield
@@ -129,7 +129,7 @@ class SharedLog:
             ) from None
 
     async def run(self, work: Work[T], problem: type[Problem] | None = Problem) -> T:
-        """Call the async function ``work`` with the ``Executor``, and return its result.
+        """Call the async function ``work`` with the ``CommandExecutor``, and return its result.
 
         It runs on the event loop that owns the log's connection. Cancelling the caller does not
         cancel it.
@@ -157,15 +157,15 @@ class SharedLog:
     async def _run(self, work: Work[T], problem: type[Problem] | None) -> T:
         if blocking.is_blocking():
             return await blocking.result_of(self._submit(work, problem))
-        running: asyncio.Future[T]
+        future: asyncio.Future[T]
         if self._is_hosted and asyncio.get_running_loop() is self._loop:
-            running = asyncio.ensure_future(self._with_executor(work, problem))
-            self._tasks.add(running)  # the event loop holds only weak references to tasks
-            running.add_done_callback(self._tasks.discard)
+            future = asyncio.ensure_future(self._with_executor(work, problem))
+            self._tasks.add(future)  # the event loop holds only weak references to tasks
+            future.add_done_callback(self._tasks.discard)
         else:
-            running = asyncio.wrap_future(self._submit(work, problem))
-        running.add_done_callback(_retrieve_exception)  # the caller may have been cancelled
-        return await asyncio.shield(running)
+            future = asyncio.wrap_future(self._submit(work, problem))
+        future.add_done_callback(_retrieve_exception)  # the caller may have been cancelled
+        return await asyncio.shield(future)
 
     async def run_on_log(self, work: Callable[[Log], Coroutine[Any, Any, T]]) -> T:
         """Call the async function ``work`` with the open ``Log``, and return its result."""
@@ -174,7 +174,7 @@ class SharedLog:
     def run_sync(self, work: Work[T], problem: type[Problem] = Problem) -> T:
         """Run the async function ``work`` from synchronous code, and return its result.
 
-        ``work`` receives the application's ``Executor``.
+        ``work`` receives the application's ``CommandExecutor``.
         """
         self._reject_own_thread()
         return blocking.run_blocking(self.run(work, problem))
@@ -207,14 +207,14 @@ class SharedLog:
         self._reject_own_thread()
         with self._starting:
             # The thread does not survive a fork, and a server's loop may close without notice.
-            is_there = self._loop is not None and not self._loop.is_closed()
-            if not is_there or self._pid != os.getpid():
+            has_open_loop = self._loop is not None and not self._loop.is_closed()
+            if not has_open_loop or self._pid != os.getpid():
                 self._is_hosted = False
-                self._begin(start_loop(_LOOPS.new_event_loop, "landed log"))
+                self._bind_loop(start_loop(_LOOPS.new_event_loop, "landed log"))
             assert self._loop is not None
             return asyncio.run_coroutine_threadsafe(self._with_executor(work, problem), self._loop)
 
-    def _begin(self, loop: asyncio.AbstractEventLoop) -> None:
+    def _bind_loop(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._pid = os.getpid()
         self._log: Log | None = None
@@ -258,9 +258,9 @@ class SharedLog:
                 await self._log.close()
 
 
-def _retrieve_exception(ended: asyncio.Future[Any]) -> None:
-    if not ended.cancelled():
-        ended.exception()
+def _retrieve_exception(future: asyncio.Future[Any]) -> None:
+    if not future.cancelled():
+        future.exception()
 
 
 @contextmanager
@@ -269,7 +269,7 @@ def _reporting_outages(problem: type[Problem] | None) -> Iterator[None]:
     try:
         yield
     except LandedError as error:
-        is_transient = after_read(error) is StepResult.READ_FAILED
+        is_transient = classify_read_error(error) is StepResult.READ_FAILED
         if problem is None or not is_transient or isinstance(error, _NEEDS_OPERATOR):
             raise
-        raise unavailable(f"It cannot be opened: {error}", problem) from error
+        raise build_unavailable_error(f"It cannot be opened: {error}", problem) from error

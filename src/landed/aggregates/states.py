@@ -44,9 +44,9 @@ STATES_MAX: Final = 10_000
 """The number of cached states. An evicted one is loaded from the log again."""
 SNAPSHOT_EVERY: Final = 100
 """The number of writes to an aggregate between two snapshots."""
-_SNAPSHOTS_KEPT: Final = 2
+_SNAPSHOTS_RETAINED: Final = 2
 """The older one serves a retry from before the newer, and the other release during a deploy."""
-_REPLAYS_KEPT: Final = 4
+_REPLAYS_RETAINED: Final = 4
 """The number of replays of one aggregate that can resume. Each projection is at its own version."""
 _LOG: Final = logging.getLogger("landed")
 
@@ -65,7 +65,7 @@ class Receipt(msgspec.Struct, frozen=True, array_like=True):
 _decode_receipt: Final = msgspec.msgpack.Decoder(Receipt).decode
 
 
-class Folded(NamedTuple):
+class FoldedState(NamedTuple):
     """The state of an aggregate, or the receipt of a key."""
 
     state: Any
@@ -77,13 +77,13 @@ class Folded(NamedTuple):
 class _Replay(NamedTuple):
     """An earlier state of an aggregate, and the place in the log at which its replay continues."""
 
-    folded: Folded
+    folded: FoldedState
     next_write: int
     pending: Sequence[Event] = ()
     """The events of earlier writes that were read, but are not applied yet."""
 
 
-class _Snapshot(msgspec.Struct):
+class _StateSnapshot(msgspec.Struct):
     release: str
     state: Any
     version: int
@@ -98,9 +98,9 @@ def open_event(names: Names, name: str, key: AggregateKey, event: Event) -> Enve
         UndecodableEventError: Another writer has stored it, and it is not an event of that aggregate.
     """
     with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        stored = decode_envelope(event.value)
-        if event.type_major == EVENT and names.key_of(name, stored.id, stored.tenant) == key:
-            return stored
+        envelope = decode_envelope(event.value)
+        if event.type_major == EVENT and names.key_of(name, envelope.id, envelope.tenant) == key:
+            return envelope
     raise UndecodableEventError(
         f"Version {event.event_seq} of the {name} with the key {key} is not one of its events. Write "
         "to an aggregate only through the Store, and on a device with Store.encode.",
@@ -119,12 +119,12 @@ class Folder:
         """Return the kind of aggregate that a key belongs to, or ``None`` for a receipt."""
         return self._aggregates.get(key.packed[16:32])
 
-    def initial(self, key: AggregateKey, /) -> Folded:
+    def initial(self, key: AggregateKey, /) -> FoldedState:
         """Return the state without any event."""
         aggregate = self.aggregate_of(key)
-        return Folded(None if aggregate is None else aggregate._initial, 0)
+        return FoldedState(None if aggregate is None else aggregate._initial, 0)
 
-    def fold(self, before: Folded, event: Event, key: AggregateKey, /) -> Folded:
+    def fold(self, before: FoldedState, event: Event, key: AggregateKey, /) -> FoldedState:
         """Return the state after an event. A new event is decoded from its bytes too.
 
         Raises:
@@ -132,21 +132,23 @@ class Folder:
             ConfigurationError: ``evolve`` fails for a new event.
         """
         if (aggregate := self.aggregate_of(key)) is None:
-            return Folded(_decode_receipt(event.value), 1)
+            return FoldedState(_decode_receipt(event.value), 1)
         if before.is_erased or event.type_major == UNCHANGED:
             return before
         if event.type_major == ERASING:
-            return Folded(None, before.version, is_erased=True)
-        stored = open_event(self._names, aggregate.name, key, event)
+            return FoldedState(None, before.version, is_erased=True)
+        envelope = open_event(self._names, aggregate.name, key, event)
         version = before.version + 1
-        decoded = aggregate._decode(stored, version)
+        decoded = aggregate._decode(envelope, version)
         is_stored = event.event_seq > 0
         try:
-            return Folded(aggregate._apply(before.state, decoded, is_stored=is_stored), version)
+            return FoldedState(
+                aggregate._apply(before.state, decoded, is_stored=is_stored), version
+            )
         except Exception as error:  # even a Rejected, because a fact cannot be rejected
             failure = (
-                f"evolve failed for version {version} of {aggregate.name}/{stored.id}, the event "
-                f"{stored.name!r}: {prepare_error(error).rstrip('.')}."
+                f"evolve failed for version {version} of {aggregate.name}/{envelope.id}, the event "
+                f"{envelope.name!r}: {prepare_error(error).rstrip('.')}."
             )
             if is_stored:
                 message = f"{failure} It must accept every stored event."
@@ -160,7 +162,7 @@ class Folder:
         return _decode_receipt(event.value).fingerprint
 
 
-class States(MemoryProjection[Folded]):
+class States(MemoryProjection[FoldedState]):
     """The cache of states, which starts from snapshots.
 
     It has no results of requests, because a receipt in the log recognizes a retry permanently.
@@ -179,8 +181,8 @@ class States(MemoryProjection[Folded]):
         """Where the latest replays ended, by packed key. The most recently used come last."""
 
     async def load(
-        self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[Folded], /
-    ) -> tuple[View[Folded], ...]:
+        self, keys: Sequence[AggregateKey], event_id: EventId | None, domain: Domain[FoldedState], /
+    ) -> tuple[View[FoldedState], ...]:
         """Return the cached states, and take those that are missing from their snapshots."""
         del event_id
         views = await super().load(keys, None, domain)
@@ -196,7 +198,7 @@ class States(MemoryProjection[Folded]):
                 await super().advance(snapshot)
         return await super().load(keys, None, domain)
 
-    async def advance(self, step: Advance[Folded], /) -> bool:
+    async def advance(self, step: Advance[FoldedState], /) -> bool:
         """Cache a state that was read from the log. After a long replay, store a snapshot."""
         if self._folder.aggregate_of(step.key) is None:
             return True
@@ -205,9 +207,9 @@ class States(MemoryProjection[Folded]):
             await self._save_snapshot(step)
         return is_cached
 
-    async def record(self, steps: Sequence[Advance[Folded]], /) -> None:
+    async def record(self, steps: Sequence[Advance[FoldedState]], /) -> None:
         """Cache the states that a command has written, and store the snapshots that are due."""
-        steps = [one._replace(entries=()) for one in steps if self._folder.aggregate_of(one.key)]
+        steps = [step._replace(entries=()) for step in steps if self._folder.aggregate_of(step.key)]
         await super().record(steps)
         for step in steps:
             if step.version % SNAPSHOT_EVERY == 0:
@@ -226,7 +228,7 @@ class States(MemoryProjection[Folded]):
         read = partial(self._event_log.read, timeout_s=TIMEOUT_S)
         return batches_of(Read(key, ReadFilters(first_version)), read)
 
-    async def replay(self, key: AggregateKey, version: int) -> Folded:
+    async def replay(self, key: AggregateKey, version: int) -> FoldedState:
         """Return the state after ``version`` events, or after all if the log has fewer.
 
         It resumes where an earlier replay ended, so loading each version in turn takes linear time.
@@ -235,7 +237,9 @@ class States(MemoryProjection[Folded]):
         if not version:
             return start.folded
         replays = self._replays
-        earlier = [one for one in replays.get(key.packed, ()) if one.folded.version <= version]
+        earlier = [
+            replay for replay in replays.get(key.packed, ()) if replay.folded.version <= version
+        ]
         start = resumed = max([start, *earlier], key=lambda one: one.folded.version)
         is_near = bool(earlier) and version - start.folded.version < SNAPSHOT_EVERY
         if not is_near and self._has_snapshots(key):
@@ -243,8 +247,8 @@ class States(MemoryProjection[Folded]):
             if snapshot is not None and snapshot.state.version > start.folded.version:
                 start = _Replay(snapshot.state, snapshot.version + 1)
         end = await self._continue_replay(key, start, version)
-        others = [one for one in replays.pop(key.packed, ()) if one is not resumed]
-        replays[key.packed] = [*others, end][-_REPLAYS_KEPT:]
+        others = [replay for replay in replays.pop(key.packed, ()) if replay is not resumed]
+        replays[key.packed] = [*others, end][-_REPLAYS_RETAINED:]
         if len(replays) > STATES_MAX:
             replays.popitem(last=False)
         return end.folded
@@ -276,34 +280,36 @@ class States(MemoryProjection[Folded]):
 
     async def _find_snapshot(
         self, key: AggregateKey, version_max: int | None
-    ) -> Advance[Folded] | None:
+    ) -> Advance[FoldedState] | None:
         """Return the newest snapshot that this release would have written, and that is not too new."""
         aggregate = self._folder.aggregate_of(key)
-        place = self._names.snapshots_of(key)
+        snapshots_key = self._names.snapshots_of(key)
         assert aggregate is not None
         try:
-            details = await self._event_log.details(place, timeout_s=TIMEOUT_S)
-            batches = [one async for one in self.read_batches(place, details.first_version)]
+            details = await self._event_log.details(snapshots_key, timeout_s=TIMEOUT_S)
+            batches = [
+                batch async for batch in self.read_batches(snapshots_key, details.first_version)
+            ]
         except (AggregateMissingError, TrimmedError):
             return None
         for batch in reversed(batches):
             with suppress(TypeError, ValueError, AttributeError):  # the state's fields have changed
-                found = msgspec.json.decode(batch.events[0].value, type=_Snapshot)
-                if version_max is not None and found.version > version_max:
+                snapshot = msgspec.json.decode(batch.events[0].value, type=_StateSnapshot)
+                if version_max is not None and snapshot.version > version_max:
                     continue
-                state = aggregate._codec.freeze(aggregate._codec.load(found.state))
-                if found.release == aggregate._describe_release(state):
-                    folded = Folded(state, found.version)
-                    return Advance(key, 0, folded, found.log_version, found.client_seq, 0, ())
+                state = aggregate._codec.freeze(aggregate._codec.load(snapshot.state))
+                if snapshot.release == aggregate._describe_release(state):
+                    folded = FoldedState(state, snapshot.version)
+                    return Advance(key, 0, folded, snapshot.log_version, snapshot.client_seq, 0, ())
         return None
 
-    async def _save_snapshot(self, step: Advance[Folded]) -> None:
+    async def _save_snapshot(self, step: Advance[FoldedState]) -> None:
         """Store a snapshot. A failure is only logged, because a command may already be committed."""
         aggregate = self._folder.aggregate_of(step.key)
         log = self._event_log
         if aggregate is None or aggregate._snapshot_version is None or step.state.is_erased:
             return
-        place = self._names.snapshots_of(step.key)
+        snapshots_key = self._names.snapshots_of(step.key)
         client_id = self._names.client_id
         guards: tuple[Part, ...] = ()
         if self.epoch is not None:  # so that no snapshot follows an erasure or a restore
@@ -313,15 +319,15 @@ class States(MemoryProjection[Folded]):
             state = step.state.state
             version = step.state.version
             release = aggregate._describe_release(state)
-            stored = aggregate._codec.dump(state)
-            snapshot = _Snapshot(release, stored, version, step.version, step.client_seq)
+            state_json = aggregate._codec.dump(state)
+            snapshot = _StateSnapshot(release, state_json, version, step.version, step.client_seq)
             event = Event.new(SNAPSHOT, msgspec.json.encode(snapshot), client_seq=0, event_id=None)
-            write = Write(client_id, (Part(place, (event,), None, True, False), *guards))
+            write = Write(client_id, (Part(snapshots_key, (event,), None, True, False), *guards))
             await log.write(write, timeout_s=TIMEOUT_S)
-            newest = (await log.details(place, timeout_s=TIMEOUT_S)).version
-            if newest > _SNAPSHOTS_KEPT:
-                keep_from = newest - _SNAPSHOTS_KEPT + 1
-                await log.trim(Trim(place, keep_from, client_id), timeout_s=TIMEOUT_S)
+            newest = (await log.details(snapshots_key, timeout_s=TIMEOUT_S)).version
+            if newest > _SNAPSHOTS_RETAINED:
+                keep_from = newest - _SNAPSHOTS_RETAINED + 1
+                await log.trim(Trim(snapshots_key, keep_from, client_id), timeout_s=TIMEOUT_S)
         except VersionConflictError:
             pass  # the aggregate has moved on, and a later snapshot will follow
         except (LandedError, TypeError, ValueError, AttributeError, RecursionError) as error:

@@ -23,12 +23,29 @@ from landed._internal.config import is_django_project
 from landed._internal.errors import ConfigurationError, KeyProblem, Rejected
 from landed._internal.fingerprint import digest_parts
 from landed._internal.process import run_coroutine
-from landed.aggregates.commands import AnyTarget, Call, Executor, Group, erased, locate
+from landed.aggregates.commands import (
+    AnyTarget,
+    CommandCall,
+    CommandExecutor,
+    Group,
+    build_erased_error,
+    locate,
+)
 from landed.aggregates.events import HistoryEntry, read_events
 from landed.aggregates.gateway.gateway import Gateway
 from landed.aggregates.handlers import AggregateHandlers
 from landed.aggregates.inspection import Inspector
-from landed.aggregates.model import ERASING, EVENT, Address, Aggregate, E, Names, Ref, S, Target
+from landed.aggregates.model import (
+    ERASING,
+    EVENT,
+    Aggregate,
+    AggregateAddress,
+    E,
+    Names,
+    Ref,
+    S,
+    Target,
+)
 from landed.aggregates.projections import Projections, TableProjection
 from landed.aggregates.shared_log import SharedLog, Work
 from landed.aggregates.urls import (
@@ -98,7 +115,7 @@ class Store:
         self._aggregates: dict[bytes, Aggregate[Any, Any]] = {}
         self._log = SharedLog(
             LogLocation(log) if log else _find_default_location(landed),
-            partial(Executor, names=self._names, aggregates=self._aggregates),
+            partial(CommandExecutor, names=self._names, aggregates=self._aggregates),
             auto_migrate=landed._resources.settings.auto_migrate,
         )
         has_tenants = landed._resources.settings.tenants is not None
@@ -164,10 +181,12 @@ class Store:
         Raises:
             ConfigurationError: An argument is invalid, or the name is in use.
         """
-        added = Aggregate(name, initial, evolve, snapshot_version=snapshot_version, shared=shared)
-        if self._aggregates.setdefault(self._names.type_of(name).bytes, added) is not added:
+        aggregate = Aggregate(
+            name, initial, evolve, snapshot_version=snapshot_version, shared=shared
+        )
+        if self._aggregates.setdefault(self._names.type_of(name).bytes, aggregate) is not aggregate:
             raise ConfigurationError(f"Two aggregates have the name {name}. Rename the new one.")
-        return added
+        return aggregate
 
     # --- Commands
 
@@ -222,7 +241,7 @@ class Store:
             Rejected: The command raised it, now or for this key's first call, and no event was appended.
                 It is not stored if it is ``retryable``, or if its status is 401, 403, 408, 425, 429 or
                 5xx. Landed's own codes are ``not_found``, ``already_exists``, ``version_conflict``,
-                ``duplicate_aggregate``, ``too_many_aggregates`` and ``erased``.
+                ``duplicate_aggregate``, ``too_many_aggregates`` and ``build_erased_error``.
             KeyProblem: ``temporarily_unavailable`` (503) if the outcome is unknown or the log is busy, so
                 retry with the same key. ``idempotency_key_reused`` (422) if the key belongs to another
                 call. ``result_unavailable`` (500) if the key's events are committed, but the retry names
@@ -230,7 +249,7 @@ class Store:
             UndecodableEventError: A stored event does not fit its class or ``evolve``.
             Exception: Any other exception of the command. This run has stored nothing.
         """
-        return await self._log.run(self._prepare(on, command, args, key), KeyProblem)
+        return await self._log.run(self._prepare_command(on, command, args, key), KeyProblem)
 
     @overload
     def execute_sync(
@@ -261,17 +280,17 @@ class Store:
     ) -> tuple[R1, R2, R3]: ...
     def execute_sync(self, on: Any, command: Callable[..., Any], /, *args: *Args, key: Key) -> Any:
         """Decide a command and commit its events. This is the blocking form of ``execute``."""
-        return self._log.run_sync(self._prepare(on, command, args, key), KeyProblem)
+        return self._log.run_sync(self._prepare_command(on, command, args, key), KeyProblem)
 
     def new_id(self, key: Key, name: str = "") -> str:
         """Return a UUID, as a string, for a new aggregate. Every retry of the key gets the same one.
 
         Pass a different ``name`` for each aggregate that one command creates.
         """
-        request_id = self._identify(check_key(key), self._find_tenant())
+        request_id = self._derive_request_id(check_key(key), self._find_tenant())
         return str(self._names.derive("new", str(request_id), name))
 
-    def _prepare(
+    def _prepare_command(
         self, on: Any, command: Callable[..., Any], args: tuple[Any, ...], key: Key
     ) -> Work[Any]:
         """Check a call on its caller's thread, and return the work that executes it."""
@@ -289,7 +308,7 @@ class Store:
             for target, group in zip(targets, named, strict=True)
         ]
         fingerprint = bind_call(key, command, (described, args))
-        call = Call(
+        call = CommandCall(
             self._names,
             targets,
             named,
@@ -298,21 +317,21 @@ class Store:
             args,
             tenant,
             key.caller,
-            self._identify(key, tenant),
+            self._derive_request_id(key, tenant),
             # The key is part of the hash, so that equal requests cannot be recognized in the log.
             self._landed._resources.keys.protect(
                 digest_parts(ascii(key.value).encode(), fingerprint)
             )[:16],
         )
 
-        async def execute(executor: Executor) -> Any:
+        async def execute(executor: CommandExecutor) -> Any:
             result = await executor.execute(call)
             mark_decided(key)
             return result
 
         return execute
 
-    def _identify(self, key: Key, tenant: str | None) -> UUID:
+    def _derive_request_id(self, key: Key, tenant: str | None) -> UUID:
         """Return the id of a key's receipt."""
         return self._names.derive("receipt", key.value, key.caller, tenant)
 
@@ -326,7 +345,7 @@ class Store:
 
         Raises:
             Rejected: ``not_found`` (404) for a version that the aggregate has not reached, or
-                ``erased`` (410).
+                ``build_erased_error`` (410).
             Problem: ``temporarily_unavailable`` (503) if the log cannot be read.
             UndecodableEventError: A stored event does not fit its class or ``evolve``.
         """
@@ -351,39 +370,39 @@ class Store:
 
         With ``cards[id].at(version)``, the list ends at that version. It raises like ``load``.
         """
-        return await self._log.run(partial(self._read_history, ref, self._address(ref)))
+        return await self._log.run(partial(self._read_history, ref, self._address_of(ref)))
 
     def history_sync(self, ref: Ref[Any, E], /) -> list[HistoryEntry[E]]:
         """Return an aggregate's events. This is the blocking form of ``history``."""
-        return self._log.run_sync(partial(self._read_history, ref, self._address(ref)))
+        return self._log.run_sync(partial(self._read_history, ref, self._address_of(ref)))
 
     async def _read_history(
-        self, ref: Ref[Any, E], address: Address, executor: Executor
+        self, ref: Ref[Any, E], address: AggregateAddress, executor: CommandExecutor
     ) -> list[HistoryEntry[E]]:
         key = address.key
         aggregate = address.aggregate
         batches = await executor.read_history(key)
         if any(batch.events[0].type_major == ERASING for batch in batches):
-            raise erased()
-        logged = [
+            raise build_erased_error()
+        events = [
             one for each in batches for one in read_events(self._names, aggregate.name, key, each)
         ]
         if isinstance(version := ref._expected, int):
-            if not 0 <= version <= len(logged):
+            if not 0 <= version <= len(events):
                 raise Rejected(
                     "not_found", f"The {aggregate.name} has no version {version}.", status=404
                 )
-            del logged[version:]
-        ref._check(len(logged))
+            del events[version:]
+        ref._check(len(events))
         # The log also numbers the marks that stand for "no event" on a Celeriant server.
-        return [one.as_history_entry(aggregate, at) for at, one in enumerate(logged, 1)]
+        return [one.as_history_entry(aggregate, at) for at, one in enumerate(events, 1)]
 
     # --- Erasure
 
     async def erase(self, ref: Ref[Any, Any], /) -> bool:
         """Delete an aggregate's events and snapshots permanently. If the call fails, repeat it.
 
-        Every later use of the id is rejected with ``erased`` (410), and projections get ``on_erased``.
+        Every later use of the id is rejected with ``build_erased_error`` (410), and projections get ``on_erased``.
         Idempotency keys stay used. If ``on`` has a handler for this kind of aggregate, a worker deletes
         the events, after it has queued them for their handlers.
 
@@ -396,7 +415,7 @@ class Store:
             NotAllowedError: The key for the log server lacks ``--allow-delete``. Nothing was changed.
         """
         check_may_commit("erase an aggregate")
-        address = self._address(ref)
+        address = self._address_of(ref)
         if ref._expected is not None:
             raise TypeError("An erasure has no condition. Write store.erase(cards[id]).")
         has_events = await self._log.run(lambda executor: executor.close_aggregate(address.key))
@@ -471,7 +490,7 @@ class Store:
 
     @cached_property
     def _projections(self) -> Projections:
-        return Projections(self._landed.runtime, self._log, self._names, self._address)
+        return Projections(self._landed.runtime, self._log, self._names, self._address_of)
 
     # --- Offline writers
 
@@ -484,7 +503,7 @@ class Store:
         Raises:
             TypeError: The event is not one of the aggregate's.
         """
-        key, aggregate, id, tenant = self._address(ref)
+        key, aggregate, id, tenant = self._address_of(ref)
         return EncodedEvent(key, EVENT, aggregate._encode(event, id, tenant, None))
 
     def offline_gateway(
@@ -517,7 +536,7 @@ class Store:
         return Gateway(
             self._names,
             self._log,
-            self._address,
+            self._address_of,
             self._find_tenant,
             caller=self._landed._resources.choose_caller(caller),
             events=events,
@@ -531,7 +550,9 @@ class Store:
         self, targets: Sequence[object] = (None,), key: Key | None = None
     ) -> str | None:
         """Return the current tenant. Shared aggregates need none, except with a request's key."""
-        is_shared = all(isinstance(one, Target) and one._aggregate._is_shared for one in targets)
+        is_shared = all(
+            isinstance(target, Target) and target._aggregate._is_shared for target in targets
+        )
         if is_shared and (key is None or key.caller is None):
             return None
         return self._landed._resources.keys.find_tenant("An aggregate")
@@ -547,7 +568,7 @@ class Store:
             raise ConfigurationError(f"The aggregate {aggregate.name} belongs to another Store.")
         return locate(self._names, aggregate, target._ids, tenant)
 
-    def _address(self, ref: object) -> Address:
+    def _address_of(self, ref: object) -> AggregateAddress:
         if not isinstance(ref, Ref):
             raise TypeError(f"Expected one aggregate, such as cards[id], not {type(ref).__name__}.")
         (address,) = self._locate(ref, self._find_tenant([ref])).values()
@@ -587,7 +608,7 @@ _STILL_IN_LOG: Final = (
 
 def _erase_by_name(
     store: Store,
-    what: str,
+    subject: str,
     tenant: str | None,
     lines: list[str],
     remarks: list[str],
@@ -599,40 +620,47 @@ def _erase_by_name(
     Append its description to ``lines``, and erase it if ``is_confirmed``. No event is decoded.
     """
     app = store._landed
-    name, _, id = what.partition("/")
-    known = {one.name: one for one in store._aggregates.values()}
-    if name not in known or not id:
+    name, _, id = subject.partition("/")
+    aggregates = {aggregate.name: aggregate for aggregate in store._aggregates.values()}
+    if name not in aggregates or not id:
         raise ConfigurationError(
-            f"{what!r} is not NAME/ID of an aggregate. The names are: {', '.join(known) or 'none'}."
+            f"{subject!r} is not NAME/ID of an aggregate. The names are: {', '.join(aggregates) or 'none'}."
         )
-    if app._resources.settings.tenants is not None and (tenant is None) != known[name]._is_shared:
+    if (
+        app._resources.settings.tenants is not None
+        and (tenant is None) != aggregates[name]._is_shared
+    ):
         raise ConfigurationError(
-            f"Each tenant has its own {what}. Pass --tenant."
+            f"Each tenant has its own {subject}. Pass --tenant."
             if tenant is None
-            else f"All tenants share {what}. Omit --tenant."
+            else f"All tenants share {subject}. Omit --tenant."
         )
-    ref = known[name][id]
+    ref = aggregates[name][id]
     is_deleted = False
     try:
         with nullcontext() if tenant is None else app.for_tenant(tenant):
-            key = store._address(ref).key
+            key = store._address_of(ref).key
             try:
                 batches = store._log.run_sync(lambda executor: executor.read_history(key))
             except Rejected:  # an earlier run may have ended before the data left the storage
                 batches = []
                 is_deleted = True
             # An id without events is probably mistyped, and an erasure would close it permanently.
-            if is_confirmed and (batches or is_deleted) and not run_coroutine(_delete(store, ref)):
+            if (
+                is_confirmed
+                and (batches or is_deleted)
+                and not run_coroutine(_erase_now(store, ref))
+            ):
                 remarks.append(_STILL_IN_LOG)
     finally:
         app.close_sync()
     if batches:
-        events = sum(one.type_major == EVENT for batch in batches for one in batch.events)
-        lines.append(f"  aggregate {what} with {events:,} event{'s' * (events != 1)}")
+        events = sum(event.type_major == EVENT for batch in batches for event in batch.events)
+        lines.append(f"  aggregate {subject} with {events:,} event{'s' * (events != 1)}")
     return int(bool(batches))
 
 
-async def _delete(store: Store, ref: Ref[Any, Any]) -> bool:
+async def _erase_now(store: Store, ref: Ref[Any, Any]) -> bool:
     """Erase an aggregate without waiting for a worker, and return whether it has left the storage."""
     is_gone = await store.erase(ref)
     if store._has_handler(ref._aggregate):

@@ -89,11 +89,11 @@ def current_parameters(engine: Engine | AsyncEngine) -> dict[str, str]:
         ConfigurationError: The log's own connections cannot use the result.
     """
     source = sync_engine_of(engine)
-    found = run_connect_hooks(source)
-    if not isinstance(found, tuple):
-        with closing(found):
-            return _read_parameters(found)
-    args, kwargs = found
+    hook_result = run_connect_hooks(source)
+    if not isinstance(hook_result, tuple):
+        with closing(hook_result):
+            return _read_parameters(hook_result)
+    args, kwargs = hook_result
     if callable(kwargs.get("password")):
         password = kwargs["password"]()
         kwargs["password"] = run_coroutine(password) if iscoroutine(password) else password
@@ -109,10 +109,10 @@ def locate_django_log(alias: str | None, close: Callable[[], None]) -> LogLocati
 
     def find_url() -> str:
         connection.close_before_test_teardown(close)
-        found = log_url_for(connection.database_url(alias))
-        if found is None:
+        url = log_url_for(connection.database_url(alias))
+        if url is None:
             raise ConfigurationError(NO_LOG)
-        return found
+        return url
 
     return LogLocation(find_url, lambda: _as_strings(connection.connect_parameters(alias)))
 
@@ -143,9 +143,9 @@ def _read_parameters(connection: Any) -> dict[str, str]:
     if not hasattr(info, "password"):
         raise _not_transferable(f"a creator or listener that returns a {type(connection).__name__}")
     assert info is not None
-    found = info.get_parameters() if hasattr(info, "get_parameters") else info.dsn_parameters
+    reported = info.get_parameters() if hasattr(info, "get_parameters") else info.dsn_parameters
     known = list_parameters()  # psycopg2 may have a newer libpq
-    parameters = {name: value for name, value in found.items() if value and name in known}
+    parameters = {name: value for name, value in reported.items() if value and name in known}
     return _as_strings({**parameters, "password": info.password or None})
 
 

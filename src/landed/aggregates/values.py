@@ -37,7 +37,7 @@ _SUPPORTED: Final = (
     "Use str, int, bool, float, bytes, Decimal, UUID, date, time, datetime, timedelta, an Enum, a "
     "Literal, a Value, a union of Values, X | None, tuple[X, ...], frozenset[X] or Mapping[K, X]."
 )
-_INSTEAD: Final = {list: "tuple[X, ...]", set: "frozenset[X]", dict: "Mapping[K, X]"}
+_IMMUTABLE_ALTERNATIVES: Final = {list: "tuple[X, ...]", set: "frozenset[X]", dict: "Mapping[K, X]"}
 _EMPTY_FACTORIES: Final = (dict, list, set, tuple, frozenset)
 _RESERVED: Final = ("__init__", "__new__", "__post_init__", "__eq__", "__slots__")
 
@@ -64,18 +64,18 @@ class FrozenMap(dict[Any, Any]):
         return FrozenMap, (dict(self),)
 
 
-def _same(value: Any) -> Any:
+def _identity(value: Any) -> Any:
     return value
 
 
-class Codec(NamedTuple):
+class ValueCodec(NamedTuple):
     """The check and the JSON form of one annotation."""
 
     freeze: Convert
     """Returns a value in its immutable form, or raises ``TypeError``."""
-    dump: Convert = _same
+    dump: Convert = _identity
     """Converts a frozen value to JSON data."""
-    load: Convert = _same
+    load: Convert = _identity
     """Converts JSON data to a value that ``freeze`` can check."""
     only_checks: bool = True
     """Whether ``freeze`` always returns its argument."""
@@ -105,7 +105,7 @@ class _ValueType(type):
         plain: Any = super().__new__(cls, title, bases, namespace)
         for field, annotation in inspect.get_annotations(plain).items():
             default = namespace.get(field)
-            if type(default) in _INSTEAD and "ClassVar" not in str(annotation):
+            if type(default) in _IMMUTABLE_ALTERNATIVES and "ClassVar" not in str(annotation):
                 # A dataclass rejects a mutable default, although each instance would freeze a copy.
                 factory: Any = _Constant(default)
                 setattr(plain, field, dataclasses.field(default_factory=factory))
@@ -134,7 +134,7 @@ class Value(metaclass=_ValueType):
     """
 
     __slots__ = ()
-    __landed_fields__: ClassVar[Mapping[str, Codec]] = {}
+    __landed_fields__: ClassVar[Mapping[str, ValueCodec]] = {}
     __landed_name__: ClassVar[str | None] = None
     __landed_upcasts__: ClassVar[tuple[Upcast, ...]] = ()
 
@@ -202,7 +202,7 @@ def readable_by_older_code(upcast: Upcast, /) -> Upcast:
 def count_optional_upcasts(kind: type[Event]) -> int:
     """Return how many of an event's last upcasts a release may lack, and still read the event."""
     newest_first = reversed(kind.__landed_upcasts__)
-    return len(list(takewhile(lambda one: isinstance(one, _OptionalUpcast), newest_first)))
+    return len(list(takewhile(lambda upcast: isinstance(upcast, _OptionalUpcast), newest_first)))
 
 
 class _Constant(NamedTuple):
@@ -215,30 +215,36 @@ class _Constant(NamedTuple):
 
 
 def _check_definition(
-    title: str,
+    class_name: str,
     bases: tuple[type, ...],
     namespace: Mapping[str, Any],
     name: str | None,
     upcasts: Sequence[Upcast],
 ) -> None:
     if other := [base for base in bases if not isinstance(base, _ValueType)]:
-        raise TypeError(f"{title} can inherit only from Value classes, not {other[0].__name__}.")
+        raise TypeError(
+            f"{class_name} can inherit only from Value classes, not {other[0].__name__}."
+        )
     if reserved := [member for member in _RESERVED if member in namespace]:
         raise TypeError(
-            f"{title} cannot define {reserved[0]}, because a replay builds it again from stored "
+            f"{class_name} cannot define {reserved[0]}, because a replay builds it again from stored "
             "fields. Check rules in a command, and build instances in a classmethod."
         )
     if name is not None and not NAME.fullmatch(name):
         raise TypeError(
-            f"The name of {title} has 1 to 63 letters, digits, _ and -, unlike {name!r}."
+            f"The name of {class_name} has 1 to 63 letters, digits, _ and -, unlike {name!r}."
         )
     if upcasts and not (name and any(issubclass(base, Event) for base in bases)):
-        raise TypeError(f"{title} is not an Event with a name. Add the upcast to each such event.")
+        raise TypeError(
+            f"{class_name} is not an Event with a name. Add the upcast to each such event."
+        )
     if callable(upcasts) or not all(map(callable, upcasts)):
-        raise TypeError(f"The upcasts of {title} must be a list of functions: upcasts=[add_till].")
+        raise TypeError(
+            f"The upcasts of {class_name} must be a list of functions: upcasts=[add_till]."
+        )
 
 
-def _compile_fields(kind: Any, scope: Mapping[str, Any]) -> dict[str, Codec]:
+def _compile_fields(kind: Any, scope: Mapping[str, Any]) -> dict[str, ValueCodec]:
     try:
         hints = typing.get_type_hints(kind, localns={**scope, kind.__name__: kind})
     except NameError as error:
@@ -322,71 +328,73 @@ def members_of(hint: Any) -> tuple[Any, ...]:
         hint = getattr(hint, "__supertype__", None) or hint.__value__  # NewType, or `type X = ...`
     if typing.get_origin(hint) not in (typing.Union, UnionType):
         return (NoneType if hint is None else hint,)
-    return tuple(member for one in typing.get_args(hint) for member in members_of(one))
+    return tuple(member for argument in typing.get_args(hint) for member in members_of(argument))
 
 
-def compile_codec(annotation: Any) -> Codec:
+def compile_codec(annotation: Any) -> ValueCodec:
     """Return the codec of an annotation. Raise ``TypeError`` if it is not supported."""
     members = members_of(annotation)
     if len(members) > 1:
-        some = [member for member in members if member is not NoneType]
-        codec = compile_codec(some[0]) if len(some) == 1 else _union(some)
-        return codec if len(some) == len(members) else _optional(codec)
+        non_null = [member for member in members if member is not NoneType]
+        codec = compile_codec(non_null[0]) if len(non_null) == 1 else _union_codec(non_null)
+        return codec if len(non_null) == len(members) else _optional_codec(codec)
     (hint,) = members
     origin = typing.get_origin(hint)
     arguments = typing.get_args(hint)
     if origin is typing.Literal:
-        return _literal(arguments)
+        return _literal_codec(arguments)
     if origin in (abc.Sequence, frozenset, abc.Set) or (
         origin is tuple and arguments[1:] == (...,)
     ):
         is_set = origin in (frozenset, abc.Set)
-        return _collection(frozenset if is_set else tuple, compile_codec(arguments[0]))
+        return _collection_codec(frozenset if is_set else tuple, compile_codec(arguments[0]))
     if origin is tuple and arguments:
-        return _fixed_tuple([compile_codec(argument) for argument in arguments])
+        return _fixed_tuple_codec([compile_codec(argument) for argument in arguments])
     if origin is abc.Mapping and arguments:
-        return _mapping(arguments[0], compile_codec(arguments[1]))
+        return _mapping_codec(arguments[0], compile_codec(arguments[1]))
     if isinstance(hint, _ValueType):
-        return _of_types([hint], dump_value, partial(load_value, hint))  # type: ignore[arg-type]
+        return _codec_of_types([hint], dump_value, partial(load_value, hint))  # type: ignore[arg-type]
     if isinstance(hint, type) and issubclass(hint, Enum):
         if not all(type(member.value) is str for member in hint):
             # A new member changes the numbers of auto(), and with them the meaning of stored events.
             raise TypeError(f"The values of {hint.__name__} must be strings. Use a StrEnum.")
-        return _of_types([hint], lambda member: member.value, partial(_load_enum, hint))
+        return _codec_of_types([hint], lambda member: member.value, partial(_load_enum, hint))
     if isinstance(hint, type) and hint in _SCALARS:
         return _SCALARS[hint]
     name = hint.__name__ if isinstance(hint, type) else hint
-    instead = _INSTEAD.get(origin or hint)
+    instead = _IMMUTABLE_ALTERNATIVES.get(origin or hint)
     raise TypeError(
         f"{name} is not supported. {f'Write {instead}. ' if instead else ''}{_SUPPORTED}"
     )
 
 
-def _wrong(expected: str, value: object) -> NoReturn:
+def _raise_wrong_type(expected: str, value: object) -> NoReturn:
     # The value is left out, because it may be personal.
     raise TypeError(
         f"Expected {expected}, but got {'None' if value is None else type(value).__name__}."
     )
 
 
-def _exactly(*kinds: type) -> Convert:
+def _build_type_check(*kinds: type) -> Convert:
     expected = " or ".join(kind.__name__ for kind in kinds)
-    return lambda value: value if type(value) in kinds else _wrong(expected, value)
+    return lambda value: value if type(value) in kinds else _raise_wrong_type(expected, value)
 
 
-def _of_types(kinds: Sequence[type], dump: Convert = _same, load: Convert = _same) -> Codec:
-    return Codec(_exactly(*kinds), dump, load, valid_types=frozenset(kinds))
+def _codec_of_types(
+    kinds: Sequence[type], dump: Convert = _identity, load: Convert = _identity
+) -> ValueCodec:
+    return ValueCodec(_build_type_check(*kinds), dump, load, valid_types=frozenset(kinds))
 
 
-def _optional(some: Codec) -> Codec:
+def _optional_codec(codec: ValueCodec) -> ValueCodec:
     def or_none(convert: Convert) -> Convert:
         return lambda value: None if value is None else convert(value)
 
-    converters = or_none(some.freeze), or_none(some.dump), or_none(some.load)
-    return Codec(*converters, some.only_checks, some.valid_types | {NoneType})
+    converters = or_none(codec.freeze), or_none(codec.dump), or_none(codec.load)
+    return ValueCodec(*converters, codec.only_checks, codec.valid_types | {NoneType})
 
 
-def _union(kinds: Sequence[Any]) -> Codec:
+def _union_codec(kinds: Sequence[Any]) -> ValueCodec:
     if not all(isinstance(kind, _ValueType) for kind in kinds):
         raise TypeError("A union can contain only Value classes and None. Wrap each member in one.")
     tags = {kind: kind.__landed_name__ or kind.__name__ for kind in kinds}
@@ -401,24 +409,26 @@ def _union(kinds: Sequence[Any]) -> Codec:
             raise error(f"Its {_TAG!r} is {data.get(_TAG)!r}, and not one of {list(by_tag)}.")
         return load_value(kind, fields)
 
-    return _of_types(kinds, lambda one: {_TAG: tags[type(one)], **dump_value(one)}, load)
+    return _codec_of_types(
+        kinds, lambda value: {_TAG: tags[type(value)], **dump_value(value)}, load
+    )
 
 
-def _literal(options: Sequence[Any]) -> Codec:
-    if not all(type(one) in (str, int, bool, NoneType) for one in options):
+def _literal_codec(options: Sequence[Any]) -> ValueCodec:
+    if not all(type(option) in (str, int, bool, NoneType) for option in options):
         raise TypeError("A Literal can contain only strings, integers, booleans and None.")
-    allowed = [(type(one), one) for one in options]
+    allowed = [(type(option), option) for option in options]
     expected = f"one of {list(options)}"
 
     def freeze(value: Any) -> Any:
-        return value if (type(value), value) in allowed else _wrong(expected, value)
+        return value if (type(value), value) in allowed else _raise_wrong_type(expected, value)
 
     def load(value: Any) -> Any:
         if value not in options and type(value) in map(type, options):
             raise UnknownMemberError(f"Expected {expected}, but got another value.")
         return value
 
-    return Codec(freeze, load=load)
+    return ValueCodec(freeze, load=load)
 
 
 def _load_enum(kind: type[Enum], value: Any) -> Enum:
@@ -428,7 +438,7 @@ def _load_enum(kind: type[Enum], value: Any) -> Enum:
         raise (UnknownMemberError if type(value) is str else TypeError)(str(error)) from None
 
 
-def _freeze_all(item: Codec, values: Iterable[Any]) -> Iterable[Any]:
+def _freeze_all(item: ValueCodec, values: Iterable[Any]) -> Iterable[Any]:
     """Return the frozen members of a collection. That is ``values`` itself if none can change."""
     if not item.only_checks:
         return map(item.freeze, values)
@@ -438,15 +448,15 @@ def _freeze_all(item: Codec, values: Iterable[Any]) -> Iterable[Any]:
     return values
 
 
-def _collection(kind: Any, item: Codec) -> Codec:
-    check = _exactly(*((tuple, list) if kind is tuple else (frozenset, set)))
-    check_stored = _exactly(list)
+def _collection_codec(kind: Any, item: ValueCodec) -> ValueCodec:
+    check = _build_type_check(*((tuple, list) if kind is tuple else (frozenset, set)))
+    check_stored = _build_type_check(list)
 
     def dump(values: Iterable[Any]) -> list[Any]:
         dumped = list(map(item.dump, values))
         return dumped if kind is tuple else sorted(dumped, key=msgspec.json.encode)
 
-    return Codec(
+    return ValueCodec(
         lambda values: kind(_freeze_all(item, check(values))),
         dump,
         lambda data: kind(map(item.load, check_stored(data))),
@@ -454,29 +464,36 @@ def _collection(kind: Any, item: Codec) -> Codec:
     )
 
 
-def _fixed_tuple(items: Sequence[Codec]) -> Codec:
-    check = _exactly(tuple, list)
+def _fixed_tuple_codec(items: Sequence[ValueCodec]) -> ValueCodec:
+    check = _build_type_check(tuple, list)
 
-    def each(converters: Sequence[Convert], values: Any) -> tuple[Any, ...]:
+    def convert_members(converters: Sequence[Convert], values: Any) -> tuple[Any, ...]:
         if len(check(values)) != len(converters):
             raise TypeError(f"Expected {len(converters)} members, but got {len(values)}.")
         return tuple([convert(value) for convert, value in zip(converters, values, strict=True)])
 
     freezers, dumpers, loaders, *_ = zip(*items, strict=True)
-    return Codec(partial(each, freezers), partial(each, dumpers), partial(each, loaders), False)
+    return ValueCodec(
+        partial(convert_members, freezers),
+        partial(convert_members, dumpers),
+        partial(convert_members, loaders),
+        False,
+    )
 
 
-def _mapping(key_hint: Any, item: Codec) -> Codec:
+def _mapping_codec(key_hint: Any, item: ValueCodec) -> ValueCodec:
     key, (kind, *others) = compile_codec(key_hint), members_of(key_hint)
-    options = [one.value for one in kind] if isinstance(kind, type(Enum)) else typing.get_args(kind)
-    stored = {type(one) for one in options} or {kind}
+    options = (
+        [member.value for member in kind] if isinstance(kind, type(Enum)) else typing.get_args(kind)
+    )
+    stored = {type(option) for option in options} or {kind}
     if others or not (stored in ({str}, {int}) or kind in (UUID, _CLOCK[0])):
         raise TypeError("The key of a Mapping must be a str, an int, a UUID, a date or an Enum.")
-    parse: Convert = int if stored == {int} else _same
+    parse: Convert = int if stored == {int} else _identity
 
     def freeze(members: Any) -> FrozenMap:
         if not isinstance(members, Mapping):
-            _wrong("a mapping", members)
+            _raise_wrong_type("a mapping", members)
         keys = members.keys()
         values = members.values()
         frozen = _freeze_all(key, keys), _freeze_all(item, values)
@@ -484,10 +501,12 @@ def _mapping(key_hint: Any, item: Codec) -> Codec:
             return FrozenMap(zip(*frozen, strict=True))
         return members if type(members) is FrozenMap else FrozenMap(members)
 
-    return Codec(
+    return ValueCodec(
         freeze,
-        lambda members: {str(key.dump(k)): item.dump(v) for k, v in members.items()},
-        lambda data: {key.load(parse(k)): item.load(v) for k, v in data.items()},
+        lambda members: {
+            str(key.dump(name)): item.dump(member) for name, member in members.items()
+        },
+        lambda data: {key.load(parse(name)): item.load(member) for name, member in data.items()},
         only_checks=False,
     )
 
@@ -498,22 +517,26 @@ _CLOCK: Final = (date, datetime)
 
 def _freeze_float(value: Any) -> float:
     is_number = isinstance(value, float) or type(value) is int
-    return float(value) if is_number and math.isfinite(value) else _wrong("a finite float", value)
+    return (
+        float(value)
+        if is_number and math.isfinite(value)
+        else _raise_wrong_type("a finite float", value)
+    )
 
 
 def _freeze_decimal(value: Any) -> Any:
     is_valid = type(value) is Decimal and value.is_finite()
-    return value if is_valid else _wrong("a finite Decimal", value)
+    return value if is_valid else _raise_wrong_type("a finite Decimal", value)
 
 
 def _freeze_date(value: Any) -> Any:
     is_valid = isinstance(value, _CLOCK[0]) and not isinstance(value, _CLOCK[1])
-    return value if is_valid else _wrong("date", value)
+    return value if is_valid else _raise_wrong_type("date", value)
 
 
 def _freeze_datetime(value: Any) -> Any:
     if not isinstance(value, _CLOCK[1]):
-        _wrong("datetime", value)
+        _raise_wrong_type("datetime", value)
     if not value.fold and (value.tzinfo is None or type(value.tzinfo) is timezone):
         return value
     offset = value.utcoffset()  # JSON has an offset, and no zone
@@ -522,29 +545,31 @@ def _freeze_datetime(value: Any) -> Any:
 
 def _freeze_time(value: Any) -> Any:
     is_valid = type(value) is time and value.tzinfo is None
-    return value if is_valid else _wrong("a time without a time zone", value)
+    return value if is_valid else _raise_wrong_type("a time without a time zone", value)
 
 
 def _freeze_uuid(value: Any) -> Any:
-    return value if isinstance(value, UUID) else _wrong("UUID", value)  # drivers have subclasses
+    return (
+        value if isinstance(value, UUID) else _raise_wrong_type("UUID", value)
+    )  # drivers have subclasses
 
 
 def _format_iso(value: Any) -> Any:
     return value.isoformat()
 
 
-def _in_msgspec(kind: type, freeze: Convert) -> Codec:
-    return Codec(freeze, msgspec.to_builtins, partial(msgspec.convert, type=kind))
+def _msgspec_codec(kind: type, freeze: Convert) -> ValueCodec:
+    return ValueCodec(freeze, msgspec.to_builtins, partial(msgspec.convert, type=kind))
 
 
-_SCALARS: Final[dict[type, Codec]] = {
-    **{kind: _of_types([kind]) for kind in (str, int, bool, NoneType)},
-    float: Codec(_freeze_float, only_checks=False),
-    bytes: _in_msgspec(bytes, _exactly(bytes)),
-    timedelta: _in_msgspec(timedelta, _exactly(timedelta)),
-    Decimal: _in_msgspec(Decimal, _freeze_decimal),
-    UUID: Codec(_freeze_uuid, str, UUID, valid_types=frozenset({UUID})),
-    date: Codec(_freeze_date, _format_iso, date.fromisoformat),
-    time: Codec(_freeze_time, _format_iso, time.fromisoformat),
-    datetime: Codec(_freeze_datetime, _format_iso, datetime.fromisoformat, only_checks=False),
+_SCALARS: Final[dict[type, ValueCodec]] = {
+    **{kind: _codec_of_types([kind]) for kind in (str, int, bool, NoneType)},
+    float: ValueCodec(_freeze_float, only_checks=False),
+    bytes: _msgspec_codec(bytes, _build_type_check(bytes)),
+    timedelta: _msgspec_codec(timedelta, _build_type_check(timedelta)),
+    Decimal: _msgspec_codec(Decimal, _freeze_decimal),
+    UUID: ValueCodec(_freeze_uuid, str, UUID, valid_types=frozenset({UUID})),
+    date: ValueCodec(_freeze_date, _format_iso, date.fromisoformat),
+    time: ValueCodec(_freeze_time, _format_iso, time.fromisoformat),
+    datetime: ValueCodec(_freeze_datetime, _format_iso, datetime.fromisoformat, only_checks=False),
 }

@@ -9,7 +9,7 @@ from django.urls import path
 from django.views.decorators.http import require_POST, require_safe
 
 from landed._internal.blocking import run_blocking
-from landed.aggregates.gateway.responses import Receive, Reply, read_stream, serve_file
+from landed.aggregates.gateway.responses import GatewayReply, Receive, read_stream, serve_file
 from landed.django.urls import exempt_view
 from landed.idempotency.once import Caller
 
@@ -33,5 +33,5 @@ def build_urls(caller: Caller, receive: Receive) -> list[Any]:
     ]
 
 
-def _respond(reply: Reply) -> HttpResponse:
+def _respond(reply: GatewayReply) -> HttpResponse:
     return HttpResponse(reply.body, status=reply.status, headers=reply.headers)

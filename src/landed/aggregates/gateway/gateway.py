@@ -24,20 +24,20 @@ from landed._internal.errors import (
     Rejected,
     TenantError,
 )
-from landed.aggregates.commands import Executor, unavailable
+from landed.aggregates.commands import CommandExecutor, build_unavailable_error
 from landed.aggregates.gateway.admission import Admitted, admit, to_verdict
 from landed.aggregates.gateway.journal import (
-    Destination,
     Journal,
     Plan,
     StaleCheckError,
-    apply,
+    UploadDestination,
+    apply_event,
     build_event,
 )
-from landed.aggregates.gateway.responses import Headers, Reply
-from landed.aggregates.model import Address, Names, Ref
+from landed.aggregates.gateway.responses import GatewayReply, Headers
+from landed.aggregates.model import AggregateAddress, Names, Ref
 from landed.aggregates.shared_log import SharedLog, Work
-from landed.aggregates.states import Folded, Folder
+from landed.aggregates.states import FoldedState, Folder
 from landed.aggregates.values import Event
 from landed.idempotency.keys import format_caller, is_anonymous
 from landed.idempotency.once import Caller
@@ -61,7 +61,7 @@ class Gateway:
         self,
         names: Names,
         log: SharedLog,
-        locate: Callable[[Ref[Any, Any]], Address],
+        locate: Callable[[Ref[Any, Any]], AggregateAddress],
         find_tenant: Callable[[], str | None],
         *,
         caller: Caller,
@@ -74,7 +74,7 @@ class Gateway:
         self._locate = locate
         self._find_tenant = find_tenant
         self._caller = caller
-        self._events = _check_listed(events)
+        self._events = _check_event_classes(events)
         self._key = key
         self._check = check
 
@@ -115,7 +115,7 @@ class Gateway:
 
     async def _receive(
         self, caller: Any, headers: Headers, read_body: Callable[[], Awaitable[bytes]]
-    ) -> Reply:
+    ) -> GatewayReply:
         """Handle an upload. Under WSGI this runs in ``run_blocking``.
 
         Args:
@@ -128,10 +128,10 @@ class Gateway:
             result = await self._commit(caller, upload)
         except Problem as problem:
             status = 503 if problem.retryable else problem.status
-            return Reply(
+            return GatewayReply(
                 problem.document(), status, {"Content-Type": PROBLEM_TYPE, **problem.headers}
             )
-        return Reply(
+        return GatewayReply(
             msgspec.json.encode(result),
             200,
             {"Content-Type": "application/json", "Cache-Control": "no-store"},
@@ -170,8 +170,8 @@ class Gateway:
     async def _commit(self, caller: Any, upload: Upload) -> UploadResult:
         journal = Journal(self._names, upload)
         # This comes first, so that no rule of today is applied to an event that is already committed.
-        if (missed := await self._run_on_log(journal.look_up)) is not None:
-            return missed
+        if (missed_commits := await self._run_on_log(journal.look_up)) is not None:
+            return missed_commits
         if not upload.events:
             return UploadResult(upload.device, upload.cursor, [])
         try:
@@ -179,7 +179,7 @@ class Gateway:
         except Rejected as rejection:
             denial = to_verdict(upload.events[0].id, rejection)
             return await self._run_on_log(partial(journal.append, plan=Plan(None, [], denial)))
-        admitted = await _off_loop(partial(self._admit, upload, destination))
+        admitted = await _call_off_loop(partial(self._admit, upload, destination))
         # No lock is held during a check, so that a slow one delays no command.
         for _ in range(_CHECKS_MAX):
             plan = await self._check_plan(caller, upload.name, admitted)
@@ -189,7 +189,7 @@ class Gateway:
                 # Fewer events take less time to check. The client sends the others next.
                 fewer = admitted.events[: len(admitted.events) // 4 + 1]
                 admitted = admitted if fewer == admitted.events else Plan(destination, fewer, None)
-        raise unavailable("The aggregate is being modified concurrently.")
+        raise build_unavailable_error("The aggregate is being modified concurrently.")
 
     async def _run_on_log(self, work: Work[T]) -> T:
         try:
@@ -198,39 +198,39 @@ class Gateway:
             raise
         except LandedError as error:  # also an event that only a newer release can read
             log_exception(_LOG, error, "Queued events must be sent again", level=logging.WARNING)
-            raise unavailable(str(error)) from error
+            raise build_unavailable_error(str(error)) from error
 
-    async def _choose_destination(self, caller: Any, upload: Upload) -> Destination:
+    async def _choose_destination(self, caller: Any, upload: Upload) -> UploadDestination:
         name = upload.name
         if inspect.iscoroutinefunction(self._key):
-            found = self._key(caller, name)
+            ref = self._key(caller, name)
         else:
-            found = await _off_loop(partial(self._key, caller, name))
-        if inspect.isawaitable(found) and not blocking.is_blocking():
-            found = await found
-        if found is None or found is False:
+            ref = await _call_off_loop(partial(self._key, caller, name))
+        if inspect.isawaitable(ref) and not blocking.is_blocking():
+            ref = await ref
+        if ref is None or ref is False:
             raise Rejected("not_allowed", f"This user may not access {name!r}.")
-        if not isinstance(found, Ref):
+        if not isinstance(ref, Ref):
             raise ConfigurationError(
-                f"The gateway's key= returned {type(found).__name__}. It must return an aggregate "
+                f"The gateway's key= returned {type(ref).__name__}. It must return an aggregate "
                 "such as lists[name], or None to deny access."
             )
-        address = self._locate(found)
+        address = self._locate(ref)
         if address.tenant is not None:  # the key function may have selected another one
             _check_tenant(upload, address.tenant)
-        return Destination(found, address)
+        return UploadDestination(ref, address)
 
-    def _admit(self, upload: Upload, destination: Destination) -> Plan:
+    def _admit(self, upload: Upload, destination: UploadDestination) -> Plan:
         """Return the events before the first that is not admitted, and the verdict for that one."""
         admitted: dict[bytes, Admitted] = {}  # a client can choose UUIDs with equal hashes
         verdict = None
-        for sent in upload.events:
-            if (id := sent.id.bytes) in admitted:
+        for sent_event in upload.events:
+            if (id := sent_event.id.bytes) in admitted:
                 continue
             try:
-                admitted[id] = admit(sent, destination.address, self._events, upload.user)
+                admitted[id] = admit(sent_event, destination.address, self._events, upload.user)
             except Rejected as rejection:
-                verdict = to_verdict(sent.id, rejection)
+                verdict = to_verdict(sent_event.id, rejection)
                 break
         return Plan(destination, list(admitted.values()), verdict)
 
@@ -241,7 +241,7 @@ class Gateway:
         if self._check is None or destination is None or not events:
             return plan
 
-        async def read(executor: Executor) -> tuple[Folder, Folded, int]:
+        async def read(executor: CommandExecutor) -> tuple[Folder, FoldedState, int]:
             latest = await executor.read_latest(destination.address.key)
             return executor.folder, latest.state, latest.version
 
@@ -252,19 +252,19 @@ class Gateway:
 
         async def check_all() -> Plan:
             state = current
-            for count, one in enumerate(events):
+            for count, admitted in enumerate(events):
                 try:
                     destination.ref._check(state.version)
-                    await self._run_check(caller, name, one.event, state.state)
-                    state = apply(folder, destination, state, build_event(one, None))
+                    await self._run_check(caller, name, admitted.event, state.state)
+                    state = apply_event(folder, destination, state, build_event(admitted, None))
                 except Rejected as rejection:
-                    verdict = to_verdict(one.id, rejection)
+                    verdict = to_verdict(admitted.id, rejection)
                     return Plan(destination, events[:count], verdict, version)
             return plan._replace(checked_version=version)
 
         if inspect.iscoroutinefunction(self._check):
             return await check_all()
-        return await _off_loop(lambda: blocking.run_blocking(check_all()))
+        return await _call_off_loop(lambda: blocking.run_blocking(check_all()))
 
     async def _run_check(self, caller: Any, name: str, event: Event, state: Any) -> None:
         assert self._check is not None
@@ -281,7 +281,7 @@ class Gateway:
             )
 
 
-async def _off_loop(function: Callable[[], T]) -> T:
+async def _call_off_loop(function: Callable[[], T]) -> T:
     """Call the application's ``def``, which may block. Under WSGI, it needs the request's thread."""
     return function() if blocking.is_blocking() else await asyncio.to_thread(function)
 
@@ -297,13 +297,14 @@ def _exceeds_limit(headers: Headers) -> bool:
     return length.isdecimal() and (len(length) > 20 or int(length) > BODY_BYTES_MAX)
 
 
-def _check_listed(events: object) -> frozenset[type[Event]]:
-    listed = list(events) if isinstance(events, Iterable) else []
-    if not listed or not all(
-        isinstance(one, type) and issubclass(one, Event) and one.__landed_name__ for one in listed
+def _check_event_classes(events: object) -> frozenset[type[Event]]:
+    event_classes = list(events) if isinstance(events, Iterable) else []
+    if not event_classes or not all(
+        isinstance(kind, type) and issubclass(kind, Event) and kind.__landed_name__
+        for kind in event_classes
     ):
         raise ConfigurationError(
             f"events= must list the event classes that a client may send, not {events!r}. Write "
             "events=[Added, Bought]."
         )
-    return frozenset(listed)
+    return frozenset(event_classes)

@@ -20,10 +20,10 @@ from uuid import UUID, uuid4
 
 from landed._internal.config import log_exception
 from landed._internal.errors import ConfigurationError, Rejected
-from landed.aggregates.commands import Executor, erased, unavailable
+from landed.aggregates.commands import CommandExecutor, build_erased_error, build_unavailable_error
 from landed.aggregates.gateway.admission import Admitted, to_verdict
-from landed.aggregates.model import EVENT, INTERNAL, UPLOAD, Address, Names, Ref
-from landed.aggregates.states import TIMEOUT_S, Folded, Folder
+from landed.aggregates.model import EVENT, INTERNAL, UPLOAD, AggregateAddress, Names, Ref
+from landed.aggregates.states import TIMEOUT_S, FoldedState, Folder
 from landed.log.client.base import batches_of
 from landed.log.errors import (
     AggregateClosedError,
@@ -50,17 +50,17 @@ _CURSOR: Final = re.compile(r"([1-9][0-9]{0,15})\.[0-9a-f]{32}")
 _LOG: Final = logging.getLogger("landed")
 
 
-class Destination(NamedTuple):
+class UploadDestination(NamedTuple):
     """The aggregate that the application's ``key`` function has chosen."""
 
     ref: Ref[Any, Any]
-    address: Address
+    address: AggregateAddress
 
 
 class Plan(NamedTuple):
     """What one upload asks the journal to commit."""
 
-    destination: Destination | None
+    destination: UploadDestination | None
     """It may be ``None`` if there are no events."""
     events: Sequence[Admitted]
     verdict: Verdict | None
@@ -86,7 +86,7 @@ class Journal:
         self._key = AggregateKey(names.org, INTERNAL, names.derive("journal", *client, upload.name))
         self._version = 0
 
-    async def look_up(self, executor: Executor) -> UploadResult | None:
+    async def look_up(self, executor: CommandExecutor) -> UploadResult | None:
         """Return what was committed after the upload's cursor, or ``None`` if the cursor is current."""
         cursor = self._upload.cursor
         self._version = int(parsed[1]) if (parsed := _CURSOR.fullmatch(cursor)) else 0
@@ -99,10 +99,12 @@ class Journal:
         if not entries:
             return None
         ids = b"".join(entry.events[0].value for entry in entries)
-        committed = [UUID(bytes=ids[at : at + _ID_BYTES]) for at in range(0, len(ids), _ID_BYTES)]
+        committed = [
+            UUID(bytes=ids[offset : offset + _ID_BYTES]) for offset in range(0, len(ids), _ID_BYTES)
+        ]
         return UploadResult(self._upload.device, _format_cursor(entries[-1]), committed)
 
-    async def _read(self, executor: Executor, first: int) -> list[Batch]:
+    async def _read(self, executor: CommandExecutor, first: int) -> list[Batch]:
         read = Read(self._key, ReadFilters(first, first + LOOKUP_ENTRIES_MAX))
         batches = batches_of(read, partial(executor.log.read, timeout_s=TIMEOUT_S))
         entries = []
@@ -116,7 +118,7 @@ class Journal:
                         break
         return entries
 
-    async def append(self, executor: Executor, plan: Plan) -> UploadResult:
+    async def append(self, executor: CommandExecutor, plan: Plan) -> UploadResult:
         """Commit events up to the first that the aggregate cannot take. Call ``look_up`` first.
 
         Raises:
@@ -125,8 +127,8 @@ class Journal:
         """
         destination = plan.destination
         keys = [destination.address.key] if destination else []
-        if (held := await executor.locks.acquire(keys, timeout_s=TIMEOUT_S)) is None:
-            raise unavailable("Other clients are writing to the aggregate.")
+        if (held_locks := await executor.locks.acquire(keys, timeout_s=TIMEOUT_S)) is None:
+            raise build_unavailable_error("Other clients are writing to the aggregate.")
         try:
             for _ in range(_CONFLICTS_MAX):
                 try:
@@ -134,14 +136,14 @@ class Journal:
                         return await self._record_verdict(executor, plan.verdict)
                     return await self._write_events(executor, destination, plan)
                 except VersionConflictError:
-                    if (missed := await self.look_up(executor)) is not None:
-                        return missed
+                    if (missed_commits := await self.look_up(executor)) is not None:
+                        return missed_commits
         finally:
-            executor.locks.release(held)
-        raise unavailable("The aggregate is being modified concurrently.")
+            executor.locks.release(held_locks)
+        raise build_unavailable_error("The aggregate is being modified concurrently.")
 
     async def _write_events(
-        self, executor: Executor, destination: Destination, plan: Plan
+        self, executor: CommandExecutor, destination: UploadDestination, plan: Plan
     ) -> UploadResult:
         events = plan.events
         verdict = plan.verdict
@@ -154,29 +156,33 @@ class Journal:
         if plan.checked_version not in (None, latest.version):
             raise StaleCheckError
         state = latest.state
-        appended = []
-        for one in events:
+        new_events = []
+        for admitted in events:
             # Not the client's id, which it could choose to equal that of another caller's command.
-            event = build_event(one, entry_id)
+            event = build_event(admitted, entry_id)
             try:
                 destination.ref._check(state.version)
-                state = apply(executor.folder, destination, state, event)
+                state = apply_event(executor.folder, destination, state, event)
             except Rejected as rejection:
-                verdict = to_verdict(one.id, rejection)
+                verdict = to_verdict(admitted.id, rejection)
                 break
-            appended.append(event)
-        if not appended:
+            new_events.append(event)
+        if not new_events:
             return await self._record_verdict(executor, verdict)
-        ids = [one.id for one in events[: len(appended)]]
-        part = Part(key, tuple(appended), latest.version, True, False)
+        ids = [admitted.id for admitted in events[: len(new_events)]]
+        part = Part(key, tuple(new_events), latest.version, True, False)
         write = Write(self._client_id, (part, self._build_entry(entry_id, ids)))
         try:
             await executor.append(write, state)
         except AggregateClosedError:
-            return await self._record_verdict(executor, to_verdict(events[0].id, erased()))
+            return await self._record_verdict(
+                executor, to_verdict(events[0].id, build_erased_error())
+            )
         return self._build_result(f"{self._version + 1}.{entry_id.hex}", ids, verdict)
 
-    async def _record_verdict(self, executor: Executor, verdict: Verdict | None) -> UploadResult:
+    async def _record_verdict(
+        self, executor: CommandExecutor, verdict: Verdict | None
+    ) -> UploadResult:
         """Move the cursor, so that no earlier request can commit the event after its verdict."""
         assert verdict is not None
         if verdict.code in DEFERRED_CODES and not self._upload.tried:
@@ -209,7 +215,9 @@ def build_event(admitted: Admitted, id: UUID | None) -> Event:
     return Event.new(EVENT, admitted.value, client_seq=0, event_id=id, event_ms=admitted.saved_ms)
 
 
-def apply(folder: Folder, destination: Destination, state: Folded, event: Event) -> Folded:
+def apply_event(
+    folder: Folder, destination: UploadDestination, state: FoldedState, event: Event
+) -> FoldedState:
     """Return the state after a new event. Raise ``Rejected`` if it would make the aggregate unreadable."""
     address = destination.address
     try:

@@ -23,7 +23,7 @@ class Headers(Protocol):
         """Return a header's value."""
 
 
-class Reply(NamedTuple):
+class GatewayReply(NamedTuple):
     """An HTTP response for any framework."""
 
     body: bytes
@@ -31,7 +31,9 @@ class Reply(NamedTuple):
     headers: dict[str, str]
 
 
-Receive = Callable[[Any, Headers, Callable[[], Awaitable[bytes]]], Coroutine[Any, Any, Reply]]
+Receive = Callable[
+    [Any, Headers, Callable[[], Awaitable[bytes]]], Coroutine[Any, Any, GatewayReply]
+]
 """Handles an upload. It takes the caller, the headers, and a function that reads the body."""
 
 
@@ -49,11 +51,11 @@ class _File(NamedTuple):
     etag: str
 
 
-def serve_file(name: str, request_headers: Headers) -> Reply:
+def serve_file(name: str, request_headers: Headers) -> GatewayReply:
     """Return one JavaScript file, 304 if the browser's copy is current, or 404."""
     file = _read_files().get(name)
     if file is None:
-        return Reply(b"File not found.", 404, {"Content-Type": "text/plain"})
+        return GatewayReply(b"File not found.", 404, {"Content-Type": "text/plain"})
     headers = {
         "Content-Type": "text/javascript; charset=utf-8",
         "Cache-Control": "no-cache",
@@ -61,18 +63,18 @@ def serve_file(name: str, request_headers: Headers) -> Reply:
         "Vary": "Accept-Encoding",
     }
     if file.etag in request_headers.get("if-none-match", ""):
-        return Reply(b"", 304, headers)
+        return GatewayReply(b"", 304, headers)
     if "gzip" not in request_headers.get("accept-encoding", ""):
-        return Reply(file.text, 200, headers)
-    return Reply(file.zipped, 200, {**headers, "Content-Encoding": "gzip"})
+        return GatewayReply(file.text, 200, headers)
+    return GatewayReply(file.zipped, 200, {**headers, "Content-Encoding": "gzip"})
 
 
 @functools.cache
 def _read_files() -> dict[str, _File]:
-    found = {}
+    files = {}
     for file in (resources.files(__package__) / "static").iterdir():
         if file.name.endswith(".js"):
             text = _COMMENTS.sub("", file.read_text("utf-8")).encode()
             etag = f'"{hashlib.sha256(text).hexdigest()[:16]}"'
-            found[file.name] = _File(text, gzip.compress(text, mtime=0), etag)
-    return found
+            files[file.name] = _File(text, gzip.compress(text, mtime=0), etag)
+    return files

@@ -114,12 +114,12 @@ class CatchUpReader(Generic[S]):
         Raises:
             LandedError: The request or the projection failed.
         """
-        known = self.known_log
+        known_log = self.known_log
         try:
             info = await self.info()
         except NoFeedError as error:
             # Two lost connections look the same to a pool, and must not turn the guard off.
-            if known.epoch is not None:
+            if known_log.epoch is not None:
                 raise ReadFailedError(
                     "The server no longer reports the log's identity. If it was replaced by "
                     "another kind of server, restart this process."
@@ -127,16 +127,16 @@ class CatchUpReader(Generic[S]):
             epoch = None
         else:
             epoch = info.log_id, info.restore_epoch
-        if epoch != known.epoch:
+        if epoch != known_log.epoch:
             # Set before the projection changes, so that running calls store nothing in the new one.
-            known.epoch = epoch
-            known.is_known = False
-        if not known.is_known:
+            known_log.epoch = epoch
+            known_log.is_known = False
+        if not known_log.is_known:
             log_id, restore_epoch = epoch or (UNIDENTIFIED_LOG, 0)
             await self.projection.bind_log(log_id=log_id, restore_epoch=restore_epoch)
-            if epoch != known.epoch:
+            if epoch != known_log.epoch:
                 raise ReadFailedError("The log was restored while its identity was being checked.")
-            known.is_known = True
+            known_log.is_known = True
 
     async def was_restored(self) -> bool:
         """Ask the log whether it was restored or replaced after the states were loaded."""
@@ -151,11 +151,11 @@ class CatchUpReader(Generic[S]):
         self.epoch, self.was_known = self.known_log.epoch, self.known_log.is_known
         return self.projection.load(keys, event_id, self.domain)
 
-    def advance(self, step: Advance[S]) -> Awaitable[bool]:
+    def advance(self, advance: Advance[S]) -> Awaitable[bool]:
         """Update the projection, or raise ``ReadFailedError`` if it now belongs to another log."""
         if self.is_outdated:
-            raise ReadFailedError(f"The log was restored while {step.key} was being read.")
-        return self.projection.advance(step)
+            raise ReadFailedError(f"The log was restored while {advance.key} was being read.")
+        return self.projection.advance(advance)
 
     def timeout_s(self) -> float:
         """Return the timeout in seconds for a command's next read from the log.
@@ -233,9 +233,9 @@ async def _fold_to_end(
             filters = _tuple_new(ReadFilters, (base + 1, *_NO_MORE_FILTERS))
             page = await reader.page(_tuple_new(Read, (view.key, filters)))
         except AggregateMissingError:
-            return await _when_missing(reader, view, verify_missing=verify_missing)
-        except TrimmedError as trimmed:
-            restart = await _restart(reader, view, trimmed)
+            return await _classify_missing(reader, view, verify_missing=verify_missing)
+        except TrimmedError as trim_error:
+            restart = await _restart_after_trim(reader, view, trim_error)
             if isinstance(restart, CannotFold):
                 return restart
             view, page = restart
@@ -259,7 +259,7 @@ async def _fold_to_end(
                     f"{folded.expected}, but read {folded.found}."
                 ),
             )
-        if not await _persist(reader, folded, base):
+        if not await _store_progress(reader, folded, base):
             return None
         view = folded.view
         if page.next_version is None or view.own_result is not None:
@@ -271,15 +271,15 @@ async def _fold_to_end(
             )
 
 
-async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
+async def _store_progress(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
     """Save an aggregate's updated state in the state cache.
 
     Return False if the aggregate was evicted from the cache and must be reloaded. If the current
     request is already known to be committed, cache failures are ignored.
     """
-    step = folded.step if folded.step.base == base else folded.step._replace(base=base)
+    advance = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
-        is_taken = await reader.advance(step)
+        is_taken = await reader.advance(advance)
     except StorageError:
         if folded.view.own_result is None:
             raise
@@ -287,8 +287,8 @@ async def _persist(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bo
     return is_taken or folded.view.own_result is not None
 
 
-async def _restart(
-    reader: CatchUpReader[S], view: View[S], trimmed: TrimmedError
+async def _restart_after_trim(
+    reader: CatchUpReader[S], view: View[S], trim_error: TrimmedError
 ) -> tuple[View[S], Page] | CannotFold:
     """Continue reading an aggregate whose oldest events were trimmed (deleted) from the log.
 
@@ -297,27 +297,27 @@ async def _restart(
 
     See rule S11 in docs/development/rules.
     """
-    lost = CannotFold(
+    trimmed_fault = CannotFold(
         FaultKind.TRIMMED,
         (
             f"Aggregate {view.key} cannot be loaded. Versions from {view.version + 1} were "
-            f"trimmed before they were folded, and version {trimmed.first_version} is not a "
+            f"trimmed before they were folded, and version {trim_error.first_version} is not a "
             "snapshot."
         ),
     )
-    if trimmed.first_version is None:
-        return lost
+    if trim_error.first_version is None:
+        return trimmed_fault
     try:
-        page = await reader.page(Read(view.key, ReadFilters(from_version=trimmed.first_version)))
-    except TrimmedError as again:
-        raise ReadFailedError(f"Aggregate {view.key} was trimmed during the read.") from again
-    except AggregateMissingError as gone:
-        raise ReadFailedError(f"Aggregate {view.key} was deleted during the read.") from gone
+        page = await reader.page(Read(view.key, ReadFilters(from_version=trim_error.first_version)))
+    except TrimmedError as error:
+        raise ReadFailedError(f"Aggregate {view.key} was trimmed during the read.") from error
+    except AggregateMissingError as missing:
+        raise ReadFailedError(f"Aggregate {view.key} was deleted during the read.") from missing
     start = from_snapshot(view, page.batches, domain=reader.domain)
-    return lost if start is None else (start, page)
+    return trimmed_fault if start is None else (start, page)
 
 
-async def _when_missing(
+async def _classify_missing(
     reader: CatchUpReader[S], view: View[S], *, verify_missing: bool
 ) -> View[S] | CannotFold:
     """Find out why a read of an aggregate returned "not found".
@@ -442,7 +442,7 @@ async def find_owner(
                 return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
         return None
 
-    own_event = await _first(read_page, Read(key, filters), match_batch)
+    own_event = await _find_first_match(read_page, Read(key, filters), match_batch)
     if own_event is not None:
         return own_event
     return ForeignEvent() if is_written else Unwritten()
@@ -480,10 +480,10 @@ async def find_request(
             return OwnEvent(batch.version, fingerprint_in(batch.events, event_id, key, domain))
         return None
 
-    return await _first(read_page, Read(key, filters), match_batch)
+    return await _find_first_match(read_page, Read(key, filters), match_batch)
 
 
-async def _first(
+async def _find_first_match(
     read_page: ReadPage, read: Read, match_batch: Callable[[Batch], T | None]
 ) -> T | None:
     """Call ``match_batch`` on each event batch of a read, and return its first non-None result.
@@ -497,22 +497,22 @@ async def _first(
             page = await read_page(read)
         except AggregateMissingError:
             return None
-        except TrimmedError as trimmed:
-            if has_restarted or trimmed.first_version is None:
+        except TrimmedError as trim_error:
+            if has_restarted or trim_error.first_version is None:
                 return None
             has_restarted = True
-            read = _from(read, trimmed.first_version)
+            read = _continue_from(read, trim_error.first_version)
             continue
         for batch in page.batches:
-            found = match_batch(batch)
-            if found is not None:
-                return found
+            match = match_batch(batch)
+            if match is not None:
+                return match
         if page.next_version is None:
             return None
-        read = _from(read, page.next_version)
+        read = _continue_from(read, page.next_version)
 
 
-def _from(read: Read, version: int) -> Read:
+def _continue_from(read: Read, version: int) -> Read:
     if version <= read.filters.from_version:
         raise ReadFailedError(
             f"Cannot finish reading aggregate {read.key}: the log returned {version} as the next "

@@ -48,13 +48,13 @@ class AggregateLocks:
         Returns:
             The keys to release afterwards, or None on timeout, in which case no lock is held.
         """
-        wanted = sorted(set(keys))
-        if self.try_acquire(wanted):
-            return wanted
+        sorted_keys = sorted(set(keys))
+        if self.try_acquire(sorted_keys):
+            return sorted_keys
         held: list[AggregateKey] = []
         try:
             async with asyncio.timeout(timeout_s):
-                for key in wanted:
+                for key in sorted_keys:
                     if not self.try_acquire((key,)):
                         await self._wait(key)
                     held.append(key)
@@ -74,22 +74,22 @@ class AggregateLocks:
         for key in held_locks:
             queue = self._waiting[key.packed]
             while queue:
-                following = queue.popleft()
-                if not following.done():
-                    following.set_result(None)  # the waiter now owns the lock
+                waiter = queue.popleft()
+                if not waiter.done():
+                    waiter.set_result(None)  # the waiter now owns the lock
                     break
             else:
                 del self._waiting[key.packed]
 
     async def _wait(self, key: AggregateKey) -> None:
-        following = asyncio.get_running_loop().create_future()
+        waiter = asyncio.get_running_loop().create_future()
         queue = self._waiting[key.packed]
         if queue is None:
             queue = self._waiting[key.packed] = deque()
-        queue.append(following)
+        queue.append(waiter)
         try:
-            await following
+            await waiter
         except asyncio.CancelledError:
-            if not following.cancelled():  # the lock was granted just before the cancellation
+            if not waiter.cancelled():  # the lock was granted just before the cancellation
                 self.release((key,))
             raise

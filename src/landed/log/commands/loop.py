@@ -35,11 +35,11 @@ from landed.log.commands.steps import STEPS, Execution
 from landed.log.commands.transitions import (
     TRANSITIONS,
     End,
+    LoopStep,
     NextSequence,
-    Step,
     StepResult,
-    after_read,
     choose_final_state,
+    classify_read_error,
 )
 from landed.log.ids import AggregateKey
 from landed.log.projections.base import Domain, OwnWrites, Projection
@@ -49,9 +49,9 @@ S = TypeVar("S")
 R = TypeVar("R")
 
 _KEEP: Final = NextSequence.KEEP
-_ENTER: Final = Step.ENTER
-_RECORD: Final = Step.RECORD
-_BACK_OFF: Final = Step.BACK_OFF
+_ENTER: Final = LoopStep.ENTER
+_RECORD: Final = LoopStep.RECORD
+_BACK_OFF: Final = LoopStep.BACK_OFF
 _FRESH: Final = ResponseSource.FRESH
 # These aliases exist because an enum member lookup costs as much as a step.
 
@@ -109,9 +109,9 @@ class SafeLoop(Generic[S]):
             Exception: Any exception raised by the command's ``decide`` or ``respond`` function, or
                 by your code that builds the aggregate's state.
         """
-        call = Execution(
+        execution = Execution(
             command,
-            self._reader(),
+            self._create_reader(),
             identity=self.identity,
             policy=self.policy,
             locks=self._locks,
@@ -120,25 +120,30 @@ class SafeLoop(Generic[S]):
         at = _ENTER
         try:
             while True:
-                result = await STEPS[at](call)
+                result = await STEPS[at](execution)
                 sequence, then, back_to, otherwise = TRANSITIONS[at, result]
                 if sequence is not _KEEP:
-                    call.is_deriving = sequence is NextSequence.DERIVE
+                    execution.is_deriving = sequence is NextSequence.DERIVE
                 if then is _BACK_OFF:
                     assert back_to is not None
                     assert otherwise is not None
-                    call.last_failure = result
-                    then = back_to if await self._back_off(call, back_to) else otherwise
+                    execution.last_failure = result
+                    then = back_to if await self._back_off(execution, back_to) else otherwise
                 if isinstance(then, End):
-                    outcome = _end(call, then, at)
+                    outcome = _build_outcome(execution, then, at)
                     self._on_event(
                         "loop.ended",
-                        {"event_id": call.event_id, "at": at, "result": result, "end": outcome},
+                        {
+                            "event_id": execution.event_id,
+                            "at": at,
+                            "result": result,
+                            "end": outcome,
+                        },
                     )
                     return outcome
                 at = then
         finally:
-            self._locks.release(call.held_locks)
+            self._locks.release(execution.held_locks)
 
     async def read_state(
         self, key: AggregateKey, *, at_least: int | None = None
@@ -154,7 +159,7 @@ class SafeLoop(Generic[S]):
         Returns:
             The state and its version (0 if it was never written), or the reason for the failure.
         """
-        reader = self._reader()
+        reader = self._create_reader()
         try:
             (view,) = await reader.load((key,), None)
             if at_least is not None and view.version >= at_least:
@@ -170,14 +175,14 @@ class SafeLoop(Generic[S]):
                 caught_up = await catch_up(reader, view, None, verify_missing=True)
         except LandedError as error:
             self._known_log.is_known = False
-            if after_read(error) is StepResult.READ_FAILED:
+            if classify_read_error(error) is StepResult.READ_FAILED:
                 return Unavailable(str(error))
             return Fault(FaultKind.REJECTED, Applied.NOT_APPLIED, str(error))
         if isinstance(caught_up, CannotFold):
             return Fault(caught_up.kind, Applied.NOT_APPLIED, caught_up.detail, caught_up.code)
         return StateAt(caught_up.state, caught_up.version)
 
-    def _reader(self) -> CatchUpReader[S]:
+    def _create_reader(self) -> CatchUpReader[S]:
         now = asyncio.get_running_loop().time
         return CatchUpReader(
             self._log,
@@ -190,78 +195,88 @@ class SafeLoop(Generic[S]):
             self._known_log,
         )
 
-    async def _back_off(self, call: Execution[S, R], back_to: Step) -> bool:
+    async def _back_off(self, execution: Execution[S, R], back_to: LoopStep) -> bool:
         """Sleep before retrying a command. Return False if its attempts or its time have run out.
 
         The command keeps its aggregates locked while it sleeps, because other commands on those
         aggregates would hit the same failure or cause another version conflict.
         """
         policy = self.policy
-        reader = call.reader
+        reader = execution.reader
         left_s = reader.deadline_at - reader.now()
-        is_over = call.attempts >= policy.attempts_max
-        needs_final_check = call.may_commit and back_to is Step.CATCH_UP and not call.is_final_check
+        is_over = execution.attempts >= policy.attempts_max
+        needs_final_check = (
+            execution.may_commit and back_to is LoopStep.CATCH_UP and not execution.is_final_check
+        )
         if left_s <= 0 or (is_over and not needs_final_check):
             return False
-        ceiling_s = min(policy.backoff_max_s, policy.backoff_first_s * 2 ** (call.attempts - 1))
-        pause_s = max(self._rng.uniform(0, ceiling_s), call.retry_after_s)
+        ceiling_s = min(
+            policy.backoff_max_s, policy.backoff_first_s * 2 ** (execution.attempts - 1)
+        )
+        pause_s = max(self._rng.uniform(0, ceiling_s), execution.retry_after_s)
         # Leave time for a final check before the deadline.
         pause_s = min(pause_s, left_s / 2)
         self._on_event(
             "loop.backed_off",
-            {"event_id": call.event_id, "result": call.last_failure, "pause_s": pause_s},
+            {"event_id": execution.event_id, "result": execution.last_failure, "pause_s": pause_s},
         )
-        call.retry_after_s = 0.0
+        execution.retry_after_s = 0.0
         await asyncio.sleep(pause_s)
         if is_over:
-            call.is_final_check = True
+            execution.is_final_check = True
         else:
-            call.attempts += 1
+            execution.attempts += 1
         return True
 
 
-def _end(call: Execution[S, R], end: End, at: Step) -> CommandOutcome[R, S]:
+def _build_outcome(execution: Execution[S, R], end: End, at: LoopStep) -> CommandOutcome[R, S]:
     """Build the outcome that ``execute`` returns when a command has reached a final state."""
-    attempts = call.attempts
+    attempts = execution.attempts
     match end:
         case End.DONE:
             if at is _RECORD:
-                return call.done(_FRESH)
+                return execution.build_done(_FRESH)
             is_exact = all(
-                recorded is None or recorded.is_exact for recorded in call.recorded_results
+                recorded is None or recorded.is_exact for recorded in execution.recorded_results
             )
-            return call.done(ResponseSource.ORIGINAL if is_exact else ResponseSource.REBUILT)
+            return execution.build_done(
+                ResponseSource.ORIGINAL if is_exact else ResponseSource.REBUILT
+            )
         case End.GIVE_UP:
-            return _end(
-                call,
-                choose_final_state(call.last_failure, is_outcome_unknown=call.is_outcome_unknown),
+            return _build_outcome(
+                execution,
+                choose_final_state(
+                    execution.last_failure, is_outcome_unknown=execution.is_outcome_unknown
+                ),
                 at,
             )
         case End.REJECTED:
-            assert call.rejection is not None
+            assert execution.rejection is not None
             return CommandRejected(
-                call.rejection, tuple([view.state for view in call.views]), attempts
+                execution.rejection, tuple([view.state for view in execution.views]), attempts
             )
         case End.KEY_REUSED:
             return KeyReused(attempts)
         case End.UNRESOLVED:
-            return Unresolved(Applied.UNKNOWN, call.detail, attempts)
+            return Unresolved(Applied.UNKNOWN, execution.detail, attempts)
         case End.UNRESOLVED_APPLIED:
-            return Unresolved(Applied.APPLIED, call.detail, attempts)
+            return Unresolved(Applied.APPLIED, execution.detail, attempts)
         case End.UNAVAILABLE:
-            return Unavailable(call.detail, attempts)
+            return Unavailable(execution.detail, attempts)
         case End.CONFLICTED:
             return Conflicted(attempts)
         case End.FAULT:
-            broken = call.broken
-            assert broken is not None
-            return Fault(broken.kind, _applied(call), broken.detail, broken.code, attempts)
+            fault = execution.fault
+            assert fault is not None
+            return Fault(
+                fault.kind, _classify_applied(execution), fault.detail, fault.code, attempts
+            )
 
 
-def _applied(call: Execution[S, R]) -> Applied:
-    if call.is_committed:
+def _classify_applied(execution: Execution[S, R]) -> Applied:
+    if execution.is_committed:
         return Applied.APPLIED
     # The other faults come from reading a durable change beyond the attempt's expected version.
-    is_unread = call.broken is not None and call.broken.kind is FaultKind.REJECTED
-    is_unknown = call.may_commit if is_unread else bool(call.unknown)
+    is_unread = execution.fault is not None and execution.fault.kind is FaultKind.REJECTED
+    is_unknown = execution.may_commit if is_unread else bool(execution.unknown_attempts)
     return Applied.UNKNOWN if is_unknown else Applied.NOT_APPLIED

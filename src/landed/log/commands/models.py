@@ -424,8 +424,8 @@ class ServiceIdentity:
         Raises:
             ConfigurationError: An id is not a UUID, or is the nil UUID.
         """
-        current = _client_id(client_id)
-        others = frozenset(_client_id(one) for one in other_client_ids)
+        current = _parse_client_id(client_id)
+        others = frozenset(_parse_client_id(other_id) for other_id in other_client_ids)
         return cls(current, others - {current})
 
     @property
@@ -448,17 +448,17 @@ class ServiceIdentity:
         """
         if not key:
             raise ValueError("The idempotency key must not be empty.")
-        named = dashed_uuid(key)
-        if named is not None:
-            if not named.int:
+        key_uuid = dashed_uuid(key)
+        if key_uuid is not None:
+            if not key_uuid.int:
                 raise ValueError("The idempotency key must not be the nil UUID.")
             if not scope:
-                return EventId(named)
-            key = str(named)
+                return EventId(key_uuid)
+            key = str(key_uuid)
         return EventId(uuid5(_EVENT_IDS, f"{scope}\0{key}"))
 
 
-def _client_id(text: str | UUID) -> ClientId:
+def _parse_client_id(text: str | UUID) -> ClientId:
     try:
         parsed = text if isinstance(text, UUID) else UUID(text)
     except ValueError:

@@ -36,14 +36,14 @@ from landed.log.commands.models import (
     ServiceIdentity,
 )
 from landed.log.commands.transitions import (
-    Attempt,
     AttemptStatus,
-    Step,
+    LoopStep,
     StepResult,
-    after_read,
-    after_write,
+    WriteAttempt,
     can_commit,
     classify_attempt,
+    classify_read_error,
+    classify_write_error,
     is_behind,
     next_seq,
     next_versions,
@@ -98,27 +98,27 @@ class Execution(Generic[S, R]):
     is_committed: bool = False
     """Whether the request is proven to be committed, by this call or an earlier one."""
 
-    attempt: Attempt = Attempt((), ())
+    attempt: WriteAttempt = WriteAttempt((), ())
     """The most recent attempt."""
     write: Write | None = None
     sent_at: float = 0.0
     """When the write was last sent, in seconds on the reader's monotonic clock."""
     next_states: tuple[S, ...] = ()
     """The states after the write, if it commits."""
-    unknown: tuple[Attempt, ...] = ()
+    unknown_attempts: tuple[WriteAttempt, ...] = ()
     """Attempts with an unknown outcome. They are evaluated after each catch-up."""
-    rejected: tuple[Attempt, ...] = ()
+    rejected_attempts: tuple[WriteAttempt, ...] = ()
     """Attempts that lost to a write that may not be durable. If its flush fails, a delayed duplicate
     of such an attempt can still land."""
     versions: tuple[int, ...] = ()
     """The committed versions of the targets with events, in order, or empty if the server omits them."""
 
-    last_sent: StepResult | None = None
+    last_send_result: StepResult | None = None
     last_failure: StepResult = StepResult.NOT_SENT
     retry_after_s: float = 0.0
-    taken: SequenceTakenError | None = None
+    taken_error: SequenceTakenError | None = None
     rejection: Reject | None = None
-    broken: CannotFold | None = None
+    fault: CannotFold | None = None
     detail: str = ""
 
     held_locks: HeldLocks = NO_LOCKS
@@ -157,9 +157,11 @@ class Execution(Generic[S, R]):
     def may_commit(self) -> bool:
         """Whether an earlier write attempt, or a delayed duplicate of it, may still be committed."""
         if self.command.may_skip_targets:
-            # A newer version of a skipped target proves nothing until ``evaluate`` (rule S34).
-            return bool(self.unknown or self.rejected)
-        return bool(self.unknown) or any(can_commit(one, self.views) for one in self.rejected)
+            # A newer version of a skipped target proves nothing until ``evaluate_attempts`` (rule S34).
+            return bool(self.unknown_attempts or self.rejected_attempts)
+        return bool(self.unknown_attempts) or any(
+            can_commit(attempt, self.views) for attempt in self.rejected_attempts
+        )
 
     @property
     def is_outcome_unknown(self) -> bool:
@@ -168,9 +170,9 @@ class Execution(Generic[S, R]):
         That is the case if an earlier write may still commit, or if the log reported that it is
         still processing a write with the same sequence number.
         """
-        return self.may_commit or self.last_sent is StepResult.IN_FLIGHT
+        return self.may_commit or self.last_send_result is StepResult.IN_FLIGHT
 
-    def done(self, source: ResponseSource) -> Done[R]:
+    def build_done(self, source: ResponseSource) -> Done[R]:
         """Build the successful outcome (``Done``) from the results for all of the command's aggregates."""
         respond = self.command.respond
         results = []
@@ -185,55 +187,57 @@ class Execution(Generic[S, R]):
 # --- Classification of failed reads and writes, and their effect on the execution's state.
 
 
-def read_failed(call: Execution[S, R], error: LandedError) -> StepResult:
+def _record_read_failure(execution: Execution[S, R], error: LandedError) -> StepResult:
     """Record a failed read in the command's execution state, and classify the failure.
 
     Return ``READ_FAILED`` if the read can be retried, or ``BROKEN`` if the failure is permanent.
     """
-    result = after_read(error)
-    call.detail = str(error)
-    call.known_log.is_known = False
-    call.retry_after_s = _retry_after_s(error)
+    result = classify_read_error(error)
+    execution.detail = str(error)
+    execution.known_log.is_known = False
+    execution.retry_after_s = _retry_after_s(error)
     if result is StepResult.BROKEN:
         code = error.code if isinstance(error, LogRejectedError) else 0
-        call.broken = CannotFold(FaultKind.REJECTED, str(error), code)
+        execution.fault = CannotFold(FaultKind.REJECTED, str(error), code)
     return result
 
 
-def write_failed(call: Execution[S, R], error: LandedError) -> StepResult:
+def _record_write_failure(execution: Execution[S, R], error: LandedError) -> StepResult:
     """Record a failed write in the command's execution state, and classify the failure.
 
     For example, return ``CONFLICT`` for a version conflict, or ``UNKNOWN`` if the write may have
     been committed.
     """
-    result = after_write(error)
-    call.detail = str(error)
-    call.retry_after_s = _retry_after_s(error)
+    result = classify_write_error(error)
+    execution.detail = str(error)
+    execution.retry_after_s = _retry_after_s(error)
     code = error.code if isinstance(error, LogRejectedError) else 0
     match result:
         case StepResult.UNKNOWN:
-            call.unknown = (*call.unknown, call.attempt)
-            call.known_log.is_known = False
+            execution.unknown_attempts = (*execution.unknown_attempts, execution.attempt)
+            execution.known_log.is_known = False
         case StepResult.NOT_SENT | StepResult.BUSY:
-            call.known_log.is_known = False
+            execution.known_log.is_known = False
         case StepResult.TAKEN:
-            call.taken = error if isinstance(error, SequenceTakenError) else None
+            execution.taken_error = error if isinstance(error, SequenceTakenError) else None
         case StepResult.CONFLICT if _is_wrong_epoch(error):
-            call.known_log.is_known = False
+            execution.known_log.is_known = False
         case StepResult.CONFLICT:
-            if isinstance(error, VersionConflictError) and suggests_deletion(error, call.views):
-                call.verify_missing = True
+            if isinstance(error, VersionConflictError) and suggests_deletion(
+                error, execution.views
+            ):
+                execution.verify_missing = True
         case StepResult.REGRESSED:
-            call.known_log.is_known = False
-            call.broken = CannotFold(FaultKind.REGRESSED, str(error), code)
+            execution.known_log.is_known = False
+            execution.fault = CannotFold(FaultKind.REGRESSED, str(error), code)
         case StepResult.MISSING:
-            call.verify_missing = True
-            if call.was_missing:
-                call.broken = CannotFold(FaultKind.CLOSED, str(error), code)
+            execution.verify_missing = True
+            if execution.was_missing:
+                execution.fault = CannotFold(FaultKind.CLOSED, str(error), code)
                 return StepResult.CLOSED
-            call.was_missing = True
+            execution.was_missing = True
         case StepResult.WRITE_REJECTED:
-            call.broken = CannotFold(FaultKind.REJECTED, str(error), code)
+            execution.fault = CannotFold(FaultKind.REJECTED, str(error), code)
         case _:
             pass
     return result
@@ -271,171 +275,181 @@ _tuple_new = tuple.__new__
 """Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 
-async def enter(call: Execution[S, R]) -> StepResult:
+async def validate_and_lock(execution: Execution[S, R]) -> StepResult:
     """Validate the command and acquire the locks on its aggregates."""
-    command = call.command
-    call.rejection = command.malformed
+    command = execution.command
+    execution.rejection = command.malformed
     targets = command.targets
-    if call.rejection is None and len(targets) > 1 and len(set(targets)) < len(targets):
-        call.rejection = Reject(
+    if execution.rejection is None and len(targets) > 1 and len(set(targets)) < len(targets):
+        execution.rejection = Reject(
             "same_target", "The targets of a command must be distinct aggregates."
         )
-    if call.rejection is not None:
+    if execution.rejection is not None:
         return StepResult.MALFORMED
-    if call.locks.try_acquire(targets):
-        call.held_locks = targets
+    if execution.locks.try_acquire(targets):
+        execution.held_locks = targets
         return _WELL_FORMED
-    left_s = call.reader.deadline_at - call.reader.now()
-    held_locks = await call.locks.acquire(targets, timeout_s=left_s)
+    left_s = execution.reader.deadline_at - execution.reader.now()
+    held_locks = await execution.locks.acquire(targets, timeout_s=left_s)
     if held_locks is None:
-        call.detail = "The deadline passed while waiting for other commands on the same aggregates."
+        execution.detail = (
+            "The deadline passed while waiting for other commands on the same aggregates."
+        )
         return StepResult.OUT_OF_TIME
-    call.held_locks = held_locks
+    execution.held_locks = held_locks
     return _WELL_FORMED
 
 
-async def catch_up_all(call: Execution[S, R]) -> StepResult:
+async def catch_up_targets(execution: Execution[S, R]) -> StepResult:
     """Bring the state of each of the command's aggregates up to date with the log.
 
     Stop early if the command turns out to be a retry of one that is already committed.
     """
-    reader = call.reader
-    targets = call.command.targets
-    call.broken = None
+    reader = execution.reader
+    targets = execution.command.targets
+    execution.fault = None
     try:
-        call.views = await reader.load(targets, call.event_id)
-        result = _recognize(call)
+        execution.views = await reader.load(targets, execution.event_id)
+        result = _recognize_retry(execution)
         if result is not _NO_HIT:
             return result
         if reader.must_verify:
             await reader.verify_log()
             # Another call may have folded the request meanwhile, so check before reading past it.
-            call.views = await reader.load(targets, call.event_id)
-            result = _recognize(call)
+            execution.views = await reader.load(targets, execution.event_id)
+            result = _recognize_retry(execution)
             if result is not _NO_HIT:
                 return result
-        if call.may_skip_read:
+        if execution.may_skip_read:
             # Skip the read. If a newer event exists, including this request's own, the expected
             # version makes the log reject the write, and the next attempt reads it.
-            call.may_skip_read = False
-            if call.policy.scan_horizon_s is None and any(view.version for view in call.views):
-                return _check_other_writer(call)
-        call.is_fresh = True
-        views = list(enumerate(call.views))
-        if call.command.may_skip_targets:
+            execution.may_skip_read = False
+            if execution.policy.scan_horizon_s is None and any(
+                view.version for view in execution.views
+            ):
+                return _check_other_writer(execution)
+        execution.is_fresh = True
+        views = list(enumerate(execution.views))
+        if execution.command.may_skip_targets:
             # An attempt leaves no trace in a target that it skipped. If that target has changed,
             # only a later read of the first target proves that it did not commit (rule S34).
             views.reverse()
         for index, view in views:
             caught_up = await catch_up(
-                reader, view, call.event_id, verify_missing=call.verify_missing
+                reader, view, execution.event_id, verify_missing=execution.verify_missing
             )
             if caught_up is view:
                 # There are no new events, and this view was already checked.
                 continue
             if isinstance(caught_up, CannotFold):
                 # Another part may still prove that the whole request committed (rule S24).
-                call.broken = caught_up
+                execution.fault = caught_up
                 continue
-            call.views = (*call.views[:index], caught_up, *call.views[index + 1 :])
+            execution.views = (*execution.views[:index], caught_up, *execution.views[index + 1 :])
             if caught_up.own_result is not None:
-                return _recognize(call)
-        if call.broken is not None:
-            return await _check_log(call) or StepResult.BROKEN
-        if call.policy.scan_horizon_s is not None and not call.has_scanned:
-            result = await _scan(call, call.policy.scan_horizon_s)
+                return _recognize_retry(execution)
+        if execution.fault is not None:
+            return await _check_same_log(execution) or StepResult.BROKEN
+        if execution.policy.scan_horizon_s is not None and not execution.has_scanned:
+            result = await _scan_for_request(execution, execution.policy.scan_horizon_s)
             if result is not _NO_HIT:
                 return result
     except LandedError as error:
-        return read_failed(call, error)
-    return _check_other_writer(call)
+        return _record_read_failure(execution, error)
+    return _check_other_writer(execution)
 
 
-async def evaluate(call: Execution[S, R]) -> StepResult:
+async def evaluate_attempts(execution: Execution[S, R]) -> StepResult:
     """Find out what happened to this command's earlier writes that got no definite response.
 
     The main results are ``OWN_EVENT`` (a write was committed), ``LIVE`` (a write may still be
     committed) and ``DEAD`` (none of the writes can be committed any more).
     """
-    if call.rejected:
-        call.rejected = tuple([one for one in call.rejected if can_commit(one, call.views)])
-    if not call.unknown:
-        return StepResult.FINAL_CHECK if call.is_final_check else _CLEAR
-    live = []
-    for attempt in call.unknown:
-        status, parts = classify_attempt(attempt, call.views)
+    if execution.rejected_attempts:
+        execution.rejected_attempts = tuple(
+            [
+                attempt
+                for attempt in execution.rejected_attempts
+                if can_commit(attempt, execution.views)
+            ]
+        )
+    if not execution.unknown_attempts:
+        return StepResult.FINAL_CHECK if execution.is_final_check else _CLEAR
+    live_attempts = []
+    for attempt in execution.unknown_attempts:
+        status, parts = classify_attempt(attempt, execution.views)
         if status is AttemptStatus.LIVE:
-            live.append(attempt)
+            live_attempts.append(attempt)
         elif status is AttemptStatus.CONTESTED:
-            result = await _find_owners(call, attempt, parts)
+            result = await _find_owners(execution, attempt, parts)
             if result is not StepResult.OTHER_REQUEST:
                 return result
-    call.unknown = tuple(live)
-    if call.is_final_check:
+    execution.unknown_attempts = tuple(live_attempts)
+    if execution.is_final_check:
         return StepResult.FINAL_CHECK
-    return StepResult.LIVE if live else StepResult.DEAD
+    return StepResult.LIVE if live_attempts else StepResult.DEAD
 
 
-async def decide(call: Execution[S, R]) -> StepResult:
+async def decide_write(execution: Execution[S, R]) -> StepResult:
     """Run the command's business rules and build the write."""
     try:
-        result = _decide(call)
+        result = _run_rules(execution)
     except Exception:
-        if not call.is_fresh:
+        if not execution.is_fresh:
             return StepResult.STALE  # a stale state may lack something that the request refers to
-        if (failure := await _check_log(call)) is not None:
+        if (failure := await _check_same_log(execution)) is not None:
             return failure
         raise
     if result is _ACCEPTED or result is StepResult.STALE:
         return result
-    return await _check_log(call) or result
+    return await _check_same_log(execution) or result
 
 
-async def _check_log(call: Execution[S, R]) -> StepResult | None:
+async def _check_same_log(execution: Execution[S, R]) -> StepResult | None:
     """Return None if the command's states come from the log that is running now, or else a failure.
 
     An outcome without a write needs this check, because no epoch guard protects it (rule S32).
     """
     try:
-        if not await call.reader.was_restored():
+        if not await execution.reader.was_restored():
             return None
     except LandedError as error:
-        return read_failed(call, error)
-    call.detail = "The log was restored or replaced while the command was running."
+        return _record_read_failure(execution, error)
+    execution.detail = "The log was restored or replaced while the command was running."
     return StepResult.READ_FAILED
 
 
-def _decide(call: Execution[S, R]) -> StepResult:
-    command = call.command
-    views = call.views
+def _run_rules(execution: Execution[S, R]) -> StepResult:
+    command = execution.command
+    views = execution.views
     decision = command.decide(tuple([view.state for view in views]))
     if isinstance(decision, Reject):
-        if not call.is_fresh:
+        if not execution.is_fresh:
             return StepResult.STALE
-        call.rejection = decision
-        return StepResult.REJECTED_WHILE_UNKNOWN if call.may_commit else StepResult.REJECTED
+        execution.rejection = decision
+        return StepResult.REJECTED_WHILE_UNKNOWN if execution.may_commit else StepResult.REJECTED
     _check_shape(decision, command)
-    if call.is_deriving:
+    if execution.is_deriving:
         client_seqs = tuple([next_seq(view) for view in views])
-        call.is_deriving = False
+        execution.is_deriving = False
     else:
-        client_seqs = call.attempt.client_seqs
-    fold = call.reader.domain.fold
-    event_id = call.event_id
+        client_seqs = execution.attempt.client_seqs
+    fold = execution.reader.domain.fold
+    event_id = execution.event_id
     guards = []
     parts = []
     states = []
     skipped = []
-    for view, first_seq, proposed in zip(views, client_seqs, decision.events, strict=True):
+    for view, first_seq, new_events in zip(views, client_seqs, decision.events, strict=True):
         key, state, version = view[:3]
         events = []
-        for client_seq, new in enumerate(proposed, first_seq):
+        for client_seq, new in enumerate(new_events, first_seq):
             major, value, minor, event_ms, iv = new
             event = _tuple_new(Event, (client_seq, 0, event_id, event_ms, major, minor, value, iv))
             # Fold before sending, so that a bug in the domain cannot hide a successful write.
             state = fold(state, event, key)
             events.append(event)
-        _check_fingerprint(call, events, key)
+        _check_fingerprint(execution, events, key)
         states.append(state)
         # The expected version comes from this attempt's view. Only version 0 may create.
         guards.append(version)
@@ -444,86 +458,96 @@ def _decide(call: Execution[S, R]) -> StepResult:
             skipped.append(len(states) - 1)
         part = (key, tuple(events), version, is_written and version == 0, is_written)
         parts.append(_tuple_new(Part, part))
-    if (epoch := call.reader.epoch) is not None:
+    if (epoch := execution.reader.epoch) is not None:
         parts.append(build_epoch_guard(views[0].key.org, *epoch))
-    call.attempt = _tuple_new(Attempt, (client_seqs, tuple(guards), tuple(skipped)))
-    call.next_states = tuple(states)
-    call.write = _tuple_new(Write, (call.identity.client_id, tuple(parts), None))
+    execution.attempt = _tuple_new(WriteAttempt, (client_seqs, tuple(guards), tuple(skipped)))
+    execution.next_states = tuple(states)
+    execution.write = _tuple_new(Write, (execution.identity.client_id, tuple(parts), None))
     return _ACCEPTED
 
 
-async def send(call: Execution[S, R]) -> StepResult:
+async def send_write(execution: Execution[S, R]) -> StepResult:
     """Send the command's events to the log once, and return whether or how the write failed."""
-    assert call.write is not None
-    timeout_s = call.reader.timeout_s()
+    assert execution.write is not None
+    timeout_s = execution.reader.timeout_s()
     if timeout_s <= 0:
         return StepResult.OUT_OF_TIME
-    call.sent_at = call.reader.now()
+    execution.sent_at = execution.reader.now()
     try:
-        written = await call.reader.log.write(call.write, timeout_s=timeout_s)
+        write_result = await execution.reader.log.write(execution.write, timeout_s=timeout_s)
     except LandedError as error:
-        call.last_sent = write_failed(call, error)
-        result = call.last_sent
-        if not call.is_fresh and result in _MAY_BE_STALE:
+        execution.last_send_result = _record_write_failure(execution, error)
+        result = execution.last_send_result
+        if not execution.is_fresh and result in _MAY_BE_STALE:
             result = StepResult.STALE
         elif result is StepResult.REGRESSED:
-            result = await _classify_lower_version(call)
-        is_reversible = result is StepResult.CONFLICT or call.last_sent in _REVERSIBLE
-        if is_reversible and not _is_wrong_epoch(error) and call.attempt not in call.rejected:
-            call.rejected = (*call.rejected, call.attempt)
+            result = await _classify_lower_version(execution)
+        is_reversible = result is StepResult.CONFLICT or execution.last_send_result in _REVERSIBLE
+        if (
+            is_reversible
+            and not _is_wrong_epoch(error)
+            and execution.attempt not in execution.rejected_attempts
+        ):
+            execution.rejected_attempts = (*execution.rejected_attempts, execution.attempt)
         return result
-    call.versions = written.versions
-    call.is_committed = True
+    execution.versions = write_result.versions
+    execution.is_committed = True
     return _COMMITTED
 
 
-async def record(call: Execution[S, R]) -> StepResult:
+async def record_result(execution: Execution[S, R]) -> StepResult:
     """Cache a committed command's result and the new states of its aggregates, atomically.
 
     If the cache cannot be written, the command still succeeds. Its events are in the log, and are
     applied the next time the aggregate is read. See rule S14 in docs/development/rules.
     """
-    assert call.write is not None
-    parts = call.write.parts[: len(call.views)]  # without the epoch guard
-    expected = next_versions(call.attempt)
-    versions = call.versions or expected
+    assert execution.write is not None
+    parts = execution.write.parts[: len(execution.views)]  # without the epoch guard
+    expected_versions = next_versions(execution.attempt)
+    versions = execution.versions or expected_versions
     committed = iter(versions)
-    fingerprint = bytes(call.command.fingerprint)
+    fingerprint = bytes(execution.command.fingerprint)
     # Counted from the send, so that a pause of this process does not extend the window.
-    life_ms = max(0.0, call.policy.life_ms - (call.reader.now() - call.sent_at) * 1000)
+    life_ms = max(
+        0.0, execution.policy.life_ms - (execution.reader.now() - execution.sent_at) * 1000
+    )
     steps: list[Advance[S]] = []
     for index, part in enumerate(parts):
-        state = call.next_states[index]
-        version = next(committed) if part.events else call.attempt.guards[index]
+        state = execution.next_states[index]
+        version = next(committed) if part.events else execution.attempt.guards[index]
         recorded: RecordedResult[S] = _tuple_new(
             RecordedResult, (state, version, fingerprint, True, None)
         )
-        call.recorded_results[index] = recorded
+        execution.recorded_results[index] = recorded
         if not part.events:
             continue
-        entry = _tuple_new(ResultEntry, (call.event_id, recorded, life_ms))
-        base = call.attempt.guards[index]
-        newest_ms = call.views[index].newest_ms
+        entry = _tuple_new(ResultEntry, (execution.event_id, recorded, life_ms))
+        base = execution.attempt.guards[index]
+        newest_ms = execution.views[index].newest_ms
         client_seq = part.events[-1].client_seq
         step = (part.key, base, state, version, client_seq, newest_ms, (entry,))
         steps.append(_tuple_new(Advance, step))
     if len(steps) > 1:
-        steps.sort(key=lambda step: step.key)
+        steps.sort(key=lambda advance: advance.key)
     try:
-        if not call.reader.is_outdated:
-            await call.projection.record(steps)
+        if not execution.reader.is_outdated:
+            await execution.projection.record(steps)
     except StorageError as error:
-        call.on_event("loop.record_failed", {"event_id": call.event_id, "detail": str(error)})
-    if versions != expected:
-        call.broken = CannotFold(
+        execution.on_event(
+            "loop.record_failed", {"event_id": execution.event_id, "detail": str(error)}
+        )
+    if versions != expected_versions:
+        execution.fault = CannotFold(
             FaultKind.REGRESSED,
-            (f"The write was committed at versions {versions} instead of the expected {expected}."),
+            (
+                f"The write was committed at versions {versions} instead of the expected {expected_versions}."
+            ),
         )
         return StepResult.WRONG_VERSION
     return _RECORDED
 
 
-async def verify(call: Execution[S, R]) -> StepResult:
+async def verify_sequence(execution: Execution[S, R]) -> StepResult:
     """Check if this request is already committed, after the log rejected it as a duplicate.
 
     The log detects duplicates by the client's sequence number. Return ``OWN_EVENT`` if this
@@ -531,104 +555,109 @@ async def verify(call: Execution[S, R]) -> StepResult:
 
     See rule S20 in docs/development/rules.
     """
-    result = await _find_owners(call, call.attempt, call.attempt.written)
+    result = await _find_owners(execution, execution.attempt, execution.attempt.written_parts)
     if result is StepResult.UNWRITTEN:
-        await _raise_floors(call)
+        await _raise_floors(execution)
     return result
 
 
-async def resolve(call: Execution[S, R]) -> StepResult:
+async def resolve_result(execution: Execution[S, R]) -> StepResult:
     """Get the result of an already committed request, so that it can be returned to a retry.
 
     If the result is not cached, the aggregate's events are read to find or rebuild it.
     """
-    call.is_committed = True
-    result = await _collect_results(call)
+    execution.is_committed = True
+    result = await _collect_results(execution)
     if result in (StepResult.BEHIND, StepResult.BROKEN):
         # A cached result may be that of a write that a restore has lost.
         with suppress(LandedError):
-            if await call.reader.was_restored():
-                call.is_committed = False
-                call.committed_at = {}
+            if await execution.reader.was_restored():
+                execution.is_committed = False
+                execution.committed_at = {}
                 return StepResult.STALE
     return result
 
 
-async def _collect_results(call: Execution[S, R]) -> StepResult:
-    reader = call.reader
+async def _collect_results(execution: Execution[S, R]) -> StepResult:
+    reader = execution.reader
     try:
-        for index, key in enumerate(call.command.targets):
-            if call.recorded_results[index] is not None:
+        for index, key in enumerate(execution.command.targets):
+            if execution.recorded_results[index] is not None:
                 continue
-            (view,) = await reader.projection.load((key,), call.event_id, reader.domain)
+            (view,) = await reader.projection.load((key,), execution.event_id, reader.domain)
             if view.own_result is None:
                 # The aggregate is known to have been written, so always verify "not found".
-                caught_up = await catch_up(reader, view, call.event_id, verify_missing=True)
+                caught_up = await catch_up(reader, view, execution.event_id, verify_missing=True)
                 if isinstance(caught_up, CannotFold):
-                    call.broken = caught_up
+                    execution.fault = caught_up
                     return StepResult.BROKEN
                 view = caught_up
             recorded = view.own_result
             if recorded is None:
-                may_be_empty = index > 0 and call.command.may_skip_targets
-                version = call.committed_at.get(index, 0 if may_be_empty else 1)
+                may_be_empty = index > 0 and execution.command.may_skip_targets
+                version = execution.committed_at.get(index, 0 if may_be_empty else 1)
                 if is_behind(view, version):
-                    call.detail = (
+                    execution.detail = (
                         f"Version {version} of aggregate {key} is committed but not readable yet."
                     )
                     return StepResult.BEHIND
                 recorded = RecordedResult(view.state, view.version, None, is_exact=False)
-            elif is_different_command(recorded.fingerprint, call.command.fingerprint):
+            elif is_different_command(recorded.fingerprint, execution.command.fingerprint):
                 return StepResult.OTHER_FINGERPRINT
-            call.recorded_results[index] = recorded
+            execution.recorded_results[index] = recorded
     except LandedError as error:
-        result = read_failed(call, error)
+        result = _record_read_failure(execution, error)
         return StepResult.BEHIND if result is StepResult.READ_FAILED else result
     return StepResult.RESOLVED
 
 
-STEPS: Final[dict[Step, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]] = {
-    Step.ENTER: enter,
-    Step.CATCH_UP: catch_up_all,
-    Step.EVALUATE: evaluate,
-    Step.DECIDE: decide,
-    Step.SEND: send,
-    Step.RECORD: record,
-    Step.VERIFY: verify,
-    Step.RESOLVE: resolve,
+STEPS: Final[dict[LoopStep, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]] = {
+    LoopStep.ENTER: validate_and_lock,
+    LoopStep.CATCH_UP: catch_up_targets,
+    LoopStep.EVALUATE: evaluate_attempts,
+    LoopStep.DECIDE: decide_write,
+    LoopStep.SEND: send_write,
+    LoopStep.RECORD: record_result,
+    LoopStep.VERIFY: verify_sequence,
+    LoopStep.RESOLVE: resolve_result,
 }
 
 
-def _recognize(call: Execution[S, R]) -> StepResult:
+def _recognize_retry(execution: Execution[S, R]) -> StepResult:
     """Check the cached command results to see whether this request is a retry.
 
     Returns:
         ``HIT`` if every aggregate has a result for this idempotency key, ``PARTIAL_HIT`` if only
         some do, or ``NO_HIT``. ``OTHER_FINGERPRINT`` if a different command used the key.
     """
-    call.recorded_results = [view.own_result for view in call.views]
-    if call.recorded_results.count(None) == len(call.recorded_results):
+    execution.recorded_results = [view.own_result for view in execution.views]
+    if execution.recorded_results.count(None) == len(execution.recorded_results):
         return _NO_HIT
-    known = [recorded for recorded in call.recorded_results if recorded is not None]
+    known_results = [recorded for recorded in execution.recorded_results if recorded is not None]
     if any(
-        is_different_command(recorded.fingerprint, call.command.fingerprint) for recorded in known
+        is_different_command(recorded.fingerprint, execution.command.fingerprint)
+        for recorded in known_results
     ):
         return StepResult.OTHER_FINGERPRINT
-    return StepResult.HIT if len(known) == len(call.recorded_results) else StepResult.PARTIAL_HIT
+    return (
+        StepResult.HIT
+        if len(known_results) == len(execution.recorded_results)
+        else StepResult.PARTIAL_HIT
+    )
 
 
-def _check_other_writer(call: Execution[S, R]) -> StepResult:
+def _check_other_writer(execution: Execution[S, R]) -> StepResult:
     """Check whether the same command is already in the log under an unknown client id.
 
     Return ``OTHER_WRITER`` if it is, and ``NO_HIT`` otherwise. The likely cause is that another
     replica of this service was given a new client id.
     """
-    for view in call.views:
+    for view in execution.views:
         recorded = view.recorded
         if recorded is None or recorded.other_writer is None:
             continue
-        if not is_different_command(recorded.fingerprint, call.command.fingerprint):
-            call.detail = (
+        if not is_different_command(recorded.fingerprint, execution.command.fingerprint):
+            execution.detail = (
                 "This request is in the log under the unknown client id "
                 f"{recorded.other_writer}. If the id belongs to this service, add it to "
                 "other_client_ids on every replica before any replica writes under it. If "
@@ -638,35 +667,35 @@ def _check_other_writer(call: Execution[S, R]) -> StepResult:
     return _NO_HIT
 
 
-async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
+async def _scan_for_request(execution: Execution[S, R], horizon_s: float) -> StepResult:
     """Search the log for events from an earlier attempt of the current request.
 
     This detects a retry whose result is no longer cached. The search goes back ``horizon_s``
     seconds from each aggregate's newest event. Return ``NO_HIT`` if nothing is found.
     """
-    reader = call.reader
-    views = list(call.views)
+    reader = execution.reader
+    views = list(execution.views)
     for index, view in enumerate(views):
         if not view.version:
             continue
-        found = await find_request(
+        own_event = await find_request(
             reader.page,
             view.key,
-            client_ids=call.identity.own,
-            event_id=call.event_id,
+            client_ids=execution.identity.own,
+            event_id=execution.event_id,
             since_ms=view.newest_ms - int(horizon_s * 1000),
             domain=reader.domain,
         )
-        if found is None:
+        if own_event is None:
             continue
-        if is_behind(view, found.version):
+        if is_behind(view, own_event.version):
             # It was committed after this attempt's catch-up, so the view is too old.
-            call.has_scanned = True
-            call.committed_at = {**call.committed_at, index: found.version}
-            is_other = is_different_command(found.fingerprint, call.command.fingerprint)
+            execution.has_scanned = True
+            execution.committed_at = {**execution.committed_at, index: own_event.version}
+            is_other = is_different_command(own_event.fingerprint, execution.command.fingerprint)
             return StepResult.OTHER_FINGERPRINT if is_other else StepResult.PARTIAL_HIT
-        recorded = RecordedResult(view.state, view.version, found.fingerprint, is_exact=False)
-        entry = ResultEntry(call.event_id, recorded, call.policy.life_ms)
+        recorded = RecordedResult(view.state, view.version, own_event.fingerprint, is_exact=False)
+        entry = ResultEntry(execution.event_id, recorded, execution.policy.life_ms)
         await reader.advance(
             Advance(
                 view.key,
@@ -679,13 +708,13 @@ async def _scan(call: Execution[S, R], horizon_s: float) -> StepResult:
             )
         )
         views[index] = view._replace(recorded=recorded)
-    call.has_scanned = True
-    call.views = tuple(views)
-    return _recognize(call)
+    execution.has_scanned = True
+    execution.views = tuple(views)
+    return _recognize_retry(execution)
 
 
 async def _find_owners(
-    call: Execution[S, R], attempt: Attempt, parts: tuple[int, ...]
+    execution: Execution[S, R], attempt: WriteAttempt, parts: tuple[int, ...]
 ) -> StepResult:
     """Find out whether a write attempt was committed, by looking for its events in the log.
 
@@ -693,46 +722,48 @@ async def _find_owners(
     this request wrote one of them, ``OTHER_REQUEST`` if another request used the number, or
     ``UNWRITTEN`` if no event has it.
     """
-    is_sibling = False
+    has_other_owner = False
     try:
         for index in parts:
             owner = await find_owner(
-                call.reader.page,
-                call.command.targets[index],
+                execution.reader.page,
+                execution.command.targets[index],
                 client_seq=attempt.client_seqs[index],
-                client_id=call.identity.client_id,
-                event_id=call.event_id,
-                domain=call.reader.domain,
+                client_id=execution.identity.client_id,
+                event_id=execution.event_id,
+                domain=execution.reader.domain,
             )
             if isinstance(owner, OwnEvent):
-                call.on_event(
+                execution.on_event(
                     "loop.owner_checked",
-                    {"event_id": call.event_id, "owner": StepResult.OWN_EVENT.value},
+                    {"event_id": execution.event_id, "owner": StepResult.OWN_EVENT.value},
                 )
-                call.committed_at = {**call.committed_at, index: owner.version}
-                if is_different_command(owner.fingerprint, call.command.fingerprint):
+                execution.committed_at = {**execution.committed_at, index: owner.version}
+                if is_different_command(owner.fingerprint, execution.command.fingerprint):
                     return StepResult.OTHER_FINGERPRINT
                 return StepResult.OWN_EVENT
-            is_sibling = is_sibling or isinstance(owner, ForeignEvent)
+            has_other_owner = has_other_owner or isinstance(owner, ForeignEvent)
     except LandedError as error:
-        return read_failed(call, error)
-    result = StepResult.OTHER_REQUEST if is_sibling else StepResult.UNWRITTEN
-    call.on_event("loop.owner_checked", {"event_id": call.event_id, "owner": result.value})
+        return _record_read_failure(execution, error)
+    result = StepResult.OTHER_REQUEST if has_other_owner else StepResult.UNWRITTEN
+    execution.on_event(
+        "loop.owner_checked", {"event_id": execution.event_id, "owner": result.value}
+    )
     return result
 
 
-async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
+async def _classify_lower_version(execution: Execution[S, R]) -> StepResult:
     """Find out why the log reported a lower version for an aggregate than the one read earlier.
 
     Return ``CLOSED`` if the aggregate was deleted, which some servers report as version 0. Return
     ``REGRESSED`` if the log has lost events. Otherwise return ``CONFLICT``, so that the command
     retries.
     """
-    for view in call.views:
+    for view in execution.views:
         if not view.version:
             continue
         try:
-            details = await call.reader.details(view.key)
+            details = await execution.reader.details(view.key)
         except AggregateMissingError:
             return StepResult.REGRESSED
         except LandedError:
@@ -740,54 +771,58 @@ async def _classify_lower_version(call: Execution[S, R]) -> StepResult:
                 StepResult.CONFLICT
             )  # nothing was written, and the next catch-up reports the cause
         if details.is_deleted:
-            call.broken = CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
+            execution.fault = CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
             return StepResult.CLOSED
         if details.version < view.version:
             return StepResult.REGRESSED
     return StepResult.CONFLICT  # a delete that was accepted and is not visible yet
 
 
-async def _raise_floors(call: Execution[S, R]) -> None:
+async def _raise_floors(execution: Execution[S, R]) -> None:
     """Cache the highest used sequence number after the log rejects a write as a duplicate.
 
     Later commands on the aggregate then choose higher numbers. The current command keeps its
     number, because the write that already used that number may be its own earlier attempt.
     """
-    taken = call.taken
-    if taken is None or taken.highest_seq is None:
+    taken_error = execution.taken_error
+    if taken_error is None or taken_error.highest_seq is None:
         return
-    for key, client_seq in zip(call.command.targets, call.attempt.client_seqs, strict=True):
-        is_named = taken.key == key if taken.key is not None else True
-        if is_named and taken.attempted_seq in (None, client_seq):
+    for key, client_seq in zip(
+        execution.command.targets, execution.attempt.client_seqs, strict=True
+    ):
+        is_named = taken_error.key == key if taken_error.key is not None else True
+        if is_named and taken_error.attempted_seq in (None, client_seq):
             try:
-                await call.projection.raise_floor(key, taken.highest_seq)
+                await execution.projection.raise_floor(key, taken_error.highest_seq)
             except StorageError as error:
-                call.on_event(
-                    "loop.record_failed", {"event_id": call.event_id, "detail": str(error)}
+                execution.on_event(
+                    "loop.record_failed", {"event_id": execution.event_id, "detail": str(error)}
                 )
 
 
 def _check_shape(decision: Accept, command: Command[S, R]) -> None:
-    targets = len(command.targets)
+    target_count = len(command.targets)
     required = decision.events[:1] if command.may_skip_targets else decision.events
-    if len(decision.events) != targets or not all(required):
+    if len(decision.events) != target_count or not all(required):
         raise ValueError(
             "The command's decide function must return at least one event for "
             f"{'the first' if command.may_skip_targets else 'each'} of the "
-            f"{targets} targets, but the event counts are "
+            f"{target_count} targets, but the event counts are "
             f"{[len(events) for events in decision.events]}."
         )
 
 
-def _check_fingerprint(call: Execution[S, R], events: Seq[Event], key: AggregateKey) -> None:
+def _check_fingerprint(
+    execution: Execution[S, R], events: Sequence[Event], key: AggregateKey
+) -> None:
     """Raise ``ValueError`` unless the command's hash can be recomputed from its events.
 
     Other instances of the service recompute this hash (the fingerprint) from the log to recognize a
     retry. With a mismatch, they would reject the retry as a different command.
     """
-    domain = call.reader.domain
-    expected = call.command.fingerprint
-    derived = fingerprint_in(events, call.event_id, key, domain)
+    domain = execution.reader.domain
+    expected = execution.command.fingerprint
+    derived = fingerprint_in(events, execution.event_id, key, domain)
     if derived is not None and derived != expected:
         raise ValueError(
             f"The write was not sent. The command's fingerprint is {expected!r}, but "

@@ -24,7 +24,7 @@ from landed.log.errors import (
 from landed.log.projections.base import View
 
 
-class Step(StrEnum):
+class LoopStep(StrEnum):
     """A step in the state machine that executes a command."""
 
     ENTER = "enter"
@@ -114,7 +114,7 @@ class End(StrEnum):
     """Unresolved, Conflicted or Unavailable, as chosen by ``choose_final_state``."""
 
 
-class Transition(NamedTuple):
+class LoopTransition(NamedTuple):
     """One entry in the table that defines what a command does after each step.
 
     It names the next step or final state. It also specifies whether the next write gets a new
@@ -122,81 +122,81 @@ class Transition(NamedTuple):
     """
 
     sequence: NextSequence
-    then: Step | End
-    back_to: Step | None = None
+    then: LoopStep | End
+    back_to: LoopStep | None = None
     """The step that follows the backoff. None unless ``then`` is BACK_OFF."""
     otherwise: End | None = None
     """The terminal state if no attempts or no time remain for a backoff."""
 
 
 def _back_off(
-    sequence: NextSequence, *, back_to: Step = Step.CATCH_UP, otherwise: End = End.GIVE_UP
-) -> Transition:
-    return Transition(sequence, Step.BACK_OFF, back_to, otherwise)
+    sequence: NextSequence, *, back_to: LoopStep = LoopStep.CATCH_UP, otherwise: End = End.GIVE_UP
+) -> LoopTransition:
+    return LoopTransition(sequence, LoopStep.BACK_OFF, back_to, otherwise)
 
 
 _KEEP = NextSequence.KEEP
 _HOLD = NextSequence.HOLD
 _DERIVE = NextSequence.DERIVE
 
-TRANSITIONS: Final[dict[tuple[Step, StepResult], Transition]] = {
-    (Step.ENTER, StepResult.WELL_FORMED): Transition(_DERIVE, Step.CATCH_UP),
-    (Step.ENTER, StepResult.MALFORMED): Transition(_KEEP, End.REJECTED),
-    (Step.ENTER, StepResult.OUT_OF_TIME): Transition(_KEEP, End.UNAVAILABLE),
+TRANSITIONS: Final[dict[tuple[LoopStep, StepResult], LoopTransition]] = {
+    (LoopStep.ENTER, StepResult.WELL_FORMED): LoopTransition(_DERIVE, LoopStep.CATCH_UP),
+    (LoopStep.ENTER, StepResult.MALFORMED): LoopTransition(_KEEP, End.REJECTED),
+    (LoopStep.ENTER, StepResult.OUT_OF_TIME): LoopTransition(_KEEP, End.UNAVAILABLE),
     # A hit takes precedence. The retry of a committed withdrawal that emptied the account must get
     # its original result instead of "insufficient funds".
-    (Step.CATCH_UP, StepResult.HIT): Transition(_KEEP, End.DONE),
-    (Step.CATCH_UP, StepResult.PARTIAL_HIT): Transition(_KEEP, Step.RESOLVE),
-    (Step.CATCH_UP, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
-    (Step.CATCH_UP, StepResult.OTHER_WRITER): Transition(_KEEP, End.UNRESOLVED),
-    (Step.CATCH_UP, StepResult.NO_HIT): Transition(_KEEP, Step.EVALUATE),
-    (Step.CATCH_UP, StepResult.READ_FAILED): _back_off(_KEEP),
-    (Step.CATCH_UP, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
+    (LoopStep.CATCH_UP, StepResult.HIT): LoopTransition(_KEEP, End.DONE),
+    (LoopStep.CATCH_UP, StepResult.PARTIAL_HIT): LoopTransition(_KEEP, LoopStep.RESOLVE),
+    (LoopStep.CATCH_UP, StepResult.OTHER_FINGERPRINT): LoopTransition(_KEEP, End.KEY_REUSED),
+    (LoopStep.CATCH_UP, StepResult.OTHER_WRITER): LoopTransition(_KEEP, End.UNRESOLVED),
+    (LoopStep.CATCH_UP, StepResult.NO_HIT): LoopTransition(_KEEP, LoopStep.EVALUATE),
+    (LoopStep.CATCH_UP, StepResult.READ_FAILED): _back_off(_KEEP),
+    (LoopStep.CATCH_UP, StepResult.BROKEN): LoopTransition(_KEEP, End.FAULT),
     # Never derive a new sequence before the unknown attempts are evaluated (rule S16).
-    (Step.EVALUATE, StepResult.CLEAR): Transition(_KEEP, Step.DECIDE),
-    (Step.EVALUATE, StepResult.LIVE): Transition(_KEEP, Step.DECIDE),
-    (Step.EVALUATE, StepResult.DEAD): Transition(_DERIVE, Step.DECIDE),
-    (Step.EVALUATE, StepResult.OWN_EVENT): Transition(_KEEP, Step.RESOLVE),
-    (Step.EVALUATE, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
-    (Step.EVALUATE, StepResult.UNWRITTEN): Transition(_KEEP, End.UNRESOLVED),
-    (Step.EVALUATE, StepResult.READ_FAILED): _back_off(_KEEP),
-    (Step.EVALUATE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
-    (Step.EVALUATE, StepResult.FINAL_CHECK): Transition(_KEEP, End.GIVE_UP),
-    (Step.DECIDE, StepResult.ACCEPTED): Transition(_KEEP, Step.SEND),
-    (Step.DECIDE, StepResult.REJECTED): Transition(_KEEP, End.REJECTED),
-    (Step.DECIDE, StepResult.REJECTED_WHILE_UNKNOWN): Transition(_KEEP, End.UNRESOLVED),
-    (Step.DECIDE, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
-    (Step.DECIDE, StepResult.READ_FAILED): _back_off(_KEEP),
-    (Step.DECIDE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
-    (Step.SEND, StepResult.COMMITTED): Transition(_KEEP, Step.RECORD),
-    (Step.SEND, StepResult.CONFLICT): _back_off(_DERIVE),
-    (Step.SEND, StepResult.STALE): Transition(_DERIVE, Step.CATCH_UP),
-    (Step.SEND, StepResult.REGRESSED): Transition(_KEEP, End.FAULT),
-    (Step.SEND, StepResult.UNKNOWN): _back_off(_HOLD),
-    (Step.SEND, StepResult.IN_FLIGHT): _back_off(_HOLD),
-    (Step.SEND, StepResult.TAKEN): Transition(_HOLD, Step.VERIFY),
-    (Step.SEND, StepResult.NOT_SENT): _back_off(_HOLD),
-    (Step.SEND, StepResult.BUSY): _back_off(_HOLD),
-    (Step.SEND, StepResult.MISSING): Transition(_HOLD, Step.CATCH_UP),
-    (Step.SEND, StepResult.CLOSED): Transition(_KEEP, End.FAULT),
-    (Step.SEND, StepResult.WRITE_REJECTED): Transition(_KEEP, End.FAULT),
-    (Step.SEND, StepResult.OUT_OF_TIME): Transition(_KEEP, End.GIVE_UP),
-    (Step.RECORD, StepResult.RECORDED): Transition(_KEEP, End.DONE),
-    (Step.RECORD, StepResult.WRONG_VERSION): Transition(_KEEP, End.FAULT),
-    (Step.VERIFY, StepResult.OWN_EVENT): Transition(_KEEP, Step.RESOLVE),
-    (Step.VERIFY, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
-    (Step.VERIFY, StepResult.OTHER_REQUEST): _back_off(_DERIVE),
-    (Step.VERIFY, StepResult.UNWRITTEN): Transition(_KEEP, End.UNRESOLVED),
-    (Step.VERIFY, StepResult.READ_FAILED): _back_off(
-        _HOLD, back_to=Step.VERIFY, otherwise=End.UNRESOLVED
+    (LoopStep.EVALUATE, StepResult.CLEAR): LoopTransition(_KEEP, LoopStep.DECIDE),
+    (LoopStep.EVALUATE, StepResult.LIVE): LoopTransition(_KEEP, LoopStep.DECIDE),
+    (LoopStep.EVALUATE, StepResult.DEAD): LoopTransition(_DERIVE, LoopStep.DECIDE),
+    (LoopStep.EVALUATE, StepResult.OWN_EVENT): LoopTransition(_KEEP, LoopStep.RESOLVE),
+    (LoopStep.EVALUATE, StepResult.OTHER_FINGERPRINT): LoopTransition(_KEEP, End.KEY_REUSED),
+    (LoopStep.EVALUATE, StepResult.UNWRITTEN): LoopTransition(_KEEP, End.UNRESOLVED),
+    (LoopStep.EVALUATE, StepResult.READ_FAILED): _back_off(_KEEP),
+    (LoopStep.EVALUATE, StepResult.BROKEN): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.EVALUATE, StepResult.FINAL_CHECK): LoopTransition(_KEEP, End.GIVE_UP),
+    (LoopStep.DECIDE, StepResult.ACCEPTED): LoopTransition(_KEEP, LoopStep.SEND),
+    (LoopStep.DECIDE, StepResult.REJECTED): LoopTransition(_KEEP, End.REJECTED),
+    (LoopStep.DECIDE, StepResult.REJECTED_WHILE_UNKNOWN): LoopTransition(_KEEP, End.UNRESOLVED),
+    (LoopStep.DECIDE, StepResult.STALE): LoopTransition(_DERIVE, LoopStep.CATCH_UP),
+    (LoopStep.DECIDE, StepResult.READ_FAILED): _back_off(_KEEP),
+    (LoopStep.DECIDE, StepResult.BROKEN): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.SEND, StepResult.COMMITTED): LoopTransition(_KEEP, LoopStep.RECORD),
+    (LoopStep.SEND, StepResult.CONFLICT): _back_off(_DERIVE),
+    (LoopStep.SEND, StepResult.STALE): LoopTransition(_DERIVE, LoopStep.CATCH_UP),
+    (LoopStep.SEND, StepResult.REGRESSED): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.SEND, StepResult.UNKNOWN): _back_off(_HOLD),
+    (LoopStep.SEND, StepResult.IN_FLIGHT): _back_off(_HOLD),
+    (LoopStep.SEND, StepResult.TAKEN): LoopTransition(_HOLD, LoopStep.VERIFY),
+    (LoopStep.SEND, StepResult.NOT_SENT): _back_off(_HOLD),
+    (LoopStep.SEND, StepResult.BUSY): _back_off(_HOLD),
+    (LoopStep.SEND, StepResult.MISSING): LoopTransition(_HOLD, LoopStep.CATCH_UP),
+    (LoopStep.SEND, StepResult.CLOSED): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.SEND, StepResult.WRITE_REJECTED): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.SEND, StepResult.OUT_OF_TIME): LoopTransition(_KEEP, End.GIVE_UP),
+    (LoopStep.RECORD, StepResult.RECORDED): LoopTransition(_KEEP, End.DONE),
+    (LoopStep.RECORD, StepResult.WRONG_VERSION): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.VERIFY, StepResult.OWN_EVENT): LoopTransition(_KEEP, LoopStep.RESOLVE),
+    (LoopStep.VERIFY, StepResult.OTHER_FINGERPRINT): LoopTransition(_KEEP, End.KEY_REUSED),
+    (LoopStep.VERIFY, StepResult.OTHER_REQUEST): _back_off(_DERIVE),
+    (LoopStep.VERIFY, StepResult.UNWRITTEN): LoopTransition(_KEEP, End.UNRESOLVED),
+    (LoopStep.VERIFY, StepResult.READ_FAILED): _back_off(
+        _HOLD, back_to=LoopStep.VERIFY, otherwise=End.UNRESOLVED
     ),
-    (Step.VERIFY, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
-    (Step.RESOLVE, StepResult.RESOLVED): Transition(_KEEP, End.DONE),
-    (Step.RESOLVE, StepResult.OTHER_FINGERPRINT): Transition(_KEEP, End.KEY_REUSED),
-    (Step.RESOLVE, StepResult.BROKEN): Transition(_KEEP, End.FAULT),
-    (Step.RESOLVE, StepResult.STALE): _back_off(_DERIVE, otherwise=End.UNRESOLVED),
-    (Step.RESOLVE, StepResult.BEHIND): _back_off(
-        _KEEP, back_to=Step.RESOLVE, otherwise=End.UNRESOLVED_APPLIED
+    (LoopStep.VERIFY, StepResult.BROKEN): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.RESOLVE, StepResult.RESOLVED): LoopTransition(_KEEP, End.DONE),
+    (LoopStep.RESOLVE, StepResult.OTHER_FINGERPRINT): LoopTransition(_KEEP, End.KEY_REUSED),
+    (LoopStep.RESOLVE, StepResult.BROKEN): LoopTransition(_KEEP, End.FAULT),
+    (LoopStep.RESOLVE, StepResult.STALE): _back_off(_DERIVE, otherwise=End.UNRESOLVED),
+    (LoopStep.RESOLVE, StepResult.BEHIND): _back_off(
+        _KEEP, back_to=LoopStep.RESOLVE, otherwise=End.UNRESOLVED_APPLIED
     ),
 }
 """The transition for every possible result of every step."""
@@ -218,7 +218,7 @@ def choose_final_state(last_failure: StepResult, *, is_outcome_unknown: bool) ->
     return End.CONFLICTED
 
 
-class Attempt(NamedTuple):
+class WriteAttempt(NamedTuple):
     """The expected aggregate versions and the sequence numbers sent in one write attempt.
 
     ``client_seqs`` and ``guards`` have one entry per aggregate. The log uses sequence numbers to
@@ -233,7 +233,7 @@ class Attempt(NamedTuple):
     """The indexes of the parts without events."""
 
     @property
-    def written(self) -> tuple[int, ...]:
+    def written_parts(self) -> tuple[int, ...]:
         """The indexes of the parts with events. Only their sequences were sent (rule S35)."""
         return tuple([index for index in range(len(self.guards)) if index not in self.skipped])
 
@@ -251,7 +251,7 @@ class AttemptStatus(StrEnum):
 
 
 def classify_attempt(
-    attempt: Attempt, views: Seq[View[Any]]
+    attempt: WriteAttempt, views: Seq[View[Any]]
 ) -> tuple[AttemptStatus, tuple[int, ...]]:
     """Determine whether a write with an unknown outcome can still commit.
 
@@ -266,14 +266,16 @@ def classify_attempt(
         to find out who used the number.
     """
     contested = tuple(
-        index for index in attempt.written if views[index].client_seq >= attempt.client_seqs[index]
+        index
+        for index in attempt.written_parts
+        if views[index].client_seq >= attempt.client_seqs[index]
     )
     if contested:
         return AttemptStatus.CONTESTED, contested
     return (AttemptStatus.LIVE if can_commit(attempt, views) else AttemptStatus.DEAD), ()
 
 
-def can_commit(attempt: Attempt, views: Seq[View[Any]]) -> bool:
+def can_commit(attempt: WriteAttempt, views: Seq[View[Any]]) -> bool:
     """Return whether a write attempt could still commit.
 
     It cannot once any of its aggregates has moved past the version that the attempt expects.
@@ -290,9 +292,9 @@ def next_seq(view: View[Any]) -> int:
     return max(view.client_seq, view.client_seq_floor) + 1
 
 
-def next_versions(attempt: Attempt) -> tuple[int, ...]:
+def next_versions(attempt: WriteAttempt) -> tuple[int, ...]:
     """Return the version that each aggregate with new events will have if this attempt commits."""
-    return tuple([attempt.guards[index] + 1 for index in attempt.written])
+    return tuple([attempt.guards[index] + 1 for index in attempt.written_parts])
 
 
 def is_behind(view: View[Any], version: int) -> bool:
@@ -310,7 +312,7 @@ def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> boo
     return error.actual != 0 and any(view.version == 0 for view in views)
 
 
-def after_write(error: LandedError) -> StepResult:
+def classify_write_error(error: LandedError) -> StepResult:
     """Classify the error of a failed write, for example as ``CONFLICT``, ``BUSY`` or ``UNKNOWN``.
 
     The result selects the command's next step. An error after which the write may have been
@@ -343,7 +345,7 @@ def after_write(error: LandedError) -> StepResult:
     return StepResult.NOT_SENT if error.outcome is Outcome.NOT_SENT else StepResult.BUSY
 
 
-def after_read(error: LandedError) -> StepResult:
+def classify_read_error(error: LandedError) -> StepResult:
     """Classify the error of a read as transient (READ_FAILED) or permanent (BROKEN)."""
     is_transient = error.outcome is Outcome.UNKNOWN or error.retry_action is not RetryAction.GIVE_UP
     if is_transient or isinstance(error, StorageError | PoolUnavailableError):

@@ -11,16 +11,16 @@ from landed._internal.errors import LandedError, OutcomeUnknownError, StorageErr
 from landed.log import errors
 from landed.log.commands.transitions import (
     TRANSITIONS,
-    Attempt,
     AttemptStatus,
     End,
+    LoopStep,
     NextSequence,
-    Step,
     StepResult,
-    after_read,
-    after_write,
+    WriteAttempt,
     choose_final_state,
     classify_attempt,
+    classify_read_error,
+    classify_write_error,
     next_seq,
 )
 from landed.log.ids import AggregateKey
@@ -43,17 +43,17 @@ def test_a_retry_uses_a_new_client_sequence_after_a_conflict_and_the_same_after_
     None
 ):
     """The two lines that carry the weight of the whole product."""
-    assert TRANSITIONS[Step.SEND, StepResult.CONFLICT].sequence is NextSequence.DERIVE
+    assert TRANSITIONS[LoopStep.SEND, StepResult.CONFLICT].sequence is NextSequence.DERIVE
     for saw in (StepResult.UNKNOWN, StepResult.IN_FLIGHT, StepResult.NOT_SENT, StepResult.BUSY):
-        assert TRANSITIONS[Step.SEND, saw].sequence is NextSequence.HOLD
-        assert TRANSITIONS[Step.SEND, saw].back_to is Step.CATCH_UP
+        assert TRANSITIONS[LoopStep.SEND, saw].sequence is NextSequence.HOLD
+        assert TRANSITIONS[LoopStep.SEND, saw].back_to is LoopStep.CATCH_UP
 
 
 def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_assuming_success() -> (
     None
 ):
-    assert TRANSITIONS[Step.SEND, StepResult.TAKEN].then is Step.VERIFY
-    assert TRANSITIONS[Step.VERIFY, StepResult.UNWRITTEN].then is End.UNRESOLVED
+    assert TRANSITIONS[LoopStep.SEND, StepResult.TAKEN].then is LoopStep.VERIFY
+    assert TRANSITIONS[LoopStep.VERIFY, StepResult.UNWRITTEN].then is End.UNRESOLVED
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def test_a_command_checks_the_log_after_a_duplicate_sequence_error_instead_of_as
 def test_each_log_write_error_maps_to_its_command_state_machine_trigger(
     error: LandedError, saw: StepResult
 ) -> None:
-    assert after_write(error) is saw
+    assert classify_write_error(error) is saw
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ def test_each_log_write_error_maps_to_its_command_state_machine_trigger(
 def test_each_log_read_error_is_classified_as_transient_or_permanent(
     error: LandedError, saw: StepResult
 ) -> None:
-    assert after_read(error) is saw
+    assert classify_read_error(error) is saw
 
 
 def test_a_command_that_stops_retrying_ends_unresolved_if_an_attempt_may_still_commit() -> None:
@@ -132,14 +132,14 @@ def test_a_command_that_stops_retrying_ends_unresolved_if_an_attempt_may_still_c
 def test_a_write_of_unknown_outcome_is_classified_by_aggregate_version_and_client_sequence(
     version: int, client_seq: int, weighed: AttemptStatus
 ) -> None:
-    attempt = Attempt(client_seqs=(5,), guards=(3,))
+    attempt = WriteAttempt(client_seqs=(5,), guards=(3,))
     assert classify_attempt(attempt, [_view(version=version, client_seq=client_seq)])[0] is weighed
 
 
 def test_one_changed_aggregate_decides_if_an_unanswered_multi_aggregate_write_failed_or_needs_a_check() -> (
     None
 ):
-    attempt = Attempt(client_seqs=(5, 1), guards=(3, 0))
+    attempt = WriteAttempt(client_seqs=(5, 1), guards=(3, 0))
     untouched = _view(version=3, client_seq=4)
     taken = _view(version=1, client_seq=0)
     requested = _view(version=1, client_seq=1)
