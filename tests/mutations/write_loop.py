@@ -14,7 +14,7 @@ from landed.log.commands import loop, steps
 from landed.log.commands import steps as failures
 from landed.log.commands.models import Reject, ServiceIdentity
 from landed.log.commands.steps import Execution
-from landed.log.commands.transitions import End, LoopStep, StepResult, choose_final_state
+from landed.log.commands.transitions import End, StepResult, choose_final_state
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Read
 from tests.mutations.grounds import BESIDE, FLEET, GUARANTEED
@@ -47,13 +47,13 @@ def pool_sends_again(swap: Swap) -> None:
     caught_by="a_request_reported_not_applied_has_no_event",
 )
 def unknown_is_not_sent(swap: Swap) -> None:
-    after_write = swap.sound(failures, "after_write")
+    after_write = swap.sound(failures, "classify_write_error")
 
     def folded(error: Any) -> StepResult:
         saw = after_write(error)
         return StepResult.NOT_SENT if saw is StepResult.UNKNOWN else saw
 
-    swap(failures, "after_write", folded)
+    swap(failures, "classify_write_error", folded)
 
 
 @_rule(
@@ -62,16 +62,16 @@ def unknown_is_not_sent(swap: Swap) -> None:
     caught_by="a_request_commits_at_most_once",
 )
 def fresh_sequence_after_unknown(swap: Swap) -> None:
-    recognise = steps._recognize
+    recognise = steps._recognize_retry
 
     def look_only_once(call: Any) -> StepResult:
         return recognise(call) if call.attempts == 1 else StepResult.NO_HIT
 
     async def validate_nothing(call: Any) -> StepResult:
-        return StepResult.DEAD if call.unknown else StepResult.CLEAR
+        return StepResult.DEAD if call.unknown_attempts else StepResult.CLEAR
 
-    swap(steps, "_recognize", look_only_once)
-    swap.entry(steps.STEPS, LoopStep.EVALUATE, validate_nothing)
+    swap(steps, "_recognize_retry", look_only_once)
+    swap(steps, "evaluate_attempts", validate_nothing)
 
 
 @_rule(
@@ -153,14 +153,14 @@ def responses_of_any_client(swap: Swap) -> None:
     caught_by="a_retry_gets_the_original_response",
 )
 def rules_before_recognition(swap: Swap) -> None:
-    recognise = steps._recognize
+    recognise = steps._recognize_retry
 
     def ruled(call: Any) -> StepResult:
         states = tuple(view.state for view in call.views)
         is_refused = isinstance(call.command.decide(states), Reject)
         return StepResult.NO_HIT if is_refused else recognise(call)
 
-    swap(steps, "_recognize", ruled)
+    swap(steps, "_recognize_retry", ruled)
 
 
 @_rule(
@@ -181,7 +181,7 @@ def fingerprints_not_compared(swap: Swap) -> None:
     caught_by="every_success_is_in_the_log",
 )
 def writes_without_guard(swap: Swap) -> None:
-    decide = steps.decide
+    decide = steps.decide_write
 
     async def unguarded(call: Any) -> StepResult:
         saw = await decide(call)
@@ -193,7 +193,7 @@ def writes_without_guard(swap: Swap) -> None:
             call.write = call.write._replace(parts=parts)
         return saw
 
-    swap.entry(steps.STEPS, LoopStep.DECIDE, unguarded)
+    swap(steps, "decide_write", unguarded)
 
 
 @_rule(
@@ -202,7 +202,7 @@ def writes_without_guard(swap: Swap) -> None:
     caught_by="balances_fold_from_the_log",
 )
 def decided_only_once(swap: Swap) -> None:
-    decide = steps.decide
+    decide = steps.decide_write
 
     async def once(call: Any) -> StepResult:
         first = call.__dict__.setdefault("_first", tuple(view.state for view in call.views))
@@ -215,7 +215,7 @@ def decided_only_once(swap: Swap) -> None:
         finally:
             call.views = views
 
-    swap.entry(steps.STEPS, LoopStep.DECIDE, once)
+    swap(steps, "decide_write", once)
 
 
 @_rule(

@@ -85,11 +85,11 @@ def test_the_simulator_detects_a_device_that_marks_a_batch_synced_on_a_duplicate
 @pytest.mark.real_loop
 def test_the_simulator_detects_a_device_that_treats_an_unknown_outcome_as_synced(monkeypatch):
     """Rule Q11 broken on purpose."""
-    original = sender.Sender._send
+    original = sender.DirectSender._send
 
     async def send(self, run):
         settled = await original(self, run)
         return settled or ConfirmedRun(run, run.last)
 
-    monkeypatch.setattr(sender.Sender, "_send", send)
+    monkeypatch.setattr(sender.DirectSender, "_send", send)
     assert finds(range(SEEDS))

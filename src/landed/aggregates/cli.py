@@ -42,7 +42,8 @@ def list_aggregates(
 
     Example: landed aggregates list account --app shop:landed
     """
-    if (target := target_of(None, app)[1]) is None:
+    _, target = target_of(None, app)
+    if target is None:
         raise ConfigurationError("This command needs your application. Pass --app MODULE:APP.")
     landed = load_app(target)
     if (store := find_store(landed)) is None:
@@ -51,15 +52,15 @@ def list_aggregates(
         aggregates_read = run_blocking(store._inspector.list_aggregates(name, limit + 1))
     finally:
         landed.close_sync()
-    shown = aggregates_read[:limit]
+    listed = aggregates_read[:limit]
     lines = [
         f"{aggregate.subject}  version {aggregate.version}  {when(aggregate.changed_us)}"
-        for aggregate in shown
+        for aggregate in listed
     ]
     if len(aggregates_read) > limit:
         typer.echo(f"There are more than {limit:,}. Raise --limit to see the others.", err=True)
     return CommandResult(
-        [aggregate._asdict() for aggregate in shown], lines or ["There are no aggregates."]
+        [aggregate._asdict() for aggregate in listed], lines or ["There are no aggregates."]
     )
 
 
@@ -116,7 +117,7 @@ def _find_projections(app: Landed) -> dict[str, TableProjection]:
 async def _rebuild(app: Landed, table_projection: TableProjection) -> int:
     due_s = 0.0
 
-    def show(progress: RebuildProgress) -> None:
+    def show_progress(progress: RebuildProgress) -> None:
         nonlocal due_s
         if time.monotonic() >= due_s:
             due_s = time.monotonic() + _PROGRESS_S
@@ -130,7 +131,7 @@ async def _rebuild(app: Landed, table_projection: TableProjection) -> int:
             typer.echo(line, err=True)
 
     try:
-        return await table_projection.rebuild(show)
+        return await table_projection.rebuild(show_progress)
     finally:
         await app.close()
 

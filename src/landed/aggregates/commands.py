@@ -1,4 +1,7 @@
-"""Commands, reads and erasure on an open log. ``SafeLoop`` performs every write of a command.
+"""Commands, reads and erasure on an open log.
+
+A command comes from ``Store.execute`` (store.py) to ``CommandExecutor.execute``. That passes it to
+``SafeLoop.execute`` (log/commands/loop.py), which performs every write of a command.
 
 A command has one more target than its caller names: its *receipt*, an aggregate whose id is derived
 from the idempotency key. The receipt is the specification's index of requests, made permanent and
@@ -48,9 +51,27 @@ from landed.aggregates.states import TIMEOUT_S, FoldedState, Folder, Receipt, St
 from landed.aggregates.values import Event
 from landed.log import model
 from landed.log.client.base import Log, for_decisions
-from landed.log.commands import models as loop
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.loop import SafeLoop
+from landed.log.commands.models import (
+    Accept,
+    Applied,
+    Command,
+    CommandOutcome,
+    CommandRejected,
+    Decision,
+    Done,
+    Fault,
+    FaultKind,
+    KeyReused,
+    NewEvent,
+    Reject,
+    ResponseSource,
+    RetryPolicy,
+    ServiceIdentity,
+    StateAt,
+    Unavailable,
+)
 from landed.log.commands.transitions import StepResult, classify_read_error
 from landed.log.errors import AggregateClosedError, AggregateMissingError, UndecodableEventError
 from landed.log.ids import AggregateKey
@@ -61,7 +82,7 @@ U = TypeVar("U")
 
 AGGREGATES_MAX: Final = 2_000
 """The number of aggregates in one command."""
-_POLICY: Final = loop.RetryPolicy(attempts_max=100, backoff_first_s=0.005, backoff_max_s=0.25)
+_POLICY: Final = RetryPolicy(attempts_max=100, backoff_first_s=0.005, backoff_max_s=0.25)
 """Short delays and many attempts, because processes that share an aggregate conflict often."""
 _CHOICES_MAX: Final = 20
 """How often the related aggregates of one command may change before it gives up."""
@@ -72,7 +93,7 @@ _AFTER = 1
 """Indexes into the versions of a receipt."""
 _LOG: Final = logging.getLogger("landed")
 _NEVER_WRITTEN: Final = UUID(int=0)
-_NO_CHANGE: Final = (loop.NewEvent(UNCHANGED, b""),)
+_NO_CHANGE: Final = (NewEvent(UNCHANGED, b""),)
 
 AnyTarget = Target[Any, Any, Any, Any]
 Group = dict[Any, AggregateAddress]
@@ -113,7 +134,8 @@ class CommandCall:
                 group if target._choose is None else self._locate(target, target._choose(first))
                 for target, group in zip(self.targets, self.named, strict=True)
             ]
-        check_count(count := sum(map(len, groups)))
+        count = sum(map(len, groups))
+        check_count(count)
         if count > 1 and len(keys_of(groups)) < count:
             detail = "The request names the same aggregate twice."
             raise Rejected("duplicate_aggregate", detail, status=422)
@@ -121,11 +143,14 @@ class CommandCall:
 
     def run(
         self, groups: Sequence[Group], states: Mapping[AggregateKey, FoldedState]
-    ) -> dict[AggregateKey, tuple[loop.NewEvent, ...]]:
+    ) -> dict[AggregateKey, tuple[NewEvent, ...]]:
         """Call the command, and return the encoded events of each aggregate that it changes."""
-        given = [self._states_for(*each, states) for each in zip(self.targets, groups, strict=True)]
+        parameters = [
+            self._states_for(target, group, states)
+            for target, group in zip(self.targets, groups, strict=True)
+        ]
         # A copy, because a run that changes an argument must not affect the next run.
-        command_result = self.command(*given, *deepcopy(self.arguments))
+        command_result = self.command(*parameters, *deepcopy(self.arguments))
         if inspect.iscoroutine(command_result):
             command_result.close()
             raise TypeError("A command is a `def` without I/O. Do that before the call of execute.")
@@ -136,16 +161,12 @@ class CommandCall:
                 f"The command got {len(groups)} states, so it must return a tuple with the events of "
                 "each, such as `return [Debited(cents)], [Credited(cents)]`."
             )
-        return {
-            address.key: tuple(self._encode(address, events))
-            for each in zip(
-                self.targets,
-                groups,
-                command_result if self.is_tuple else [command_result],
-                strict=True,
-            )
-            for address, events in _pair_events(*each)
-        }
+        target_results = command_result if self.is_tuple else [command_result]
+        encoded = {}
+        for target, group, target_result in zip(self.targets, groups, target_results, strict=True):
+            for address, events in _pair_events(target, group, target_result):
+                encoded[address.key] = tuple(self._encode(address, events))
+        return encoded
 
     def _locate(self, target: AnyTarget, ids: Iterable[Any]) -> Group:
         return locate(self.names, target._aggregate, parse_ids(ids), self.tenant)
@@ -159,7 +180,7 @@ class CommandCall:
             target._check(states[address.key].version)
         return shape_like(target, {id: states[address.key].state for id, address in group.items()})
 
-    def _encode(self, address: AggregateAddress, events: Any) -> Iterator[loop.NewEvent]:
+    def _encode(self, address: AggregateAddress, events: Any) -> Iterator[NewEvent]:
         if isinstance(events, Event | Mapping) or not isinstance(events, Iterable):
             raise TypeError(
                 f"A command must return a list of events for the {address.aggregate.name}, not "
@@ -167,7 +188,7 @@ class CommandCall:
             )
         for event in events:
             stored = address.aggregate._encode(event, address.id, address.tenant, self.caller)
-            yield loop.NewEvent(EVENT, stored)
+            yield NewEvent(EVENT, stored)
 
 
 def _pair_events(
@@ -241,7 +262,10 @@ def translating_log_errors() -> Iterator[None]:
 
 
 class _Decider:
-    """The ``decide`` function of a call for one list of aggregates, and what its last run found."""
+    """The ``decide`` function of a call for one list of aggregates.
+
+    It retains the aggregates that its last run chose, and the rejection that it raised.
+    """
 
     def __init__(self, call: CommandCall, keys: Sequence[AggregateKey], cache: States) -> None:
         self.keys = keys
@@ -250,34 +274,34 @@ class _Decider:
         self._call = call
         self._cache = cache
 
-    def __call__(self, folded: tuple[FoldedState, ...]) -> loop.Decision:
+    def __call__(self, folded: tuple[FoldedState, ...]) -> Decision:
         states = dict(zip(self.keys, folded[1:], strict=True))
         self.rejection = None
         events = {}
         try:
             self.groups = self._call.choose(states)
             if set(keys_of(self.groups)) != states.keys():
-                return loop.Reject("other_aggregates")
+                return Reject("other_aggregates")
             events = self._call.run(self.groups, states)
         except Rejected as rejection:
             self.rejection = rejection
             if rejection.retryable or not is_final(rejection.status):
-                return loop.Reject(rejection.code)
+                return Reject(rejection.code)
         versions = {
             key.id: (state.version, state.version + len(events.get(key, ())))
             for key, state in states.items()
         }
         unchanged = () if self._cache.epoch is not None else _NO_CHANGE
         receipt = _encode_receipt(self._call, versions, self.rejection)
-        return loop.Accept((receipt, *(events.get(key) or unchanged for key in self.keys)))
+        return Accept((receipt, *(events.get(key) or unchanged for key in self.keys)))
 
 
 def _encode_receipt(
     call: CommandCall, versions: dict[UUID, tuple[int, int]], rejection: Rejected | None
-) -> tuple[loop.NewEvent]:
+) -> tuple[NewEvent]:
     stored = None if rejection is None else (f"{rejection.code}", int(rejection.status))
     receipt = Receipt(call.fingerprint, versions, stored, subclass_name(rejection))
-    return (loop.NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
+    return (NewEvent(RECEIPT, msgspec.msgpack.encode(receipt)),)
 
 
 class CommandExecutor:
@@ -300,7 +324,7 @@ class CommandExecutor:
         self._cache = States(self.log, names, self.folder)
         self._loop = SafeLoop(
             self.log,
-            identity=loop.ServiceIdentity(names.client_id),
+            identity=ServiceIdentity(names.client_id),
             domain=self.folder,
             projection=self._cache,
             policy=_POLICY,
@@ -314,21 +338,23 @@ class CommandExecutor:
         for _ in range(_CHOICES_MAX):
             decider = _Decider(call, keys, self._cache)
             outcome = await self._write(call, keys, decider)
-            if isinstance(outcome, loop.Done) and outcome.source is loop.ResponseSource.FRESH:
+
+            # The common case: this call has committed the decision, which may be a rejection.
+            if isinstance(outcome, Done) and outcome.source is ResponseSource.FRESH:
                 if decider.rejection is not None:
                     raise decider.rejection
-                return _build_result(
-                    call, decider.groups, dict(zip(keys, outcome.results[1:], strict=True))
-                )
-            if isinstance(outcome, loop.Fault) and outcome.kind is loop.FaultKind.CLOSED:
-                # The log accepts no write that names a deleted aggregate, so the receipt goes alone.
-                outcome = await self._write(
-                    call,
-                    (),
-                    lambda _: loop.Accept((_encode_receipt(call, {}, build_erased_error()),)),
-                )
-            if not isinstance(outcome, loop.CommandRejected):
-                return await self._repeat_decision(call, await self._find_receipt(call, outcome))
+                states = dict(zip(keys, outcome.results[1:], strict=True))  # without the receipt
+                return _build_result(call, decider.groups, states)
+
+            if isinstance(outcome, Fault) and outcome.kind is FaultKind.CLOSED:
+                outcome = await self._write_erased_rejection(call)
+
+            # The key is already decided, or the write failed. In that case, there is no receipt.
+            if not isinstance(outcome, CommandRejected):
+                receipt = await self._find_receipt(call, outcome)
+                return await self._repeat_decision(call, receipt)
+
+            # Nothing was stored: the rejection is temporary, or related() chose other aggregates.
             if decider.rejection is not None:
                 raise decider.rejection
             keys = keys_of(decider.groups)
@@ -338,9 +364,9 @@ class CommandExecutor:
         self,
         call: CommandCall,
         keys: Sequence[AggregateKey],
-        decide: Callable[[Any], loop.Decision],
-    ) -> Awaitable[loop.CommandOutcome[FoldedState, FoldedState]]:
-        command: loop.Command[FoldedState, FoldedState] = loop.Command(
+        decide: Callable[[Any], Decision],
+    ) -> Awaitable[CommandOutcome[FoldedState, FoldedState]]:
+        command: Command[FoldedState, FoldedState] = Command(
             event_id=call.request_id,
             fingerprint=call.fingerprint,
             targets=(self._receipt_key(call), *keys),
@@ -350,25 +376,35 @@ class CommandExecutor:
         )
         return self._loop.execute(command)
 
+    def _write_erased_rejection(
+        self, call: CommandCall
+    ) -> Awaitable[CommandOutcome[FoldedState, FoldedState]]:
+        """Write only a receipt, because the log accepts no write that names a deleted aggregate."""
+
+        def decide(_states: object) -> Decision:
+            return Accept((_encode_receipt(call, {}, build_erased_error()),))
+
+        return self._write(call, (), decide)
+
     def _receipt_key(self, call: CommandCall) -> AggregateKey:
         return AggregateKey(self._names.org, INTERNAL, call.request_id)
 
     async def _find_receipt(
-        self, call: CommandCall, outcome: loop.CommandOutcome[FoldedState, FoldedState]
+        self, call: CommandCall, outcome: CommandOutcome[FoldedState, FoldedState]
     ) -> Receipt:
         """Return the receipt of a key that has been decided, or raise the reason why there is none."""
         receipt_source: object = outcome
-        if outcome.applied is loop.Applied.APPLIED and not isinstance(outcome, loop.Done):
+        if outcome.applied is Applied.APPLIED and not isinstance(outcome, Done):
             receipt_source = await self._loop.read_state(self._receipt_key(call))
         match receipt_source:
-            case loop.Done((FoldedState(Receipt() as receipt), *_)) | loop.StateAt(
+            case Done((FoldedState(Receipt() as receipt), *_)) | StateAt(
                 FoldedState(Receipt() as receipt)
             ):
                 if receipt.fingerprint == call.fingerprint:
                     return receipt
-            case loop.Fault(applied=loop.Applied.NOT_APPLIED) if receipt_source is outcome:
+            case Fault(applied=Applied.NOT_APPLIED) if receipt_source is outcome:
                 _raise_fault(receipt_source)
-            case loop.KeyReused():
+            case KeyReused():
                 pass
             case _:
                 raise build_unavailable_error(
@@ -407,14 +443,16 @@ class CommandExecutor:
             call.run(groups, await self._read_at(keys_of(groups), receipt, _BEFORE))
         except Exception as error:  # noqa: BLE001  # the application's code may have changed in any way
             _raise_if_transient(error)
-            if isinstance(error, Rejected) and (error.code, error.status, error.retryable) == (
-                code,
-                status,
-                False,
+            if (
+                isinstance(error, Rejected)
+                and error.code == code
+                and error.status == status
+                and not error.retryable
             ):
                 return error
-        is_erased = (code, status) == (build_erased_error().code, build_erased_error().status)
-        rejection = build_erased_error() if is_erased else Rejected(code, status=status)
+        rejection = build_erased_error()
+        if (code, status) != (rejection.code, rejection.status):
+            rejection = Rejected(code, status=status)
         return as_subclass(rejection, receipt.rejection_subclass, {})
 
     async def _read_at(
@@ -429,9 +467,9 @@ class CommandExecutor:
 
         async def read(key: AggregateKey) -> FoldedState:
             version = receipt.versions[key.id][when]
-            if (
-                state := await self._rewind(key, await self._read(key), version)
-            ).version != version:
+            latest = await self._read(key)
+            state = await self._rewind(key, latest, version)
+            if state.version != version:
                 raise build_unavailable_error(f"Version {version} of {key} is not readable yet.")
             return state
 
@@ -454,7 +492,8 @@ class CommandExecutor:
 
         async def load_one(address: AggregateAddress) -> Loaded[Any]:
             folded = await self._read(address.key)
-            if isinstance(version := target._expected, int):
+            version = target._expected
+            if isinstance(version, int):
                 if not 0 <= version <= folded.version:
                     detail = f"The {address.aggregate.name} has no version {version}."
                     raise Rejected("not_found", detail, status=404)
@@ -465,16 +504,16 @@ class CommandExecutor:
         loaded = await _map_concurrently(load_one, list(group.values()))
         return shape_like(target, dict(zip(group, loaded, strict=True)))
 
-    async def read_latest(self, key: AggregateKey) -> loop.StateAt[FoldedState]:
+    async def read_latest(self, key: AggregateKey) -> StateAt[FoldedState]:
         """Return an aggregate's current state, with the version that the log expects in a write.
 
         Raises:
             Problem: The aggregate was erased, or the log is unavailable.
         """
         latest = await self._loop.read_state(key)
-        if isinstance(latest, loop.Unavailable):
+        if isinstance(latest, Unavailable):
             raise build_unavailable_error(latest.detail)
-        if isinstance(latest, loop.Fault):
+        if isinstance(latest, Fault):
             _raise_fault(latest)
         if latest.state.is_erased:
             raise build_erased_error()
@@ -554,10 +593,10 @@ def _raise_if_transient(error: Exception) -> None:
         raise build_unavailable_error(str(error), KeyProblem) from error
 
 
-def _raise_fault(fault: loop.Fault) -> NoReturn:
-    if fault.kind is loop.FaultKind.CLOSED:
+def _raise_fault(fault: Fault) -> NoReturn:
+    if fault.kind is FaultKind.CLOSED:
         raise build_erased_error()
-    if fault.kind is loop.FaultKind.UNDECODABLE:
+    if fault.kind is FaultKind.UNDECODABLE:
         raise UndecodableEventError(fault.detail.partition(": ")[2])  # without the log's key
     raise StorageError(fault.detail)
 
@@ -566,6 +605,6 @@ async def _map_concurrently(read: Callable[[T], Awaitable[U]], items: Sequence[T
     if len(items) == 1:  # without the cost of a task
         return [await read(items[0])]
     results: list[U] = []
-    for at in range(0, len(items), _READS_MAX):
-        results += await asyncio.gather(*map(read, items[at : at + _READS_MAX]))
+    for start in range(0, len(items), _READS_MAX):
+        results += await asyncio.gather(*map(read, items[start : start + _READS_MAX]))
     return results

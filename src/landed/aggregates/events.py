@@ -224,10 +224,12 @@ def select_events(
     event_classes = aggregate._events
     if kinds:
         return [name for name, kind in event_classes.items() if kind in kinds]
-    members = members_of(next(iter(typing.get_args(annotation)), Any))
+    type_arguments = typing.get_args(annotation)
+    members = members_of(type_arguments[0] if type_arguments else Any)
     if not all(isinstance(member, type) and issubclass(member, Event) for member in members):
         return list(event_classes)
-    if not (names := [name for name, kind in event_classes.items() if issubclass(kind, members)]):
+    names = [name for name, kind in event_classes.items() if issubclass(kind, members)]
+    if not names:
         raise ConfigurationError(
             f"The annotation of {spec.name} names no event of {aggregate.name}."
         )

@@ -220,7 +220,8 @@ class AggregateHandlers:
             ) from None
         # The caller may hold SQLite's write lock, so only the first deployment asks for it.
         stored = await runtime.database.read(lambda db: receipts.load(db.conn, SOURCE))
-        _check_same_log(cursor := _decode_cursor(stored), info)
+        cursor = _decode_cursor(stored)
+        _check_same_log(cursor, info)
         if cursor.log is None:
             await runtime.database.transact(partial(_start_cursor, info))
 
@@ -306,7 +307,7 @@ class _FeedFollower:
                 and entry.batch.events[0].type_major == ERASING
                 and entry.batch.client_id == self._names.client_id
             ):
-                if index:
+                if index > 0:
                     return page.entries[:index], page.entries[index - 1].position
                 await self._log.run(partial(CommandExecutor.delete_aggregate, key=entry.key))
         return page.entries, page.next_after
@@ -344,7 +345,10 @@ class _FeedFollower:
             routes=routes_of(self._registry, SOURCE),
         )
         for entry in entries:
-            if entry.batch is None or (name := kinds.get(entry.key.type)) is None:
+            if entry.batch is None:
+                continue
+            name = kinds.get(entry.key.type)
+            if name is None:
                 continue
             origin: Any = {"transport": "log", "transport_ref": str(entry.position)}
             for event in _read_decodable_events(self._names, name, entry.key, entry.batch):

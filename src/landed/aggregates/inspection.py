@@ -79,8 +79,8 @@ class Inspector:
             if not events:
                 return None
             lines = [
-                self._build_line(address, version, *pair, has_payload=has_payloads)
-                for version, pair in enumerate(events, 1)
+                self._build_line(address, version, batch, event, has_payload=has_payloads)
+                for version, (batch, event) in enumerate(events, 1)
             ]
             history = history._replace(events=lines)
             if has_payloads:  # only then, because an error of evolve may quote one
@@ -102,9 +102,13 @@ class Inspector:
         """Describe an event without its class, so that one which cannot be decoded is shown too."""
         try:
             envelope = open_event(self._names, address.aggregate.name, address.key, event)
-            name, caller, fields = envelope.name, envelope.caller, _format_json(envelope.data)
+            name = envelope.name
+            caller = envelope.caller
+            fields = _format_json(envelope.data)
         except UndecodableEventError:
-            name, caller, fields = "(not an event of this aggregate)", None, bytes(event.value)
+            name = "(not an event of this aggregate)"
+            caller = None
+            fields = bytes(event.value)
         payload = fields.decode(errors="replace") if has_payload else None
         return EventLine(version, batch.server_ms * 1000, name, caller, payload)
 
@@ -127,8 +131,8 @@ class Inspector:
                 async for key, log_version in keys:
                     if len(aggregates) == limit:
                         return aggregates
-                    if listed := await self._read_latest(executor, kind, key, log_version):
-                        aggregates.append(listed)
+                    if aggregate := await self._read_latest(executor, kind, key, log_version):
+                        aggregates.append(aggregate)
             return aggregates
 
         return sorted(await self._log.inspect(find))
@@ -141,7 +145,8 @@ class Inspector:
             for version in range(log_version, 0, -1):
                 read = Read(key, ReadFilters(version, version))
                 (batch,) = (await executor.log.read(read, timeout_s=TIMEOUT_S)).batches
-                if (event := batch.events[-1]).type_major == ERASING:
+                event = batch.events[-1]
+                if event.type_major == ERASING:
                     return None
                 with suppress(UndecodableEventError):
                     envelope = open_event(self._names, name, key, event)

@@ -197,9 +197,8 @@ class Aggregate(Generic[S, E]):
         return context.copy().run(self._call_evolve, state, event)
 
     def _call_evolve(self, state: S, event: E) -> S:
-        if (
-            new_state := self._evolve(state, event)
-        ) is None:  # a missing case would reset the state
+        new_state = self._evolve(state, event)
+        if new_state is None:  # a missing case would reset the state
             raise TypeError("It must return the new state, which cannot be None.")
         try:
             frozen: S = self._codec.freeze(new_state)
@@ -263,10 +262,11 @@ class Aggregate(Generic[S, E]):
             event: E = load_value(kind, data)
         except Exception as error:  # an upcast may raise anything
             reason = str(error) if isinstance(error, TypeError) else f"{error!r}."
+            earlier_upcasts = "..., " if upcasts else ""
             raise UndecodableEventError(
                 f"{about} does not fit its class. {reason} If a newer release wrote it, deploy that "
                 f"release. Otherwise append an upcast to {kind.__name__}: "
-                f"upcasts=[{'..., ' * bool(upcasts)}{_suggest_upcast(kind, data)}].",
+                f"upcasts=[{earlier_upcasts}{_suggest_upcast(kind, data)}].",
                 version=version,
             ) from error
         return event
@@ -301,7 +301,8 @@ def _inspect_evolve(name: str, evolve: Callable[..., Any]) -> tuple[Any, dict[st
                 f'`class {kind.__name__}(Event, name="{kind.__name__.lower()}")`, and list each '
                 "event in the annotation of evolve, and not their base class."
             )
-        if (other := events.setdefault(kind.__landed_name__, kind)) is not kind:
+        other = events.setdefault(kind.__landed_name__, kind)
+        if other is not kind:
             raise ConfigurationError(
                 f"{other.__name__} and {kind.__name__} of {name} are both stored as "
                 f"{kind.__landed_name__!r}. Give the one without stored events another name."
@@ -330,12 +331,11 @@ def _suggest_upcast(kind: type[Event], data: object) -> str:
     removed = [name for name in stored if name not in fields]
     remaining_code = f"{{k: v for k, v in old.items() if k not in {removed}}}" if removed else "old"
     if added:
-        return f"lambda old: {{{''.join(f'{name!r}: ..., ' for name in added)}**{remaining_code}}}"
-    return (
-        f"lambda old: {remaining_code}"
-        if removed
-        else "lambda old: {**old, FIELD: convert(old[FIELD])}"
-    )
+        added_code = "".join(f"{name!r}: ..., " for name in added)
+        return f"lambda old: {{{added_code}**{remaining_code}}}"
+    if removed:
+        return f"lambda old: {remaining_code}"
+    return "lambda old: {**old, FIELD: convert(old[FIELD])}"
 
 
 def _accepts_none(kind: type[Event], name: str) -> bool:

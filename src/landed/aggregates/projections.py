@@ -144,7 +144,8 @@ class TableProjection:
                 "contains such a write."
             )
         timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
-        await self._wait(key, ref._expected if isinstance(ref._expected, int) else None, timeout_s)
+        version = ref._expected if isinstance(ref._expected, int) else None
+        await self._wait(key, version, timeout_s)
 
     def wait_sync(self, ref: Ref[Any, Any], /, *, timeout: timedelta | float = WAIT_S) -> None:
         """Wait until the tables contain a write. This is the blocking form of ``wait``."""

@@ -14,7 +14,7 @@ from itertools import chain, groupby, repeat
 from typing import Any, Final, NamedTuple
 from uuid import UUID
 
-from msgspec.structs import replace as replace_state
+import msgspec
 from sqlalchemy.exc import SQLAlchemyError
 from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session
@@ -76,7 +76,9 @@ class ProjectionDefinition:
     def add(self, source: Aggregate[Any, Any] | UUID, event: str, function: FunctionSpec) -> None:
         """Register a function. Several functions for one event run in the order of registration."""
         if isinstance(source, UUID):
-            type_id, event_type, self.aggregates[source] = source, str(source), None
+            type_id = source
+            event_type = str(source)
+            self.aggregates[type_id] = None
         else:
             type_id = self.names.type_of(source.name)
             event_type = f"{source.name}.{event}"
@@ -132,11 +134,13 @@ class _Write:
 
 def _request_of(entry: FeedEntry) -> object:
     """Return a value that is equal for the entries of one command."""
-    return (entry.batch and entry.batch.events[0].event_id) or entry.position
+    if entry.batch is not None and entry.batch.events[0].event_id is not None:
+        return entry.batch.events[0].event_id
+    return entry.position
 
 
 def _identify_entry(entry: FeedEntry) -> tuple[int, str]:
-    time = entry.batch and entry.batch.server_ms
+    time = None if entry.batch is None else entry.batch.server_ms
     return entry.position, f"{entry.key.packed.hex()}/{entry.kind.value}/{entry.version}@{time}"
 
 
@@ -172,14 +176,16 @@ class _Planner:
             yield write
 
     def _plan_entry(self, entry: FeedEntry) -> _Write:
-        write = _Write(entry.position, entry.batch and entry.batch.server_ms * 1000)
+        at_us = None if entry.batch is None else entry.batch.server_ms * 1000
+        write = _Write(entry.position, at_us)
         type_id = entry.key.type
         definition = self._definition
         if type_id not in definition.aggregates:
             if type_id != INTERNAL:
                 self._find_functions(write, str(type_id))
             return write
-        write.anchor, aggregate = _identify_entry(entry), definition.aggregates[type_id]
+        write.anchor = _identify_entry(entry)
+        aggregate = definition.aggregates[type_id]
         if aggregate is None:
             write.about = str(entry.key)
             write.events = 1
@@ -193,7 +199,8 @@ class _Planner:
             except UndecodableEventError as error:  # a newer release may be able to decode it
                 raise _StopError(str(error), may_pass=True, since_us=write.at_us) from error
         elif entry.kind is FeedKind.DELETED and entry.key.packed in self._applied:
-            _, id, write.tenant = self._applied.pop(entry.key.packed)
+            _, id, tenant = self._applied.pop(entry.key.packed)
+            write.tenant = tenant
             write.about = f"the erasure of a {aggregate.name}"
             write.versions[entry.key.packed] = None
             functions = self._find_functions(write, f"{aggregate.name}.{ERASED}")
@@ -210,7 +217,8 @@ class _Planner:
         for event in read_events(self._definition.names, aggregate.name, entry.key, batch):
             stored = event.stored.event
             version = event.stored.version
-            if version != (applied := last_applied.version if last_applied else 0) + 1:
+            applied = last_applied.version if last_applied else 0
+            if version != applied + 1:
                 raise _StopError(
                     f"The log has version {version} of {event.subject} after version {applied}, so it "
                     f"has lost events or was trimmed. {_rebuild_hint(self._definition)}",
@@ -219,15 +227,19 @@ class _Planner:
             last_applied = AppliedVersion(version, stored.id, stored.tenant)
             write.tenant = stored.tenant
             functions = self._find_functions(write, event.event_type)
-            write.events += bool(functions)
-            for one in functions:
+            if functions:
+                write.events += 1
+            for function in functions:
                 write.about = f"{event.event_type} of {event.subject}, version {version}"
                 decode = partial(event.decode, aggregate)
-                write.calls.append(_FunctionCall(one, chain([decode()], iter(decode, None))))
+                # Decode once now, so that an error stops the plan, and again for each retry.
+                arguments = chain([decode()], iter(decode, None))
+                write.calls.append(_FunctionCall(function, arguments))
         if last_applied is not None:
             # The mark that begins an erasure has a number too.
             last_applied = last_applied._replace(version=batch.events[-1].event_seq)
-            write.versions[entry.key.packed] = self._applied[entry.key.packed] = last_applied
+            write.versions[entry.key.packed] = last_applied
+            self._applied[entry.key.packed] = last_applied
 
     def _find_functions(self, write: _Write, event_type: str) -> Sequence[FunctionSpec]:
         """Return the functions for an event type, and record that it was skipped if there are none."""
@@ -247,7 +259,8 @@ class _Planner:
 def _merge_writes(writes: Iterable[_Write]) -> _Write:
     merged = _Write()
     for write in writes:
-        merged.after, merged.at_us = write.after, write.at_us or merged.at_us
+        merged.after = write.after
+        merged.at_us = write.at_us or merged.at_us
         merged.anchor = write.anchor or merged.anchor
         merged.events += write.events
         merged.versions |= write.versions
@@ -392,9 +405,10 @@ class Projector:
         cursor = self._cursor
         if stop.may_pass and not cursor.is_stalled:
             return
-        if not await self._database.transact(
+        is_reported = await self._database.transact(
             lambda db: projection_cursors.report_stop(db, cursor, str(stop), stop.since_us)
-        ):
+        )
+        if not is_reported:
             return  # what was read after the cursor belongs to a later revision
         self.failure = str(stop)
         self._paused = cursor.revision, self._database.monotonic_ms() + self._pause_ms
@@ -439,7 +453,7 @@ class Projector:
         """
         definition = self._definition
         state = self._cursor.state
-        started_state = replace_state(state, log=(info.log_id, info.restore_epoch))
+        started_state = msgspec.structs.replace(state, log=(info.log_id, info.restore_epoch))
         calls = [_FunctionCall(definition.reset, repeat(None))]
         reset = partial(_apply_calls, calls)
         tenants: dict[str | None, bool] = {None: True}
@@ -450,6 +464,7 @@ class Projector:
         if not tenants:
             return int(await self._commit(started_state, self._cursor.behind_since))
         for tenants_left, (tenant, has_events) in reversed(list(enumerate(tenants.items()))):
+            # Only the last tenant's transaction binds the cursor, so an interrupted reset resumes.
             next_state = state if tenants_left else started_state
             forget = partial(
                 projection_cursors.delete_versions, name=definition.name, tenant=tenant
@@ -484,7 +499,9 @@ class Projector:
                     f"contain. {_rebuild_hint(self._definition)}",
                     may_pass=page.next_after < position <= info.position,  # it may only be hidden
                 )
-        resumed_state = replace_state(state, log=(info.log_id, info.restore_epoch), after=position)
+        resumed_state = msgspec.structs.replace(
+            state, log=(info.log_id, info.restore_epoch), after=position
+        )
         return int(await self._commit(resumed_state, self._cursor.behind_since))
 
     # --- Events
@@ -555,7 +572,7 @@ class Projector:
             count = _count_same_tenant(writes[: self._writes_max])
             write = _merge_writes(writes[:count])
             state = self._cursor.state
-            next_state = replace_state(
+            next_state = msgspec.structs.replace(
                 state,
                 after=write.after,
                 anchor=write.anchor or state.anchor,
@@ -563,18 +580,14 @@ class Projector:
                 events=state.events + write.events,
             )
             is_last = is_current and count == len(writes)
-            work = partial(_apply_calls, write.calls)
+            behind_since = None if is_last else (write.at_us or self._cursor.behind_since)
+            work = partial(_apply_calls, write.calls) if write.calls else None
+            save_versions = partial(
+                projection_cursors.save_versions, name=self._definition.name, changed=write.versions
+            )
             try:
                 if not await self._commit(
-                    next_state,
-                    None if is_last else write.at_us or self._cursor.behind_since,
-                    work if write.calls else None,
-                    write.tenant,
-                    partial(
-                        projection_cursors.save_versions,
-                        name=self._definition.name,
-                        changed=write.versions,
-                    ),
+                    next_state, behind_since, work, write.tenant, save_versions
                 ):
                     return False
             except _FunctionError as error:
@@ -606,7 +619,8 @@ class Projector:
         cursor = self._cursor
 
         def move(db: AppConnection) -> bool:
-            if is_committed := projection_cursors.advance(db, cursor, state, behind_since):
+            is_committed = projection_cursors.advance(db, cursor, state, behind_since)
+            if is_committed:
                 record(db)
             return is_committed
 
@@ -614,7 +628,7 @@ class Projector:
             is_committed = await self._database.transact(move)
         else:
             is_committed = await self._call(work, tenant, move)
-        revision = cursor.revision + (state != cursor.state)
+        revision = cursor.revision if state == cursor.state else cursor.revision + 1
         self._cursor = cursor._replace(
             revision=revision, state=state, behind_since=behind_since, checked_at=cursor.read_us
         )
@@ -624,12 +638,13 @@ class Projector:
         self, work: _Work, tenant: str | None, move: Callable[[AppConnection], bool]
     ) -> bool:
         cause = Cause(kind="projection", id=self._definition.name, tenant=tenant)
+        timeout_s = self._definition.limits.timeout_s or TIMEOUT_S
         invocation = Invocation(
             self._handler,
             HandlerCall(argument=work, cause=cause, subject=self.name, span={}),
             partial(suppress_spans, is_suppressed=False),
             partial(_CursorTransaction, move),
-            timeout_s := self._definition.limits.timeout_s or TIMEOUT_S,
+            timeout_s,
         )
         error: BaseException
         try:
@@ -637,16 +652,16 @@ class Projector:
                 return await self._caller.run(invocation)
         except TimeoutError:
             error = TimeoutError(f"The function exceeded its timeout of {timeout_s:g} s.")
-        except HandlerError as failure_cause:
-            error = failure_cause.cause
+        except HandlerError as handler_error:
+            error = handler_error.cause
         except RetryTransactionError:
             raise
-        except StorageError as failure_cause:
-            if not failure_cause.is_outcome_known or is_retryable(failure_cause.__cause__):
+        except StorageError as storage_error:
+            if not storage_error.is_outcome_known or is_retryable(storage_error.__cause__):
                 raise
-            error = failure_cause
-        except (SQLAlchemyError, ConfigurationError) as failure_cause:
-            error = failure_cause
+            error = storage_error
+        except (SQLAlchemyError, ConfigurationError) as other_error:
+            error = other_error
         if is_outage(error) or (isinstance(error, TimeoutError) and not invocation.has_started):
             raise StorageError(f"the database failed: {error}") from error
         failure = describe_failure(error, self.name)

@@ -73,7 +73,8 @@ class SharedLog:
         *,
         auto_migrate: bool,
     ) -> None:
-        url, self.connect_parameters = location
+        url = location.url
+        self.connect_parameters = location.parameters
         if isinstance(url, str) and url.startswith("postgres"):
             require_driver()  # fail at startup instead of on the first request
         self._url = url
@@ -242,7 +243,8 @@ class SharedLog:
         url = self.resolve_url()
         if not url.startswith("postgres"):
             return 0
-        return 1 + int(dict(parse_qsl(url.partition("?")[2])).get("readers_max", _POSTGRES_READERS))
+        options = dict(parse_qsl(url.partition("?")[2]))
+        return 1 + int(options.get("readers_max", _POSTGRES_READERS))
 
     async def _connect(self) -> Log:
         url = self.resolve_url()

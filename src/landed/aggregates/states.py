@@ -187,14 +187,12 @@ class States(MemoryProjection[FoldedState]):
         del event_id
         views = await super().load(keys, None, domain)
         epoch = self.epoch
-        if not (
-            missing := [
-                one.key for one in views if not one.version and self._has_snapshots(one.key)
-            ]
-        ):
+        missing = [view.key for view in views if not view.version and self._has_snapshots(view.key)]
+        if not missing:
             return views
         for key in missing:
-            if (snapshot := await self._find_snapshot(key, None)) and self.epoch == epoch:
+            snapshot = await self._find_snapshot(key, None)
+            if snapshot is not None and self.epoch == epoch:
                 await super().advance(snapshot)
         return await super().load(keys, None, domain)
 
@@ -221,7 +219,8 @@ class States(MemoryProjection[FoldedState]):
         epoch = None if log_id == UNIDENTIFIED_LOG else (log_id, restore_epoch)
         if epoch != self.epoch:
             # A new dict, because a replay that is in progress stores its end in the old one.
-            self.epoch, self._replays = epoch, OrderedDict()
+            self._replays = OrderedDict()
+            self.epoch = epoch
 
     def read_batches(self, key: AggregateKey, first_version: int = 1) -> AsyncIterator[Batch]:
         """Yield an aggregate's writes from a version of the log on."""
@@ -240,7 +239,8 @@ class States(MemoryProjection[FoldedState]):
         earlier = [
             replay for replay in replays.get(key.packed, ()) if replay.folded.version <= version
         ]
-        start = resumed = max([start, *earlier], key=lambda one: one.folded.version)
+        resumed = max([start, *earlier], key=lambda replay: replay.folded.version)
+        start = resumed
         is_near = bool(earlier) and version - start.folded.version < SNAPSHOT_EVERY
         if not is_near and self._has_snapshots(key):
             snapshot = await self._find_snapshot(key, version)

@@ -31,7 +31,7 @@ from landed.aggregates.commands import (
     build_erased_error,
     locate,
 )
-from landed.aggregates.events import HistoryEntry, read_events
+from landed.aggregates.events import HistoryEntry, LoggedEvent, read_events
 from landed.aggregates.gateway.gateway import Gateway
 from landed.aggregates.handlers import AggregateHandlers
 from landed.aggregates.inspection import Inspector
@@ -303,25 +303,25 @@ class Store:
             raise TypeError(
                 "related() chooses from the first state: (carts[id], stocks.related(...))."
             )
-        described = [
-            f"{target._aggregate.name} {target._expected} {sorted(one.id for one in group.values())!a}"
-            for target, group in zip(targets, named, strict=True)
-        ]
-        fingerprint = bind_call(key, command, (described, args))
+        descriptions = []
+        for target, group in zip(targets, named, strict=True):
+            ids = sorted(address.id for address in group.values())
+            descriptions.append(f"{target._aggregate.name} {target._expected} {ids!a}")
+        fingerprint = bind_call(key, command, (descriptions, args))
+        request_id = self._derive_request_id(key, tenant)
+        # The key is part of the hash, so that equal requests cannot be recognized in the log.
+        digest = digest_parts(ascii(key.value).encode(), fingerprint)
         call = CommandCall(
-            self._names,
-            targets,
-            named,
-            isinstance(on, tuple),
-            command,
-            args,
-            tenant,
-            key.caller,
-            self._derive_request_id(key, tenant),
-            # The key is part of the hash, so that equal requests cannot be recognized in the log.
-            self._landed._resources.keys.protect(
-                digest_parts(ascii(key.value).encode(), fingerprint)
-            )[:16],
+            names=self._names,
+            targets=targets,
+            named=named,
+            is_tuple=isinstance(on, tuple),
+            command=command,
+            arguments=args,
+            tenant=tenant,
+            caller=key.caller,
+            request_id=request_id,
+            fingerprint=self._landed._resources.keys.protect(digest)[:16],
         )
 
         async def execute(executor: CommandExecutor) -> Any:
@@ -384,10 +384,11 @@ class Store:
         batches = await executor.read_history(key)
         if any(batch.events[0].type_major == ERASING for batch in batches):
             raise build_erased_error()
-        events = [
-            one for each in batches for one in read_events(self._names, aggregate.name, key, each)
-        ]
-        if isinstance(version := ref._expected, int):
+        events: list[LoggedEvent] = []
+        for batch in batches:
+            events += read_events(self._names, aggregate.name, key, batch)
+        version = ref._expected
+        if isinstance(version, int):
             if not 0 <= version <= len(events):
                 raise Rejected(
                     "not_found", f"The {aggregate.name} has no version {version}.", status=404
@@ -395,7 +396,7 @@ class Store:
             del events[version:]
         ref._check(len(events))
         # The log also numbers the marks that stand for "no event" on a Celeriant server.
-        return [one.as_history_entry(aggregate, at) for at, one in enumerate(events, 1)]
+        return [event.as_history_entry(aggregate, number) for number, event in enumerate(events, 1)]
 
     # --- Erasure
 
@@ -646,17 +647,16 @@ def _erase_by_name(
                 batches = []
                 is_deleted = True
             # An id without events is probably mistyped, and an erasure would close it permanently.
-            if (
-                is_confirmed
-                and (batches or is_deleted)
-                and not run_coroutine(_erase_now(store, ref))
-            ):
-                remarks.append(_STILL_IN_LOG)
+            if is_confirmed and (batches or is_deleted):
+                has_left_storage = run_coroutine(_erase_now(store, ref))
+                if not has_left_storage:
+                    remarks.append(_STILL_IN_LOG)
     finally:
         app.close_sync()
     if batches:
         events = sum(event.type_major == EVENT for batch in batches for event in batch.events)
-        lines.append(f"  aggregate {subject} with {events:,} event{'s' * (events != 1)}")
+        noun = "event" if events == 1 else "events"
+        lines.append(f"  aggregate {subject} with {events:,} {noun}")
     return int(bool(batches))
 
 

@@ -144,8 +144,8 @@ def _read_parameters(connection: Any) -> dict[str, str]:
         raise _not_transferable(f"a creator or listener that returns a {type(connection).__name__}")
     assert info is not None
     reported = info.get_parameters() if hasattr(info, "get_parameters") else info.dsn_parameters
-    known = list_parameters()  # psycopg2 may have a newer libpq
-    parameters = {name: value for name, value in reported.items() if value and name in known}
+    supported = list_parameters()  # psycopg2 may have a newer libpq
+    parameters = {name: value for name, value in reported.items() if value and name in supported}
     return _as_strings({**parameters, "password": info.password or None})
 
 

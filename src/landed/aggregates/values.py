@@ -91,7 +91,7 @@ class _ValueType(type):
 
     def __new__(
         cls,
-        title: str,
+        class_name: str,
         bases: tuple[type, ...],
         namespace: dict[str, Any],
         *,
@@ -100,20 +100,23 @@ class _ValueType(type):
         kw_only: bool = False,
     ) -> Any:
         if namespace.get("__module__") == __name__ or "__dataclass_fields__" in namespace:
-            return super().__new__(cls, title, bases, namespace)  # the latter is dataclass's copy
-        _check_definition(title, bases, namespace, name, upcasts)
-        plain: Any = super().__new__(cls, title, bases, namespace)
-        for field, annotation in inspect.get_annotations(plain).items():
+            return super().__new__(
+                cls, class_name, bases, namespace
+            )  # the latter is dataclass's copy
+        _check_definition(class_name, bases, namespace, name, upcasts)
+        plain_class: Any = super().__new__(cls, class_name, bases, namespace)
+        for field, annotation in inspect.get_annotations(plain_class).items():
             default = namespace.get(field)
             if type(default) in _IMMUTABLE_ALTERNATIVES and "ClassVar" not in str(annotation):
                 # A dataclass rejects a mutable default, although each instance would freeze a copy.
                 factory: Any = _Constant(default)
-                setattr(plain, field, dataclasses.field(default_factory=factory))
-        made = dataclasses.dataclass(frozen=True, slots=True, kw_only=kw_only)(plain)
-        made.__landed_name__, made.__landed_upcasts__ = name, tuple(upcasts)
+                setattr(plain_class, field, dataclasses.field(default_factory=factory))
+        value_class = dataclasses.dataclass(frozen=True, slots=True, kw_only=kw_only)(plain_class)
+        value_class.__landed_name__ = name
+        value_class.__landed_upcasts__ = tuple(upcasts)
         frame: Any = inspect.currentframe()
-        made.__landed_fields__ = _compile_fields(made, frame.f_back.f_locals)
-        return made
+        value_class.__landed_fields__ = _compile_fields(value_class, frame.f_back.f_locals)
+        return value_class
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(dataclasses.field,))
@@ -260,7 +263,8 @@ def _compile_fields(kind: Any, scope: Mapping[str, Any]) -> dict[str, ValueCodec
                 or factory in (dataclasses.MISSING, *_EMPTY_FACTORIES)
             ):
                 raise TypeError("A default must be a constant. Create this value in a command.")  # noqa: TRY301
-            codecs[field.name] = codec = compile_codec(hints[field.name])
+            codec = compile_codec(hints[field.name])
+            codecs[field.name] = codec
             if field.default is not dataclasses.MISSING:
                 codec.freeze(field.default)
             elif factory is not dataclasses.MISSING:
@@ -363,9 +367,8 @@ def compile_codec(annotation: Any) -> ValueCodec:
         return _SCALARS[hint]
     name = hint.__name__ if isinstance(hint, type) else hint
     instead = _IMMUTABLE_ALTERNATIVES.get(origin or hint)
-    raise TypeError(
-        f"{name} is not supported. {f'Write {instead}. ' if instead else ''}{_SUPPORTED}"
-    )
+    advice = f"Write {instead}. " if instead else ""
+    raise TypeError(f"{name} is not supported. {advice}{_SUPPORTED}")
 
 
 def _raise_wrong_type(expected: str, value: object) -> NoReturn:
@@ -404,7 +407,8 @@ def _union_codec(kinds: Sequence[Any]) -> ValueCodec:
 
     def load(data: dict[str, Any]) -> Any:
         fields = {**data}
-        if (kind := by_tag.get(fields.pop(_TAG, None))) is None:
+        kind = by_tag.get(fields.pop(_TAG, None))
+        if kind is None:
             error = UnknownMemberError if type(data.get(_TAG)) is str else TypeError
             raise error(f"Its {_TAG!r} is {data.get(_TAG)!r}, and not one of {list(by_tag)}.")
         return load_value(kind, fields)
@@ -435,7 +439,8 @@ def _load_enum(kind: type[Enum], value: Any) -> Enum:
     try:
         return kind(value)
     except ValueError as error:
-        raise (UnknownMemberError if type(value) is str else TypeError)(str(error)) from None
+        error_class = UnknownMemberError if type(value) is str else TypeError
+        raise error_class(str(error)) from None
 
 
 def _freeze_all(item: ValueCodec, values: Iterable[Any]) -> Iterable[Any]:
@@ -449,7 +454,7 @@ def _freeze_all(item: ValueCodec, values: Iterable[Any]) -> Iterable[Any]:
 
 
 def _collection_codec(kind: Any, item: ValueCodec) -> ValueCodec:
-    check = _build_type_check(*((tuple, list) if kind is tuple else (frozenset, set)))
+    check = _build_type_check(tuple, list) if kind is tuple else _build_type_check(frozenset, set)
     check_stored = _build_type_check(list)
 
     def dump(values: Iterable[Any]) -> list[Any]:
@@ -482,7 +487,8 @@ def _fixed_tuple_codec(items: Sequence[ValueCodec]) -> ValueCodec:
 
 
 def _mapping_codec(key_hint: Any, item: ValueCodec) -> ValueCodec:
-    key, (kind, *others) = compile_codec(key_hint), members_of(key_hint)
+    key = compile_codec(key_hint)
+    kind, *others = members_of(key_hint)
     options = (
         [member.value for member in kind] if isinstance(kind, type(Enum)) else typing.get_args(kind)
     )
@@ -496,9 +502,10 @@ def _mapping_codec(key_hint: Any, item: ValueCodec) -> ValueCodec:
             _raise_wrong_type("a mapping", members)
         keys = members.keys()
         values = members.values()
-        frozen = _freeze_all(key, keys), _freeze_all(item, values)
-        if frozen[0] is not keys or frozen[1] is not values:
-            return FrozenMap(zip(*frozen, strict=True))
+        frozen_keys = _freeze_all(key, keys)
+        frozen_values = _freeze_all(item, values)
+        if frozen_keys is not keys or frozen_values is not values:
+            return FrozenMap(zip(frozen_keys, frozen_values, strict=True))
         return members if type(members) is FrozenMap else FrozenMap(members)
 
     return ValueCodec(

@@ -144,17 +144,20 @@ class Gateway:
         if is_anonymous(caller):
             raise Problem("unauthenticated", "Sign in to send the queued events.", status=401)
         # A browser sends this type to another origin only after a CORS preflight, which prevents CSRF.
-        if headers.get("content-type", "").partition(";")[0].strip().lower() != "application/json":
+        media_type = headers.get("content-type", "").partition(";")[0].strip().lower()
+        if media_type != "application/json":
             detail = "The Content-Type must be application/json."
             raise Problem("unsupported_media_type", detail, status=415)
-        if _exceeds_limit(headers) or len(body := await read_body()) > BODY_BYTES_MAX:
-            detail = f"The request body must not exceed {BODY_BYTES_MAX} bytes."
-            raise Problem("upload_too_large", detail, status=413)
+        if _exceeds_limit(headers):
+            raise _build_too_large_error()
+        body = await read_body()
+        if len(body) > BODY_BYTES_MAX:
+            raise _build_too_large_error()
         try:
             upload = _decode_upload(body)
         except (ValueError, RecursionError) as error:
             raise Problem("upload_unreadable", str(error), status=400) from None
-        # A client states a string as it is, without the escapes of its name.
+        # A client sends a string id unchanged, whereas name_of escapes it.
         user = str(caller) if isinstance(caller, str) else format_caller(caller)
         if upload.user != user:
             detail = f"You are signed in as {user!r}, but this queue belongs to {upload.user!r}."
@@ -169,7 +172,7 @@ class Gateway:
 
     async def _commit(self, caller: Any, upload: Upload) -> UploadResult:
         journal = Journal(self._names, upload)
-        # This comes first, so that no rule of today is applied to an event that is already committed.
+        # Look up first, so that the current rules cannot reject an event that is already committed.
         if (missed_commits := await self._run_on_log(journal.look_up)) is not None:
             return missed_commits
         if not upload.events:
@@ -188,7 +191,8 @@ class Gateway:
             except StaleCheckError:
                 # Fewer events take less time to check. The client sends the others next.
                 fewer = admitted.events[: len(admitted.events) // 4 + 1]
-                admitted = admitted if fewer == admitted.events else Plan(destination, fewer, None)
+                if fewer != admitted.events:
+                    admitted = Plan(destination, fewer, None)
         raise build_unavailable_error("The aggregate is being modified concurrently.")
 
     async def _run_on_log(self, work: Work[T]) -> T:
@@ -290,6 +294,11 @@ def _check_tenant(upload: Upload, tenant: str | None) -> None:
     if upload.tenant != tenant:
         detail = f"Your tenant is {tenant!r}, but this queue was opened for {upload.tenant!r}."
         raise Problem("wrong_tenant", detail)
+
+
+def _build_too_large_error() -> Problem:
+    detail = f"The request body must not exceed {BODY_BYTES_MAX} bytes."
+    return Problem("upload_too_large", detail, status=413)
 
 
 def _exceeds_limit(headers: Headers) -> bool:

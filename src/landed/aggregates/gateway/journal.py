@@ -89,7 +89,8 @@ class Journal:
     async def look_up(self, executor: CommandExecutor) -> UploadResult | None:
         """Return what was committed after the upload's cursor, or ``None`` if the cursor is current."""
         cursor = self._upload.cursor
-        self._version = int(parsed[1]) if (parsed := _CURSOR.fullmatch(cursor)) else 0
+        parsed = _CURSOR.fullmatch(cursor)
+        self._version = int(parsed[1]) if parsed else 0
         entries = await self._read(executor, max(self._version, 1))
         if self._version and entries and _format_cursor(entries[0]) == cursor:
             del entries[0]
@@ -127,7 +128,8 @@ class Journal:
         """
         destination = plan.destination
         keys = [destination.address.key] if destination else []
-        if (held_locks := await executor.locks.acquire(keys, timeout_s=TIMEOUT_S)) is None:
+        held_locks = await executor.locks.acquire(keys, timeout_s=TIMEOUT_S)
+        if held_locks is None:
             raise build_unavailable_error("Other clients are writing to the aggregate.")
         try:
             for _ in range(_CONFLICTS_MAX):
@@ -186,7 +188,8 @@ class Journal:
         """Move the cursor, so that no earlier request can commit the event after its verdict."""
         assert verdict is not None
         if verdict.code in DEFERRED_CODES and not self._upload.tried:
-            return self._build_result(self._upload.cursor, [], verdict)  # it is asked repeatedly
+            # The client repeats a deferred event at each sync, so do not add an entry each time.
+            return self._build_result(self._upload.cursor, [], verdict)
         entry_id = uuid4()
         write = Write(self._client_id, (self._build_entry(entry_id, []),))
         await executor.log.write(write, timeout_s=TIMEOUT_S)

@@ -40,7 +40,10 @@ Receive = Callable[
 def read_stream(read: Callable[[int], bytes]) -> bytes:
     """Return a blocking stream's content. Stop reading once it exceeds the limit of a body."""
     body = bytearray()
-    while len(body) <= BODY_BYTES_MAX and (chunk := read(BODY_BYTES_MAX + 1 - len(body))):
+    while len(body) <= BODY_BYTES_MAX:
+        chunk = read(BODY_BYTES_MAX + 1 - len(body))
+        if not chunk:
+            break
         body += chunk
     return bytes(body)
 

@@ -148,7 +148,8 @@ class CatchUpReader(Generic[S]):
         self, keys: Sequence[AggregateKey], event_id: EventId | None
     ) -> Awaitable[tuple[View[S], ...]]:
         """Load cached states, and remember the log that they come from."""
-        self.epoch, self.was_known = self.known_log.epoch, self.known_log.is_known
+        self.epoch = self.known_log.epoch
+        self.was_known = self.known_log.is_known
         return self.projection.load(keys, event_id, self.domain)
 
     def advance(self, advance: Advance[S]) -> Awaitable[bool]:
@@ -279,12 +280,12 @@ async def _store_progress(reader: CatchUpReader[S], folded: Folded[S], base: int
     """
     advance = folded.step if folded.step.base == base else folded.step._replace(base=base)
     try:
-        is_taken = await reader.advance(advance)
+        is_stored = await reader.advance(advance)
     except StorageError:
         if folded.view.own_result is None:
             raise
         return True
-    return is_taken or folded.view.own_result is not None
+    return is_stored or folded.view.own_result is not None
 
 
 async def _restart_after_trim(

@@ -51,20 +51,20 @@ class AggregateLocks:
         sorted_keys = sorted(set(keys))
         if self.try_acquire(sorted_keys):
             return sorted_keys
-        held: list[AggregateKey] = []
+        held_keys: list[AggregateKey] = []
         try:
             async with asyncio.timeout(timeout_s):
                 for key in sorted_keys:
                     if not self.try_acquire((key,)):
                         await self._wait(key)
-                    held.append(key)
+                    held_keys.append(key)
         except TimeoutError:
-            self.release(held)
+            self.release(held_keys)
             return None
         except asyncio.CancelledError:
-            self.release(held)
+            self.release(held_keys)
             raise
-        return held
+        return held_keys
 
     def release(self, held_locks: HeldLocks) -> None:
         """Unlock the given aggregates.
@@ -85,7 +85,8 @@ class AggregateLocks:
         waiter = asyncio.get_running_loop().create_future()
         queue = self._waiting[key.packed]
         if queue is None:
-            queue = self._waiting[key.packed] = deque()
+            queue = deque()
+            self._waiting[key.packed] = queue
         queue.append(waiter)
         try:
             await waiter

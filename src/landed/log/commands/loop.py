@@ -1,7 +1,9 @@
-"""The ``SafeLoop`` state machine, for commands on one or more aggregates.
+"""``SafeLoop``, which runs a command on one or more aggregates until it has an outcome.
 
-The loop follows the transition table, backs off between attempts, enforces the deadline and builds
-the outcome.
+``SafeLoop.execute`` is the path of every command. Typed commands reach it from ``Store.execute``
+through ``CommandExecutor.execute`` (aggregates/commands.py). Each of its steps is a function in
+steps.py, which reads from the log or writes to it. The table in transitions.py decides what follows
+each step. This module also backs off between attempts, enforces the deadline and builds the outcome.
 """
 
 from __future__ import annotations
@@ -13,6 +15,7 @@ from typing import Final, Generic, TypeVar
 from landed._internal.errors import LandedError
 from landed._internal.instrumentation import EventCallback, ignore_event
 from landed.log.client.base import Log, for_decisions
+from landed.log.commands import steps
 from landed.log.commands.catch_up import CannotFold, CatchUpReader, KnownLog, catch_up
 from landed.log.commands.locks import AggregateLocks
 from landed.log.commands.models import (
@@ -31,7 +34,7 @@ from landed.log.commands.models import (
     Unavailable,
     Unresolved,
 )
-from landed.log.commands.steps import STEPS, Execution
+from landed.log.commands.steps import Execution
 from landed.log.commands.transitions import (
     TRANSITIONS,
     End,
@@ -48,12 +51,19 @@ from landed.log.projections.memory import MemoryProjection
 S = TypeVar("S")
 R = TypeVar("R")
 
-_KEEP: Final = NextSequence.KEEP
-_ENTER: Final = LoopStep.ENTER
-_RECORD: Final = LoopStep.RECORD
-_BACK_OFF: Final = LoopStep.BACK_OFF
-_FRESH: Final = ResponseSource.FRESH
 # These aliases exist because an enum member lookup costs as much as a step.
+_ENTER: Final = LoopStep.ENTER
+_CATCH_UP: Final = LoopStep.CATCH_UP
+_EVALUATE: Final = LoopStep.EVALUATE
+_DECIDE: Final = LoopStep.DECIDE
+_SEND: Final = LoopStep.SEND
+_RECORD: Final = LoopStep.RECORD
+_VERIFY: Final = LoopStep.VERIFY
+_RESOLVE: Final = LoopStep.RESOLVE
+_BACK_OFF: Final = LoopStep.BACK_OFF
+_KEEP: Final = NextSequence.KEEP
+_DERIVE: Final = NextSequence.DERIVE
+_FRESH: Final = ResponseSource.FRESH
 
 
 class SafeLoop(Generic[S]):
@@ -117,31 +127,37 @@ class SafeLoop(Generic[S]):
             locks=self._locks,
             on_event=self._on_event,
         )
-        at = _ENTER
         try:
-            while True:
-                result = await STEPS[at](execution)
-                sequence, then, back_to, otherwise = TRANSITIONS[at, result]
-                if sequence is not _KEEP:
-                    execution.is_deriving = sequence is NextSequence.DERIVE
-                if then is _BACK_OFF:
-                    assert back_to is not None
-                    assert otherwise is not None
-                    execution.last_failure = result
-                    then = back_to if await self._back_off(execution, back_to) else otherwise
-                if isinstance(then, End):
-                    outcome = _build_outcome(execution, then, at)
-                    self._on_event(
-                        "loop.ended",
-                        {
-                            "event_id": execution.event_id,
-                            "at": at,
-                            "result": result,
-                            "end": outcome,
-                        },
-                    )
-                    return outcome
-                at = then
+            step = _choose_next(execution, _ENTER, await steps.validate_and_lock(execution))
+            # Most commands pass once through the first five steps. The table may skip steps, or
+            # go back to an earlier one.
+            while not isinstance(step, End):
+                # Bring the states up to date, and look for an earlier commit of this request.
+                if step is _CATCH_UP:
+                    step = _choose_next(execution, step, await steps.catch_up_targets(execution))
+                # Find out what became of this call's earlier writes, if any outcome is unknown.
+                if step is _EVALUATE:
+                    step = _choose_next(execution, step, await steps.evaluate_attempts(execution))
+                # Run the business rules, write their events, and cache the result.
+                if step is _DECIDE:
+                    step = _choose_next(execution, step, await steps.decide_write(execution))
+                if step is _SEND:
+                    step = _choose_next(execution, step, await steps.send_write(execution))
+                if step is _RECORD:
+                    step = _choose_next(execution, step, await steps.record_result(execution))
+
+                # The log rejected the write as a duplicate. It may have been this request's own.
+                if step is _VERIFY:
+                    step = _choose_next(execution, step, await steps.verify_sequence(execution))
+                # The request is already committed, so its caller gets the original result.
+                if step is _RESOLVE:
+                    step = _choose_next(execution, step, await steps.resolve_result(execution))
+                # After a conflict, an unknown outcome or a temporary failure, wait and try again.
+                if step is _BACK_OFF:
+                    step = await self._back_off(execution)
+            outcome = _build_outcome(execution, step)
+            self._report_end(execution, outcome)
+            return outcome
         finally:
             self._locks.release(execution.held_locks)
 
@@ -195,7 +211,17 @@ class SafeLoop(Generic[S]):
             self._known_log,
         )
 
-    async def _back_off(self, execution: Execution[S, R], back_to: LoopStep) -> bool:
+    async def _back_off(self, execution: Execution[S, R]) -> LoopStep | End:
+        """Wait after a failed step, and return the step to retry, or else the final state."""
+        transition = TRANSITIONS[execution.last_step, execution.last_result]
+        assert transition.back_to is not None
+        assert transition.otherwise is not None
+        execution.last_failure = execution.last_result
+        if await self._sleep_before_retry(execution, transition.back_to):
+            return transition.back_to
+        return transition.otherwise
+
+    async def _sleep_before_retry(self, execution: Execution[S, R], back_to: LoopStep) -> bool:
         """Sleep before retrying a command. Return False if its attempts or its time have run out.
 
         The command keeps its aggregates locked while it sleeps, because other commands on those
@@ -228,13 +254,34 @@ class SafeLoop(Generic[S]):
             execution.attempts += 1
         return True
 
+    def _report_end(self, execution: Execution[S, R], outcome: CommandOutcome[R, S]) -> None:
+        self._on_event(
+            "loop.ended",
+            {
+                "event_id": execution.event_id,
+                "at": execution.last_step,
+                "result": execution.last_result,
+                "end": outcome,
+            },
+        )
 
-def _build_outcome(execution: Execution[S, R], end: End, at: LoopStep) -> CommandOutcome[R, S]:
+
+def _choose_next(execution: Execution[S, R], step: LoopStep, result: StepResult) -> LoopStep | End:
+    """Apply the table's transition for a step's result, and return the next step or final state."""
+    execution.last_step = step
+    execution.last_result = result
+    transition = TRANSITIONS[step, result]
+    if transition.sequence is not _KEEP:
+        execution.is_deriving = transition.sequence is _DERIVE
+    return transition.then
+
+
+def _build_outcome(execution: Execution[S, R], end: End) -> CommandOutcome[R, S]:
     """Build the outcome that ``execute`` returns when a command has reached a final state."""
     attempts = execution.attempts
     match end:
         case End.DONE:
-            if at is _RECORD:
+            if execution.last_step is _RECORD:
                 return execution.build_done(_FRESH)
             is_exact = all(
                 recorded is None or recorded.is_exact for recorded in execution.recorded_results
@@ -243,13 +290,10 @@ def _build_outcome(execution: Execution[S, R], end: End, at: LoopStep) -> Comman
                 ResponseSource.ORIGINAL if is_exact else ResponseSource.REBUILT
             )
         case End.GIVE_UP:
-            return _build_outcome(
-                execution,
-                choose_final_state(
-                    execution.last_failure, is_outcome_unknown=execution.is_outcome_unknown
-                ),
-                at,
+            final_state = choose_final_state(
+                execution.last_failure, is_outcome_unknown=execution.is_outcome_unknown
             )
+            return _build_outcome(execution, final_state)
         case End.REJECTED:
             assert execution.rejection is not None
             return CommandRejected(
@@ -276,7 +320,8 @@ def _build_outcome(execution: Execution[S, R], end: End, at: LoopStep) -> Comman
 def _classify_applied(execution: Execution[S, R]) -> Applied:
     if execution.is_committed:
         return Applied.APPLIED
-    # The other faults come from reading a durable change beyond the attempt's expected version.
-    is_unread = execution.fault is not None and execution.fault.kind is FaultKind.REJECTED
-    is_unknown = execution.may_commit if is_unread else bool(execution.unknown_attempts)
+    # A rejected request says nothing about earlier attempts. Every other fault comes from reading a
+    # durable change beyond the expected version, so a rejected attempt can no longer commit.
+    is_request_rejected = execution.fault is not None and execution.fault.kind is FaultKind.REJECTED
+    is_unknown = execution.may_commit if is_request_rejected else bool(execution.unknown_attempts)
     return Applied.UNKNOWN if is_unknown else Applied.NOT_APPLIED

@@ -1,15 +1,14 @@
-"""The steps of the write loop.
+"""The steps of a command, in the order in which ``SafeLoop.execute`` (loop.py) calls them.
 
-Each returns a result, which the transition table maps to the next step.
+Each returns a result, which the table in transitions.py maps to the next step.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
-from collections.abc import Sequence as Seq
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from types import MappingProxyType
-from typing import Any, Final, Generic, TypeVar
+from typing import Final, Generic, TypeVar
 
 from landed._internal.errors import LandedError, StorageError
 from landed._internal.instrumentation import EventCallback
@@ -68,10 +67,29 @@ from landed.log.projections.base import (
     fingerprint_in,
 )
 
-# --- The mutable state of one command execution.
-
 S = TypeVar("S")
 R = TypeVar("R")
+
+# These aliases exist because an enum member lookup costs as much as a step.
+_WELL_FORMED: Final = StepResult.WELL_FORMED
+_NO_HIT: Final = StepResult.NO_HIT
+_CLEAR: Final = StepResult.CLEAR
+_ACCEPTED: Final = StepResult.ACCEPTED
+_COMMITTED: Final = StepResult.COMMITTED
+_RECORDED: Final = StepResult.RECORDED
+
+_MAY_BE_STALE: Final = (
+    StepResult.CONFLICT,
+    StepResult.TAKEN,
+    StepResult.MISSING,
+    StepResult.WRITE_REJECTED,
+)
+"""Rejections that a write based on stale states can cause."""
+_REVERSIBLE: Final = (StepResult.CONFLICT, StepResult.IN_FLIGHT, StepResult.MISSING)
+"""Rejections that may be caused by a write that is not durable yet (rule S18)."""
+
+_tuple_new = tuple.__new__
+"""Builds named tuples on the hot path, at a third of the constructor's cost."""
 
 
 class Execution(Generic[S, R]):
@@ -89,7 +107,7 @@ class Execution(Generic[S, R]):
     may_skip_read: bool = True
     """Whether the attempt may use the projection's states without reading the log."""
     is_fresh: bool = False
-    """The log was read for this call."""
+    """Whether this call has read the log. Until then, its cached states may be stale."""
 
     recorded_results: list[RecordedResult[S] | None]
     """The results found so far, in the order of the targets."""
@@ -108,11 +126,16 @@ class Execution(Generic[S, R]):
     unknown_attempts: tuple[WriteAttempt, ...] = ()
     """Attempts with an unknown outcome. They are evaluated after each catch-up."""
     rejected_attempts: tuple[WriteAttempt, ...] = ()
-    """Attempts that lost to a write that may not be durable. If its flush fails, a delayed duplicate
-    of such an attempt can still land."""
+    """Attempts that lost to a write that may not be durable.
+
+    If the flush of that write fails, a delayed duplicate of such an attempt can still commit.
+    """
     versions: tuple[int, ...] = ()
     """The committed versions of the targets with events, in order, or empty if the server omits them."""
 
+    last_step: LoopStep = LoopStep.ENTER
+    last_result: StepResult = StepResult.WELL_FORMED
+    """The result of ``last_step``, which is the step that ended most recently."""
     last_send_result: StepResult | None = None
     last_failure: StepResult = StepResult.NOT_SENT
     retry_after_s: float = 0.0
@@ -157,7 +180,8 @@ class Execution(Generic[S, R]):
     def may_commit(self) -> bool:
         """Whether an earlier write attempt, or a delayed duplicate of it, may still be committed."""
         if self.command.may_skip_targets:
-            # A newer version of a skipped target proves nothing until ``evaluate_attempts`` (rule S34).
+            # A newer version of a skipped target proves nothing until the attempts have been
+            # evaluated (rule S34).
             return bool(self.unknown_attempts or self.rejected_attempts)
         return bool(self.unknown_attempts) or any(
             can_commit(attempt, self.views) for attempt in self.rejected_attempts
@@ -184,95 +208,7 @@ class Execution(Generic[S, R]):
         return Done(tuple(results), tuple(versions), source, self.attempts)
 
 
-# --- Classification of failed reads and writes, and their effect on the execution's state.
-
-
-def _record_read_failure(execution: Execution[S, R], error: LandedError) -> StepResult:
-    """Record a failed read in the command's execution state, and classify the failure.
-
-    Return ``READ_FAILED`` if the read can be retried, or ``BROKEN`` if the failure is permanent.
-    """
-    result = classify_read_error(error)
-    execution.detail = str(error)
-    execution.known_log.is_known = False
-    execution.retry_after_s = _retry_after_s(error)
-    if result is StepResult.BROKEN:
-        code = error.code if isinstance(error, LogRejectedError) else 0
-        execution.fault = CannotFold(FaultKind.REJECTED, str(error), code)
-    return result
-
-
-def _record_write_failure(execution: Execution[S, R], error: LandedError) -> StepResult:
-    """Record a failed write in the command's execution state, and classify the failure.
-
-    For example, return ``CONFLICT`` for a version conflict, or ``UNKNOWN`` if the write may have
-    been committed.
-    """
-    result = classify_write_error(error)
-    execution.detail = str(error)
-    execution.retry_after_s = _retry_after_s(error)
-    code = error.code if isinstance(error, LogRejectedError) else 0
-    match result:
-        case StepResult.UNKNOWN:
-            execution.unknown_attempts = (*execution.unknown_attempts, execution.attempt)
-            execution.known_log.is_known = False
-        case StepResult.NOT_SENT | StepResult.BUSY:
-            execution.known_log.is_known = False
-        case StepResult.TAKEN:
-            execution.taken_error = error if isinstance(error, SequenceTakenError) else None
-        case StepResult.CONFLICT if _is_wrong_epoch(error):
-            execution.known_log.is_known = False
-        case StepResult.CONFLICT:
-            if isinstance(error, VersionConflictError) and suggests_deletion(
-                error, execution.views
-            ):
-                execution.verify_missing = True
-        case StepResult.REGRESSED:
-            execution.known_log.is_known = False
-            execution.fault = CannotFold(FaultKind.REGRESSED, str(error), code)
-        case StepResult.MISSING:
-            execution.verify_missing = True
-            if execution.was_missing:
-                execution.fault = CannotFold(FaultKind.CLOSED, str(error), code)
-                return StepResult.CLOSED
-            execution.was_missing = True
-        case StepResult.WRITE_REJECTED:
-            execution.fault = CannotFold(FaultKind.REJECTED, str(error), code)
-        case _:
-            pass
-    return result
-
-
-def _is_wrong_epoch(error: LandedError) -> bool:
-    return isinstance(error, VersionConflictError) and error.actual == WRONG_EPOCH
-
-
-def _retry_after_s(error: LandedError) -> float:
-    return error.retry_after_s or 0.0 if isinstance(error, BusyError) else 0.0
-
-
-# --- The steps of the write loop.
-
-# These aliases exist because an enum member lookup costs as much as a step.
-_WELL_FORMED: Final = StepResult.WELL_FORMED
-_NO_HIT: Final = StepResult.NO_HIT
-_CLEAR: Final = StepResult.CLEAR
-_ACCEPTED: Final = StepResult.ACCEPTED
-_COMMITTED: Final = StepResult.COMMITTED
-_RECORDED: Final = StepResult.RECORDED
-
-_MAY_BE_STALE: Final = (
-    StepResult.CONFLICT,
-    StepResult.TAKEN,
-    StepResult.MISSING,
-    StepResult.WRITE_REJECTED,
-)
-"""Rejections that a write based on stale states can cause."""
-_REVERSIBLE: Final = (StepResult.CONFLICT, StepResult.IN_FLIGHT, StepResult.MISSING)
-"""Rejections that may be caused by a write that is not durable yet (rule S18)."""
-
-_tuple_new = tuple.__new__
-"""Builds named tuples on the hot path, at a third of the constructor's cost."""
+# --- The steps of every command
 
 
 async def validate_and_lock(execution: Execution[S, R]) -> StepResult:
@@ -405,67 +341,6 @@ async def decide_write(execution: Execution[S, R]) -> StepResult:
     return await _check_same_log(execution) or result
 
 
-async def _check_same_log(execution: Execution[S, R]) -> StepResult | None:
-    """Return None if the command's states come from the log that is running now, or else a failure.
-
-    An outcome without a write needs this check, because no epoch guard protects it (rule S32).
-    """
-    try:
-        if not await execution.reader.was_restored():
-            return None
-    except LandedError as error:
-        return _record_read_failure(execution, error)
-    execution.detail = "The log was restored or replaced while the command was running."
-    return StepResult.READ_FAILED
-
-
-def _run_rules(execution: Execution[S, R]) -> StepResult:
-    command = execution.command
-    views = execution.views
-    decision = command.decide(tuple([view.state for view in views]))
-    if isinstance(decision, Reject):
-        if not execution.is_fresh:
-            return StepResult.STALE
-        execution.rejection = decision
-        return StepResult.REJECTED_WHILE_UNKNOWN if execution.may_commit else StepResult.REJECTED
-    _check_shape(decision, command)
-    if execution.is_deriving:
-        client_seqs = tuple([next_seq(view) for view in views])
-        execution.is_deriving = False
-    else:
-        client_seqs = execution.attempt.client_seqs
-    fold = execution.reader.domain.fold
-    event_id = execution.event_id
-    guards = []
-    parts = []
-    states = []
-    skipped = []
-    for view, first_seq, new_events in zip(views, client_seqs, decision.events, strict=True):
-        key, state, version = view[:3]
-        events = []
-        for client_seq, new in enumerate(new_events, first_seq):
-            major, value, minor, event_ms, iv = new
-            event = _tuple_new(Event, (client_seq, 0, event_id, event_ms, major, minor, value, iv))
-            # Fold before sending, so that a bug in the domain cannot hide a successful write.
-            state = fold(state, event, key)
-            events.append(event)
-        _check_fingerprint(execution, events, key)
-        states.append(state)
-        # The expected version comes from this attempt's view. Only version 0 may create.
-        guards.append(version)
-        is_written = bool(events)
-        if not is_written:
-            skipped.append(len(states) - 1)
-        part = (key, tuple(events), version, is_written and version == 0, is_written)
-        parts.append(_tuple_new(Part, part))
-    if (epoch := execution.reader.epoch) is not None:
-        parts.append(build_epoch_guard(views[0].key.org, *epoch))
-    execution.attempt = _tuple_new(WriteAttempt, (client_seqs, tuple(guards), tuple(skipped)))
-    execution.next_states = tuple(states)
-    execution.write = _tuple_new(Write, (execution.identity.client_id, tuple(parts), None))
-    return _ACCEPTED
-
-
 async def send_write(execution: Execution[S, R]) -> StepResult:
     """Send the command's events to the log once, and return whether or how the write failed."""
     assert execution.write is not None
@@ -476,8 +351,8 @@ async def send_write(execution: Execution[S, R]) -> StepResult:
     try:
         write_result = await execution.reader.log.write(execution.write, timeout_s=timeout_s)
     except LandedError as error:
-        execution.last_send_result = _record_write_failure(execution, error)
-        result = execution.last_send_result
+        result = _record_write_failure(execution, error)
+        execution.last_send_result = result
         if not execution.is_fresh and result in _MAY_BE_STALE:
             result = StepResult.STALE
         elif result is StepResult.REGRESSED:
@@ -505,16 +380,16 @@ async def record_result(execution: Execution[S, R]) -> StepResult:
     parts = execution.write.parts[: len(execution.views)]  # without the epoch guard
     expected_versions = next_versions(execution.attempt)
     versions = execution.versions or expected_versions
-    committed = iter(versions)
+    committed_versions = iter(versions)
     fingerprint = bytes(execution.command.fingerprint)
     # Counted from the send, so that a pause of this process does not extend the window.
     life_ms = max(
         0.0, execution.policy.life_ms - (execution.reader.now() - execution.sent_at) * 1000
     )
-    steps: list[Advance[S]] = []
+    advances: list[Advance[S]] = []
     for index, part in enumerate(parts):
         state = execution.next_states[index]
-        version = next(committed) if part.events else execution.attempt.guards[index]
+        version = next(committed_versions) if part.events else execution.attempt.guards[index]
         recorded: RecordedResult[S] = _tuple_new(
             RecordedResult, (state, version, fingerprint, True, None)
         )
@@ -525,13 +400,13 @@ async def record_result(execution: Execution[S, R]) -> StepResult:
         base = execution.attempt.guards[index]
         newest_ms = execution.views[index].newest_ms
         client_seq = part.events[-1].client_seq
-        step = (part.key, base, state, version, client_seq, newest_ms, (entry,))
-        steps.append(_tuple_new(Advance, step))
-    if len(steps) > 1:
-        steps.sort(key=lambda advance: advance.key)
+        fields = (part.key, base, state, version, client_seq, newest_ms, (entry,))
+        advances.append(_tuple_new(Advance, fields))
+    if len(advances) > 1:
+        advances.sort(key=lambda advance: advance.key)
     try:
         if not execution.reader.is_outdated:
-            await execution.projection.record(steps)
+            await execution.projection.record(advances)
     except StorageError as error:
         execution.on_event(
             "loop.record_failed", {"event_id": execution.event_id, "detail": str(error)}
@@ -545,6 +420,9 @@ async def record_result(execution: Execution[S, R]) -> StepResult:
         )
         return StepResult.WRONG_VERSION
     return _RECORDED
+
+
+# --- The steps of a request that may already be committed
 
 
 async def verify_sequence(execution: Execution[S, R]) -> StepResult:
@@ -578,49 +456,7 @@ async def resolve_result(execution: Execution[S, R]) -> StepResult:
     return result
 
 
-async def _collect_results(execution: Execution[S, R]) -> StepResult:
-    reader = execution.reader
-    try:
-        for index, key in enumerate(execution.command.targets):
-            if execution.recorded_results[index] is not None:
-                continue
-            (view,) = await reader.projection.load((key,), execution.event_id, reader.domain)
-            if view.own_result is None:
-                # The aggregate is known to have been written, so always verify "not found".
-                caught_up = await catch_up(reader, view, execution.event_id, verify_missing=True)
-                if isinstance(caught_up, CannotFold):
-                    execution.fault = caught_up
-                    return StepResult.BROKEN
-                view = caught_up
-            recorded = view.own_result
-            if recorded is None:
-                may_be_empty = index > 0 and execution.command.may_skip_targets
-                version = execution.committed_at.get(index, 0 if may_be_empty else 1)
-                if is_behind(view, version):
-                    execution.detail = (
-                        f"Version {version} of aggregate {key} is committed but not readable yet."
-                    )
-                    return StepResult.BEHIND
-                recorded = RecordedResult(view.state, view.version, None, is_exact=False)
-            elif is_different_command(recorded.fingerprint, execution.command.fingerprint):
-                return StepResult.OTHER_FINGERPRINT
-            execution.recorded_results[index] = recorded
-    except LandedError as error:
-        result = _record_read_failure(execution, error)
-        return StepResult.BEHIND if result is StepResult.READ_FAILED else result
-    return StepResult.RESOLVED
-
-
-STEPS: Final[dict[LoopStep, Callable[[Execution[Any, Any]], Awaitable[StepResult]]]] = {
-    LoopStep.ENTER: validate_and_lock,
-    LoopStep.CATCH_UP: catch_up_targets,
-    LoopStep.EVALUATE: evaluate_attempts,
-    LoopStep.DECIDE: decide_write,
-    LoopStep.SEND: send_write,
-    LoopStep.RECORD: record_result,
-    LoopStep.VERIFY: verify_sequence,
-    LoopStep.RESOLVE: resolve_result,
-}
+# --- Catching up: recognizing a retry
 
 
 def _recognize_retry(execution: Execution[S, R]) -> StepResult:
@@ -713,6 +549,206 @@ async def _scan_for_request(execution: Execution[S, R], horizon_s: float) -> Ste
     return _recognize_retry(execution)
 
 
+# --- Deciding
+
+
+def _run_rules(execution: Execution[S, R]) -> StepResult:
+    command = execution.command
+    views = execution.views
+    decision = command.decide(tuple([view.state for view in views]))
+    if isinstance(decision, Reject):
+        if not execution.is_fresh:
+            return StepResult.STALE
+        execution.rejection = decision
+        return StepResult.REJECTED_WHILE_UNKNOWN if execution.may_commit else StepResult.REJECTED
+    _check_shape(decision, command)
+    _build_write(execution, decision)
+    return _ACCEPTED
+
+
+def _check_shape(decision: Accept, command: Command[S, R]) -> None:
+    target_count = len(command.targets)
+    required = decision.events[:1] if command.may_skip_targets else decision.events
+    if len(decision.events) != target_count or not all(required):
+        raise ValueError(
+            "The command's decide function must return at least one event for "
+            f"{'the first' if command.may_skip_targets else 'each'} of the "
+            f"{target_count} targets, but the event counts are "
+            f"{[len(events) for events in decision.events]}."
+        )
+
+
+def _build_write(execution: Execution[S, R], decision: Accept) -> None:
+    """Turn a decision into the next write attempt, and compute the states that follow it."""
+    views = execution.views
+    if execution.is_deriving:
+        client_seqs = tuple([next_seq(view) for view in views])
+        execution.is_deriving = False
+    else:
+        client_seqs = execution.attempt.client_seqs
+    fold = execution.reader.domain.fold
+    event_id = execution.event_id
+    expected_versions = []
+    parts = []
+    states = []
+    skipped_parts = []
+    for view, first_seq, new_events in zip(views, client_seqs, decision.events, strict=True):
+        key, state, version = view[:3]
+        events = []
+        for client_seq, new_event in enumerate(new_events, first_seq):
+            major, value, minor, event_ms, iv = new_event
+            event = _tuple_new(Event, (client_seq, 0, event_id, event_ms, major, minor, value, iv))
+            # Fold before sending, so that a bug in the domain cannot hide a successful write.
+            state = fold(state, event, key)
+            events.append(event)
+        _check_fingerprint(execution, events, key)
+        states.append(state)
+        # The expected version comes from this attempt's view. Only version 0 may create.
+        expected_versions.append(version)
+        is_written = bool(events)
+        if not is_written:
+            skipped_parts.append(len(states) - 1)
+        part = (key, tuple(events), version, is_written and version == 0, is_written)
+        parts.append(_tuple_new(Part, part))
+    if (epoch := execution.reader.epoch) is not None:
+        parts.append(build_epoch_guard(views[0].key.org, *epoch))
+    execution.attempt = _tuple_new(
+        WriteAttempt, (client_seqs, tuple(expected_versions), tuple(skipped_parts))
+    )
+    execution.next_states = tuple(states)
+    execution.write = _tuple_new(Write, (execution.identity.client_id, tuple(parts), None))
+
+
+def _check_fingerprint(
+    execution: Execution[S, R], events: Sequence[Event], key: AggregateKey
+) -> None:
+    """Raise ``ValueError`` unless the command's hash can be recomputed from its events.
+
+    Other instances of the service recompute this hash (the fingerprint) from the log to recognize a
+    retry. With a mismatch, they would reject the retry as a different command.
+    """
+    domain = execution.reader.domain
+    expected = execution.command.fingerprint
+    derived = fingerprint_in(events, execution.event_id, key, domain)
+    if derived is not None and derived != expected:
+        raise ValueError(
+            f"The write was not sent. The command's fingerprint is {expected!r}, but "
+            f"{type(domain).__name__}.fingerprint_of returns {derived!r} for its event. Build "
+            "both from the same operation and parts, in the same order."
+        )
+
+
+async def _check_same_log(execution: Execution[S, R]) -> StepResult | None:
+    """Return None if the command's states come from the log that is running now, or else a failure.
+
+    An outcome without a write needs this check, because no epoch guard protects it (rule S32).
+    """
+    try:
+        if not await execution.reader.was_restored():
+            return None
+    except LandedError as error:
+        return _record_read_failure(execution, error)
+    execution.detail = "The log was restored or replaced while the command was running."
+    return StepResult.READ_FAILED
+
+
+# --- Failed reads and writes
+
+
+def _record_read_failure(execution: Execution[S, R], error: LandedError) -> StepResult:
+    """Record a failed read in the command's execution state, and classify the failure.
+
+    Return ``READ_FAILED`` if the read can be retried, or ``BROKEN`` if the failure is permanent.
+    """
+    result = classify_read_error(error)
+    execution.detail = str(error)
+    execution.known_log.is_known = False
+    execution.retry_after_s = _retry_after_s(error)
+    if result is StepResult.BROKEN:
+        code = error.code if isinstance(error, LogRejectedError) else 0
+        execution.fault = CannotFold(FaultKind.REJECTED, str(error), code)
+    return result
+
+
+def _record_write_failure(execution: Execution[S, R], error: LandedError) -> StepResult:
+    """Record a failed write in the command's execution state, and classify the failure.
+
+    For example, return ``CONFLICT`` for a version conflict, or ``UNKNOWN`` if the write may have
+    been committed.
+    """
+    result = classify_write_error(error)
+    execution.detail = str(error)
+    execution.retry_after_s = _retry_after_s(error)
+    code = error.code if isinstance(error, LogRejectedError) else 0
+    match result:
+        case StepResult.UNKNOWN:
+            execution.unknown_attempts = (*execution.unknown_attempts, execution.attempt)
+            execution.known_log.is_known = False
+        case StepResult.NOT_SENT | StepResult.BUSY:
+            execution.known_log.is_known = False
+        case StepResult.TAKEN:
+            execution.taken_error = error if isinstance(error, SequenceTakenError) else None
+        case StepResult.CONFLICT if _is_wrong_epoch(error):
+            execution.known_log.is_known = False
+        case StepResult.CONFLICT:
+            if isinstance(error, VersionConflictError) and suggests_deletion(
+                error, execution.views
+            ):
+                execution.verify_missing = True
+        case StepResult.REGRESSED:
+            execution.known_log.is_known = False
+            execution.fault = CannotFold(FaultKind.REGRESSED, str(error), code)
+        case StepResult.MISSING:
+            execution.verify_missing = True
+            if execution.was_missing:
+                execution.fault = CannotFold(FaultKind.CLOSED, str(error), code)
+                return StepResult.CLOSED
+            execution.was_missing = True
+        case StepResult.WRITE_REJECTED:
+            execution.fault = CannotFold(FaultKind.REJECTED, str(error), code)
+        case _:
+            pass
+    return result
+
+
+def _is_wrong_epoch(error: LandedError) -> bool:
+    return isinstance(error, VersionConflictError) and error.actual == WRONG_EPOCH
+
+
+def _retry_after_s(error: LandedError) -> float:
+    if isinstance(error, BusyError):
+        return error.retry_after_s or 0.0
+    return 0.0
+
+
+async def _classify_lower_version(execution: Execution[S, R]) -> StepResult:
+    """Find out why the log reported a lower version for an aggregate than the one read earlier.
+
+    Return ``CLOSED`` if the aggregate was deleted, which some servers report as version 0. Return
+    ``REGRESSED`` if the log has lost events. Otherwise return ``CONFLICT``, so that the command
+    retries.
+    """
+    for view in execution.views:
+        if not view.version:
+            continue
+        try:
+            details = await execution.reader.details(view.key)
+        except AggregateMissingError:
+            return StepResult.REGRESSED
+        except LandedError:
+            # Nothing was written, and the next catch-up reports the cause.
+            return StepResult.CONFLICT
+        if details.is_deleted:
+            execution.fault = CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
+            return StepResult.CLOSED
+        if details.version < view.version:
+            return StepResult.REGRESSED
+    return StepResult.CONFLICT  # a delete that was accepted and is not visible yet
+
+
+# --- Finding the events and results of an earlier attempt
+
+
 async def _find_owners(
     execution: Execution[S, R], attempt: WriteAttempt, parts: tuple[int, ...]
 ) -> StepResult:
@@ -752,32 +788,6 @@ async def _find_owners(
     return result
 
 
-async def _classify_lower_version(execution: Execution[S, R]) -> StepResult:
-    """Find out why the log reported a lower version for an aggregate than the one read earlier.
-
-    Return ``CLOSED`` if the aggregate was deleted, which some servers report as version 0. Return
-    ``REGRESSED`` if the log has lost events. Otherwise return ``CONFLICT``, so that the command
-    retries.
-    """
-    for view in execution.views:
-        if not view.version:
-            continue
-        try:
-            details = await execution.reader.details(view.key)
-        except AggregateMissingError:
-            return StepResult.REGRESSED
-        except LandedError:
-            return (
-                StepResult.CONFLICT
-            )  # nothing was written, and the next catch-up reports the cause
-        if details.is_deleted:
-            execution.fault = CannotFold(FaultKind.CLOSED, f"Aggregate {view.key} is deleted.")
-            return StepResult.CLOSED
-        if details.version < view.version:
-            return StepResult.REGRESSED
-    return StepResult.CONFLICT  # a delete that was accepted and is not visible yet
-
-
 async def _raise_floors(execution: Execution[S, R]) -> None:
     """Cache the highest used sequence number after the log rejects a write as a duplicate.
 
@@ -790,7 +800,7 @@ async def _raise_floors(execution: Execution[S, R]) -> None:
     for key, client_seq in zip(
         execution.command.targets, execution.attempt.client_seqs, strict=True
     ):
-        is_named = taken_error.key == key if taken_error.key is not None else True
+        is_named = taken_error.key is None or taken_error.key == key
         if is_named and taken_error.attempted_seq in (None, client_seq):
             try:
                 await execution.projection.raise_floor(key, taken_error.highest_seq)
@@ -800,32 +810,34 @@ async def _raise_floors(execution: Execution[S, R]) -> None:
                 )
 
 
-def _check_shape(decision: Accept, command: Command[S, R]) -> None:
-    target_count = len(command.targets)
-    required = decision.events[:1] if command.may_skip_targets else decision.events
-    if len(decision.events) != target_count or not all(required):
-        raise ValueError(
-            "The command's decide function must return at least one event for "
-            f"{'the first' if command.may_skip_targets else 'each'} of the "
-            f"{target_count} targets, but the event counts are "
-            f"{[len(events) for events in decision.events]}."
-        )
-
-
-def _check_fingerprint(
-    execution: Execution[S, R], events: Sequence[Event], key: AggregateKey
-) -> None:
-    """Raise ``ValueError`` unless the command's hash can be recomputed from its events.
-
-    Other instances of the service recompute this hash (the fingerprint) from the log to recognize a
-    retry. With a mismatch, they would reject the retry as a different command.
-    """
-    domain = execution.reader.domain
-    expected = execution.command.fingerprint
-    derived = fingerprint_in(events, execution.event_id, key, domain)
-    if derived is not None and derived != expected:
-        raise ValueError(
-            f"The write was not sent. The command's fingerprint is {expected!r}, but "
-            f"{type(domain).__name__}.fingerprint_of returns {derived!r} for its event. Build "
-            "both from the same operation and parts, in the same order."
-        )
+async def _collect_results(execution: Execution[S, R]) -> StepResult:
+    reader = execution.reader
+    try:
+        for index, key in enumerate(execution.command.targets):
+            if execution.recorded_results[index] is not None:
+                continue
+            (view,) = await reader.projection.load((key,), execution.event_id, reader.domain)
+            if view.own_result is None:
+                # The aggregate is known to have been written, so always verify "not found".
+                caught_up = await catch_up(reader, view, execution.event_id, verify_missing=True)
+                if isinstance(caught_up, CannotFold):
+                    execution.fault = caught_up
+                    return StepResult.BROKEN
+                view = caught_up
+            recorded = view.own_result
+            if recorded is None:
+                may_be_empty = index > 0 and execution.command.may_skip_targets
+                version = execution.committed_at.get(index, 0 if may_be_empty else 1)
+                if is_behind(view, version):
+                    execution.detail = (
+                        f"Version {version} of aggregate {key} is committed but not readable yet."
+                    )
+                    return StepResult.BEHIND
+                recorded = RecordedResult(view.state, view.version, None, is_exact=False)
+            elif is_different_command(recorded.fingerprint, execution.command.fingerprint):
+                return StepResult.OTHER_FINGERPRINT
+            execution.recorded_results[index] = recorded
+    except LandedError as error:
+        result = _record_read_failure(execution, error)
+        return StepResult.BEHIND if result is StepResult.READ_FAILED else result
+    return StepResult.RESOLVED

@@ -7,7 +7,7 @@ versions and sequences.
 
 from __future__ import annotations
 
-from collections.abc import Sequence as Seq
+from collections.abc import Sequence
 from enum import StrEnum
 from typing import Any, Final, NamedTuple
 
@@ -251,7 +251,7 @@ class AttemptStatus(StrEnum):
 
 
 def classify_attempt(
-    attempt: WriteAttempt, views: Seq[View[Any]]
+    attempt: WriteAttempt, views: Sequence[View[Any]]
 ) -> tuple[AttemptStatus, tuple[int, ...]]:
     """Determine whether a write with an unknown outcome can still commit.
 
@@ -272,10 +272,12 @@ def classify_attempt(
     )
     if contested:
         return AttemptStatus.CONTESTED, contested
-    return (AttemptStatus.LIVE if can_commit(attempt, views) else AttemptStatus.DEAD), ()
+    if can_commit(attempt, views):
+        return AttemptStatus.LIVE, ()
+    return AttemptStatus.DEAD, ()
 
 
-def can_commit(attempt: WriteAttempt, views: Seq[View[Any]]) -> bool:
+def can_commit(attempt: WriteAttempt, views: Sequence[View[Any]]) -> bool:
     """Return whether a write attempt could still commit.
 
     It cannot once any of its aggregates has moved past the version that the attempt expects.
@@ -302,7 +304,7 @@ def is_behind(view: View[Any], version: int) -> bool:
     return view.version < version
 
 
-def suggests_deletion(error: VersionConflictError, views: Seq[View[Any]]) -> bool:
+def suggests_deletion(error: VersionConflictError, views: Sequence[View[Any]]) -> bool:
     """Return whether a version conflict could mean that the aggregate was deleted.
 
     The sign of a deletion is that reading an aggregate found nothing, yet the conflict reports a
