@@ -161,7 +161,7 @@ QueueKey = AggregateKey | str
 K = TypeVar("K", AggregateKey, str)
 
 
-class Owner(NamedTuple):
+class QueueOwner(NamedTuple):
     """The user and the tenant whose events a queue sends to the gateway. For direct sync, both are None."""
 
     user: str | None = None
@@ -349,7 +349,7 @@ def plan_repair(
         is_whole: Whether ``owners`` comes from a history that was never trimmed.
     """
     highest_seq = max(reported, *owners) if owners else reported
-    there = {
+    committed_ids = {
         id.bytes for id in owners.values() if id
     }  # a sender can choose UUIDs with equal hashes
     # Sequences increase along a history, so everything after a visible event is visible too. If even
@@ -358,13 +358,13 @@ def plan_repair(
     synced: list[int] = []
     renumber: list[int] = []
     stuck_at: int | None = None
-    is_moving = False
+    is_renumbering = False
     for entry in entries:
         seq = entry.client_seq
-        if entry.event_id.bytes in there:
+        if entry.event_id.bytes in committed_ids:
             synced.append(seq)
-        elif is_moving or visible_from <= seq <= highest_seq:
-            is_moving = True
+        elif is_renumbering or visible_from <= seq <= highest_seq:
+            is_renumbering = True
             renumber.append(seq)
         elif seq > highest_seq:
             break

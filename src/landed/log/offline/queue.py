@@ -24,16 +24,16 @@ from landed._internal.process import run_coroutine
 from landed.log.client.base import Log, for_decisions
 from landed.log.ids import AggregateKey, ClientId
 from landed.log.offline.models import (
-    Owner,
     QueuedEvent,
     QueueKey,
     QueueLimits,
+    QueueOwner,
     Recovered,
     Saved,
     Status,
     TypedEvent,
 )
-from landed.log.offline.sender import Sender, Synced
+from landed.log.offline.sender import DirectSender, Synced
 from landed.log.offline.store import QueueStore, QueueTransaction
 from landed.log.offline.uploader import Uploader
 
@@ -65,7 +65,7 @@ class AsyncQueue:
         self._on_event = on_event
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="landed-queue")
         self._is_closed = False
-        self._one_sender = asyncio.Lock()
+        self._sync_lock = asyncio.Lock()
         self._connected = asyncio.Event()
         self._has_work = asyncio.Event()
 
@@ -151,11 +151,15 @@ class AsyncQueue:
             PoolClosedError: The log was closed.
         """
         self._store.check_route(is_gateway=isinstance(to, httpx.AsyncClient))
-        sender = self._uploader(to) if isinstance(to, httpx.AsyncClient) else self._sender(to)
+        sender = (
+            self._create_uploader(to)
+            if isinstance(to, httpx.AsyncClient)
+            else self._create_sender(to)
+        )
         timeout_s = None if timeout is None else parse_wait_s("sync", "timeout", timeout)
         time_limit = asyncio.timeout(timeout_s)
         try:
-            async with time_limit, self._one_sender:
+            async with time_limit, self._sync_lock:
                 await sender.run()
         except TimeoutError:
             if not time_limit.expired():
@@ -171,8 +175,8 @@ class AsyncQueue:
         while True:
             self._has_work.clear()
             synced = await self.sync(to)
-            is_held = synced.needs_login or synced.deferred
-            pause_s = to_seconds(self._store.limits.backoff_max) if is_held else None
+            needs_retry = synced.needs_login or synced.deferred
+            pause_s = to_seconds(self._store.limits.backoff_max) if needs_retry else None
             with suppress(TimeoutError):
                 async with asyncio.timeout(pause_s):
                     await self._has_work.wait()
@@ -208,9 +212,9 @@ class AsyncQueue:
 
         The rejected event is sent again. Return False if the aggregate was not blocked.
         """
-        is_free = await self._in_thread(lambda: self._store.unblock(key))
+        was_blocked = await self._in_thread(lambda: self._store.unblock(key))
         self._has_work.set()
-        return is_free
+        return was_blocked
 
     async def prune(self) -> int:
         """Delete the queued events that the log has already stored, and return the count."""
@@ -237,8 +241,8 @@ class AsyncQueue:
         self._store.raise_if_inherited("this queue")  # the thread does not survive a fork
         return asyncio.get_running_loop().run_in_executor(self._thread, work)
 
-    def _sender(self, log: Log) -> Sender:
-        return Sender(
+    def _create_sender(self, log: Log) -> DirectSender:
+        return DirectSender(
             self._store,
             for_decisions(log),
             in_thread=self._in_thread,
@@ -248,7 +252,7 @@ class AsyncQueue:
             connected=self._connected,
         )
 
-    def _uploader(self, http: httpx.AsyncClient) -> Uploader:
+    def _create_uploader(self, http: httpx.AsyncClient) -> Uploader:
         async def post(body: bytes, timeout_s: float) -> httpx.Response:
             return await http.post(
                 "events", content=body, headers=_JSON, timeout=timeout_s, follow_redirects=False
@@ -290,7 +294,7 @@ class DeviceQueue:
         """
         self._store = store
         self._on_event = on_event
-        self._one_sender = threading.Lock()
+        self._sync_lock = threading.Lock()
 
     @classmethod
     def open(
@@ -381,7 +385,7 @@ class DeviceQueue:
         timeout_s = None if timeout is None else parse_wait_s("sync", "timeout", timeout)
         if isinstance(to, httpx.Client):
             self._store.raise_if_inherited("this queue")
-            with self._one_sender:
+            with self._sync_lock:
                 return blocking.run_blocking(self._upload(to, timeout_s))
 
         async def run(queue: AsyncQueue, log: Log) -> Synced:
@@ -416,7 +420,7 @@ class DeviceQueue:
         open_log: Callable[[], Awaitable[Log]],
         run: Callable[[AsyncQueue, Log], Awaitable[T]],
     ) -> T:
-        async def opened() -> T:
+        async def run_with_log() -> T:
             queue = AsyncQueue(self._store, on_event=self._on_event)
             try:
                 async with await open_log() as log:
@@ -425,8 +429,8 @@ class DeviceQueue:
                 queue.stop_thread()
 
         self._store.raise_if_inherited("this queue")
-        with self._one_sender:
-            return run_coroutine(opened())
+        with self._sync_lock:
+            return run_coroutine(run_with_log())
 
     def pending(self, key: QueueKey | None = None) -> tuple[tuple[QueueKey, QueuedEvent], ...]:
         """Return the events that are waiting to be synced, oldest first, with their aggregate keys.
@@ -476,7 +480,7 @@ def _open_store(
 ) -> QueueStore:
     if user is None and tenant is not None:
         raise ConfigurationError("tenant= is for the gateway, which also needs user=.")
-    owner = Owner(*(None if one is None else str(one) for one in (user, tenant)))
+    owner = QueueOwner(*(None if value is None else str(value) for value in (user, tenant)))
     return QueueStore.open(
         path, clock=clock or SystemClock(), limits=QueueLimits(**limits), owner=owner
     )
@@ -489,14 +493,14 @@ def _check_base_url(http: httpx.Client | httpx.AsyncClient) -> None:
         )
 
 
-def _summarize(sender: Sender | Uploader, status: Status, *, is_in_time: bool) -> Synced:
+def _summarize(sender: DirectSender | Uploader, status: Status, *, is_in_time: bool) -> Synced:
     return Synced(
         landed=sender.landed,
         left=status.queued,
         blocked=status.blocked,
         is_in_time=is_in_time,
         last_error=sender.last_error,
-        recovered=sender.recovered if isinstance(sender, Sender) else Recovered((), (), ()),
+        recovered=sender.recovered if isinstance(sender, DirectSender) else Recovered((), (), ()),
         deferred=status.deferred,
         needs_login=isinstance(sender, Uploader) and sender.needs_login,
     )

@@ -22,12 +22,12 @@ from landed._internal.sqlite_files import OpenFiles, create_private
 from landed.log.ids import AggregateKey, ClientId, EventId
 from landed.log.offline.models import (
     Blocked,
-    Owner,
     QueuedEvent,
     QueueError,
     QueueFullError,
     QueueKey,
     QueueLimits,
+    QueueOwner,
     Status,
 )
 from landed.log.storage.sqlite.file import FileLock
@@ -117,7 +117,7 @@ def connect_file(path: Path) -> sqlite3.Connection:
         # Check before any pragma, so that an unrelated file's journal mode is not changed.
         if connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()[0]:
             check_format(connection, str(path))
-        return configured(connection)
+        return configure_connection(connection)
     except BaseException as error:
         if connection is not None:
             connection.close()
@@ -128,7 +128,7 @@ def connect_file(path: Path) -> sqlite3.Connection:
         raise
 
 
-def configured(connection: sqlite3.Connection) -> sqlite3.Connection:
+def configure_connection(connection: sqlite3.Connection) -> sqlite3.Connection:
     """Configure a connection for explicit transactions and durable commits, and return it."""
     connection.isolation_level = None
     connection.execute("PRAGMA journal_mode = WAL")
@@ -156,8 +156,8 @@ def open_to_read(path: Path) -> sqlite3.Connection:
     return connection
 
 
-def prepare(
-    connection: sqlite3.Connection, name: str, client_id: UUID | None, owner: Owner
+def prepare_file(
+    connection: sqlite3.Connection, name: str, client_id: UUID | None, owner: QueueOwner
 ) -> None:
     """Initialize an empty queue file, or check that an existing one is valid.
 
@@ -170,10 +170,10 @@ def prepare(
         if not connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()[0]:
             for statement in _TABLES:
                 connection.execute(statement)
-            own = client_id or uuid4()
+            new_id = client_id or uuid4()
             connection.execute(
                 "INSERT INTO device (only_row, client_id, user, tenant) VALUES (1, ?, ?, ?)",
-                (own.bytes, *owner),
+                (new_id.bytes, *owner),
             )
             connection.execute("INSERT INTO counter VALUES (1, 1)")
             connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
@@ -205,16 +205,16 @@ def check_format(connection: sqlite3.Connection, name: str) -> None:
     """
     try:
         application = connection.execute("PRAGMA application_id").fetchone()[0]
-        found = connection.execute("PRAGMA user_version").fetchone()[0]
+        file_format = connection.execute("PRAGMA user_version").fetchone()[0]
     except sqlite3.OperationalError as error:
         raise StorageError(f"Cannot read {name}: {error}") from None
     except sqlite3.DatabaseError as error:
         raise IncompatibleStorageError(f"{name} is not a Landed queue: {error}") from None
     if application != APPLICATION_ID:
         raise IncompatibleStorageError(f"{name} is not a Landed queue. Check the path.")
-    if found != FORMAT:
+    if file_format != FORMAT:
         raise IncompatibleStorageError(
-            f"{name} has format {found}, but this release supports format {FORMAT}. "
+            f"{name} has format {file_format}, but this release supports format {FORMAT}. "
             "Upgrade Landed to a release that can read this queue file."
         )
 
@@ -242,7 +242,7 @@ def entry_of(row: tuple[Any, ...]) -> QueuedEvent:
     return QueuedEvent(seq, event, event_ms, major, minor, value, iv, bool(attempted))
 
 
-def status_in(sql: sqlite3.Connection, page_bytes: int, limit: int) -> Status:
+def read_status(sql: sqlite3.Connection, page_bytes: int, limit: int) -> Status:
     """Return a queue's event counts, its size and the aggregates that cannot sync.
 
     The caller must have opened a transaction, so that the values are consistent.
@@ -325,7 +325,7 @@ class QueueFile(OwnedByProcess):
         if self._files is not None:
             self._files.leave()
 
-    def _used(self, sql: sqlite3.Connection) -> int:
+    def _used_bytes(self, sql: sqlite3.Connection) -> int:
         (pages,) = sql.execute("PRAGMA page_count").fetchone()
         (free,) = sql.execute("PRAGMA freelist_count").fetchone()
         return int((pages - free) * self._page_bytes)
@@ -360,22 +360,22 @@ class QueueFile(OwnedByProcess):
                     raise
                 _roll_back(sql)
                 if isinstance(error, sqlite3.Error):
-                    raise self._translated(error, is_committing=is_committing) from error
+                    raise self._translate_error(error, is_committing=is_committing) from error
                 raise
 
-    def _translated(self, error: sqlite3.Error, *, is_committing: bool) -> Exception:
+    def _translate_error(self, error: sqlite3.Error, *, is_committing: bool) -> Exception:
         code = getattr(error, "sqlite_errorcode", 0) & 0xFF
         if code == sqlite3.SQLITE_FULL:
             limit = self.limits.disk_bytes_max
             return QueueFullError(
-                used_bytes=self._used(self._sql),
+                used_bytes=self._used_bytes(self._sql),
                 limit_bytes=limit,
                 full_disk=self._name if self._is_disk_full() else None,
             )
         if isinstance(error, sqlite3.ProgrammingError | sqlite3.IntegrityError) or code == 1:
             return error  # caused by one of the application's statements
-        known = not is_committing or code == sqlite3.SQLITE_BUSY
-        return StorageError(f"{self._name}: {error}", is_outcome_known=known)
+        is_outcome_known = not is_committing or code == sqlite3.SQLITE_BUSY
+        return StorageError(f"{self._name}: {error}", is_outcome_known=is_outcome_known)
 
     def _is_disk_full(self) -> bool:
         """Return whether the disk that holds the queue file is full.

@@ -151,7 +151,9 @@ def classify_taken(
             return Regressed(
                 highest_seq, f", and sequence {entry.client_seq} belongs to another event"
             )
-    visible = [e.client_seq for e in run.entries if owners.get(e.client_seq) == e.event_id]
+    visible = [
+        entry.client_seq for entry in run.entries if owners.get(entry.client_seq) == entry.event_id
+    ]
     return ConfirmedRun(run, max(visible)) if visible else NotVisible()
 
 
@@ -175,22 +177,22 @@ async def owners_of(
     """
     filters = ReadFilters(include_client=client_id, min_client_seq=first, max_client_seq=last)
     try:
-        return await _owners(log, Read(key, filters))
+        return await _read_owners(log, Read(key, filters))
     except AggregateMissingError:
         return {}
-    except TrimmedError as trimmed:
+    except TrimmedError as trim_error:
         if is_all_needed:
             raise
-        if trimmed.first_version is None:
+        if trim_error.first_version is None:
             return {}
-        filters = filters._replace(from_version=trimmed.first_version)
+        filters = filters._replace(from_version=trim_error.first_version)
     try:
-        return await _owners(log, Read(key, filters))
+        return await _read_owners(log, Read(key, filters))
     except (AggregateMissingError, TrimmedError):
         return {}
 
 
-async def _owners(log: Log, read: Read) -> dict[int, EventId | None]:
+async def _read_owners(log: Log, read: Read) -> dict[int, EventId | None]:
     owners: dict[int, EventId | None] = {}
     async for batch in log.read_all(read):
         if batch.client_id == read.filters.include_client:
@@ -242,19 +244,19 @@ async def append_run(
     fewer = run.entries[: len(run.entries) // 2]
     try:
         appended = await log.write(write, timeout_s=timeout_s)
-    except SequenceTakenError as taken:
-        if taken.highest_seq is not None or not fewer:
-            return await _resolve_taken(log, run, client_id, taken)
+    except SequenceTakenError as taken_error:
+        if taken_error.highest_seq is not None or not fewer:
+            return await _resolve_taken(log, run, client_id, taken_error)
         # the server omitted the highest sequence, so check one event at a time
         fewer = run.entries[:1]
     except LandedError as error:
-        following = choose_action(error)
-        if following is SendAction.FAULT:
+        action = choose_action(error)
+        if action is SendAction.FAULT:
             raise SendingFaultError(
                 "The log reported a version conflict for a write without an expected version, "
                 f"which indicates a bug: {error}. Nothing was marked as synced."
             ) from error
-        if following is not SendAction.BLOCK:
+        if action is not SendAction.BLOCK:
             raise
         if not fewer:
             if run.entries[0].is_attempted and await _is_visible(log, run, client_id):
@@ -264,8 +266,8 @@ async def append_run(
             return RunRejected(code, "too large" if is_large else str(error))
     else:
         return Committed(run.last, appended.versions[0])
-    rest = run._replace(entries=fewer)
-    return await append_run(log, rest, client_id=client_id, timeout_s=timeout_s)
+    shorter_run = run._replace(entries=fewer)
+    return await append_run(log, shorter_run, client_id=client_id, timeout_s=timeout_s)
 
 
 async def _is_visible(log: Log, run: Run[AggregateKey], client_id: ClientId) -> bool:
@@ -301,7 +303,7 @@ async def _resolve_taken(
 
 T = TypeVar("T")
 
-_HUNG_UP: Final = frozenset({"eof", "reset"})
+_DISCONNECT_REASONS: Final = frozenset({"eof", "reset"})
 
 
 class InThread(Protocol):
@@ -332,7 +334,7 @@ class Synced:
     """Whether the sync has stopped because the client is not signed in as the queue's user and tenant."""
 
 
-class Sender:
+class DirectSender:
     """The task that sends a device queue's events to a log.
 
     A queue runs only one sender at a time.
@@ -357,11 +359,11 @@ class Sender:
         self._on_event = on_event
         self._connected = connected
         self._failures = 0
-        self._singly: dict[int, int] = {}
+        self._isolated_until: dict[int, int] = {}
         """Aggregates that are sent one event at a time up to a sequence, to isolate a failing
         event.
         """
-        self._hung_up: tuple[int, int] | None = None
+        self._last_disconnect: tuple[int, int] | None = None
         """The aggregate and first sequence of the last request, if its connection closed without a
         response.
         """
@@ -382,18 +384,20 @@ class Sender:
         confirmed: ConfirmedRun | None = None
         after = 0
         while True:
-            run = await self._take(confirmed, after)
+            run = await self._take_run(confirmed, after)
             if run is None:
                 await self._in_thread(self._store.renew_identity)
                 return
             after = run.aggregate
             confirmed = await self._send(run)
 
-    async def _take(self, confirmed: ConfirmedRun | None, after: int) -> Run[AggregateKey] | None:
+    async def _take_run(
+        self, confirmed: ConfirmedRun | None, after: int
+    ) -> Run[AggregateKey] | None:
         store = self._store
-        most = self._store.limits.run_events_max
+        run_events_max = self._store.limits.run_events_max
         # If one aggregate is sent event by event, all are. This is rare and brief.
-        events_max = 1 if self._singly else most
+        events_max = 1 if self._isolated_until else run_events_max
         return await self._in_thread(
             lambda: store.take(confirmed, after=after, events_max=events_max)
         )
@@ -401,7 +405,7 @@ class Sender:
     async def _send(self, run: Run[AggregateKey]) -> ConfirmedRun | None:
         timeout_s = to_seconds(self._limits.attempt_timeout)
         try:
-            found = await append_run(
+            result = await append_run(
                 self._log, run, client_id=self._store.client_id, timeout_s=timeout_s
             )
         except LandedError as error:
@@ -409,7 +413,7 @@ class Sender:
                 raise
             await self._pause(error, self._isolate_failing_event(run, error))
             return None
-        match found:
+        match result:
             case Committed(upto, version):
                 return self._confirm(run, upto, "taken" if version is None else "fresh")
             case RunRejected(code, reason):
@@ -417,15 +421,15 @@ class Sender:
             case NotVisible():
                 await self._block(run, code=0, reason=UNKNOWN_OUTCOME_REASON)
             case Regressed():
-                await self._recover(run, found)
+                await self._recover(run, result)
         return None
 
     def _confirm(self, run: Run[AggregateKey], upto: int, how: str) -> ConfirmedRun:
         count = sum(entry.client_seq <= upto for entry in run.entries)
         self._failures = 0
         self.landed += count
-        if upto >= self._singly.get(run.aggregate, upto + 1):
-            del self._singly[run.aggregate]
+        if upto >= self._isolated_until.get(run.aggregate, upto + 1):
+            del self._isolated_until[run.aggregate]
         fields = {"key": str(run.key), "first": run.first, "last": upto, "events": count}
         self._on_event("offline.landed", {**fields, "how": how})
         return ConfirmedRun(run, upto)
@@ -436,13 +440,15 @@ class Sender:
         If the same write causes two disconnects in a row, its events are then sent one at a time.
         Return a description of the offending event, or an empty string if none is identified yet.
         """
-        is_hung_up = isinstance(error, OutcomeUnknownError) and error.reason in _HUNG_UP
-        sent = (run.aggregate, run.first) if is_hung_up else None
-        before = self._hung_up
-        self._hung_up = sent
-        if sent is None or sent != before:
+        is_disconnect = (
+            isinstance(error, OutcomeUnknownError) and error.reason in _DISCONNECT_REASONS
+        )
+        disconnect = (run.aggregate, run.first) if is_disconnect else None
+        previous_disconnect = self._last_disconnect
+        self._last_disconnect = disconnect
+        if disconnect is None or disconnect != previous_disconnect:
             return ""
-        self._singly.setdefault(run.aggregate, run.last)
+        self._isolated_until.setdefault(run.aggregate, run.last)
         if len(run.entries) > 1:
             return ""
         size = len(run.entries[0].value)
@@ -450,7 +456,7 @@ class Sender:
 
     async def _block(self, run: Run[AggregateKey], *, code: int, reason: str) -> None:
         await self._in_thread(lambda: self._store.block(run, code=code, reason=reason))
-        self._singly.pop(run.aggregate, None)
+        self._isolated_until.pop(run.aggregate, None)
         fields = {"key": str(run.key), "client_seq": run.first, "code": code, "reason": reason}
         self._on_event("offline.blocked", fields)
 
@@ -476,7 +482,7 @@ class Sender:
         self._connected.clear()
         self._failures = 0
 
-    async def _recover(self, run: Run[AggregateKey], found: Regressed) -> None:
+    async def _recover(self, run: Run[AggregateKey], regression: Regressed) -> None:
         """Repair one aggregate's queued events after the queue file was copied or restored.
 
         Events that the log already has are marked as sent. Events whose sequence numbers were
@@ -484,7 +490,7 @@ class Sender:
         """
         store = self._store
         key = run.key
-        fields = {"key": str(key), "sent": run.attempted_seq, "seen": found.highest_seq}
+        fields = {"key": str(key), "sent": run.attempted_seq, "seen": regression.highest_seq}
         self._on_event("offline.regressed", fields)
         await self._in_thread(lambda: store.record_rejection(run))
         pending = await self._in_thread(lambda: store.pending(key))
@@ -499,15 +505,15 @@ class Sender:
             except TrimmedError:
                 owners = await read()
                 is_whole = False
-        except LandedError as failed:
-            await self._pause(failed)
+        except LandedError as error:
+            await self._pause(error)
             return
         repair = plan_repair(
             run.aggregate,
             key,
             entries,
             owners=owners,
-            reported=found.highest_seq,
+            reported=regression.highest_seq,
             is_whole=is_whole,
         )
         recovered = await self._in_thread(lambda: store.repair(repair))

@@ -192,26 +192,28 @@ class SequencedWriter:
         )
         write = Write.to(key, [event], client_id=self._client_id, expected_version=ANY)
         try:
-            landed = await self._log.write(write, timeout_s=timeout_s)
-        except SequenceTakenError as taken:
-            await self._check_owner(key, sequence.number, event_id, taken)
+            appended = await self._log.write(write, timeout_s=timeout_s)
+        except SequenceTakenError as taken_error:
+            await self._check_owner(key, sequence.number, event_id, taken_error)
             return Written(sequence, None)
-        return Written(sequence, landed.versions[0] if landed.versions else None)
+        return Written(sequence, appended.versions[0] if appended.versions else None)
 
     async def _check_owner(
-        self, key: AggregateKey, number: int, event_id: UUID, taken: SequenceTakenError
+        self, key: AggregateKey, number: int, event_id: UUID, taken_error: SequenceTakenError
     ) -> None:
         owners = await owners_of(self._log, key, client_id=self._client_id, first=1)
         if owners.get(number) == event_id:
             return
         # Sequences increase along the history. If a lower and a higher one are visible, this one
         # was skipped.
-        is_skipped = any(one < number for one in owners) and any(one > number for one in owners)
+        is_skipped = any(other < number for other in owners) and any(
+            other > number for other in owners
+        )
         if number in owners or is_skipped:
-            raise SequenceOrderError(key=key, client_seq=number) from taken
+            raise SequenceOrderError(key=key, client_seq=number) from taken_error
         raise OutcomeUnknownError(
             "server", detail=f"sequence {number} is taken, but its event is not visible"
-        ) from taken
+        ) from taken_error
 
 
 # --- A test helper that checks whether a worker's sequences are stable across crashes.
@@ -281,14 +283,14 @@ async def assert_restart_stable(
     assert expected is not None
     assert expected, "The worker sent nothing. Add pending events to its initial state."
     for steps in range(_STEPS_MAX):
-        found = await _run_and_audit(make_state, identify, steps)
-        if found is None:
+        sequences = await _run_and_audit(make_state, identify, steps)
+        if sequences is None:
             return steps
-        doubled = {name: numbers for name, numbers in found.items() if len(numbers) > 1}
-        assert not doubled, (
-            f"After a crash at step {steps}, events were written with several sequences: {doubled}"
+        duplicated = {name: numbers for name, numbers in sequences.items() if len(numbers) > 1}
+        assert not duplicated, (
+            f"After a crash at step {steps}, events were written with several sequences: {duplicated}"
         )
-        missing = expected.keys() - found.keys()
+        missing = expected.keys() - sequences.keys()
         assert not missing, f"After a crash at step {steps}, events are missing: {missing}"
     raise AssertionError(
         f"The worker did not finish within {_STEPS_MAX} steps. "
@@ -316,13 +318,13 @@ async def _run_and_audit(
             if not killing.has_killed:
                 return None
         await start()(log)
-        found: dict[object, list[int]] = defaultdict(list)
+        sequences: dict[object, list[int]] = defaultdict(list)
         after = 0
         while True:
             page = await log.feed(FeedRead(after, _FEED_LIMIT))
             for entry in page.entries:
                 for event in entry.batch.events if entry.batch else ():
-                    found[identify(event)].append(event.client_seq)
+                    sequences[identify(event)].append(event.client_seq)
             if page.is_at_end:
-                return dict(found)
+                return dict(sequences)
             after = page.next_after

@@ -24,12 +24,12 @@ from landed.log.offline.models import (
     AggregateRepair,
     ConfirmedRun,
     EventIdReusedError,
-    Owner,
     QueuedEvent,
     QueueError,
     QueueFullError,
     QueueKey,
     QueueLimits,
+    QueueOwner,
     Recovered,
     Run,
     Saved,
@@ -43,13 +43,13 @@ from landed.log.offline.schema import (
     QUEUED,
     SYNCED,
     QueueFile,
-    configured,
+    configure_connection,
     connect_file,
     entry_of,
     open_to_read,
     pack_key,
-    prepare,
-    status_in,
+    prepare_file,
+    read_status,
     unpack_key,
 )
 from landed.log.storage.sqlite.file import FileLock, resolve
@@ -97,7 +97,7 @@ class QueueTransaction:
         else:
             saved_ms = to_unix_us(check_aware("saved_at", saved_at)) // 1000
         entry = QueuedEvent(0, EventId(event_id or uuid4()), saved_ms, 1, 0, value, None, False)
-        return self._put(self._open(), "".join(name), entry, event_id is not None)
+        return self._put(self._require_connection(), "".join(name), entry, event_id is not None)
 
     def enqueue(
         self,
@@ -124,16 +124,16 @@ class QueueTransaction:
             iv=iv,
             is_attempted=False,
         )
-        return self._put(self._open(), key, entry, event_id is not None)
+        return self._put(self._require_connection(), key, entry, event_id is not None)
 
     def execute(self, statement: str, parameters: Iterable[Any] = ()) -> sqlite3.Cursor:
         """Execute a statement on your own tables in the queue's file.
 
         The table names device, counter, aggregates, events and committed_ids are reserved.
         """
-        return self._open().execute(statement, tuple(parameters))
+        return self._require_connection().execute(statement, tuple(parameters))
 
-    def _open(self) -> sqlite3.Connection:
+    def _require_connection(self) -> sqlite3.Connection:
         if self._sql is None:
             raise QueueError(
                 "The transaction has ended. Use it only inside the function passed to save()."
@@ -158,7 +158,7 @@ def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Blo
     """
     sql.execute("UPDATE counter SET next_seq = max(next_seq, ?)", (repair.highest_seq + 1,))
     sql.executemany(
-        "UPDATE events SET state = ? WHERE client_seq = ?", [(SYNCED, n) for n in repair.synced]
+        "UPDATE events SET state = ? WHERE client_seq = ?", [(SYNCED, seq) for seq in repair.synced]
     )
     count = len(repair.synced)
     sql.execute("UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, repair.aggregate))
@@ -166,9 +166,9 @@ def apply_repair(sql: sqlite3.Connection, repair: AggregateRepair, *, block: Blo
     if repair.stuck_at is not None:
         sql.execute("UPDATE events SET attempted = 1 WHERE client_seq = ?", (repair.stuck_at,))
         block(sql, repair.aggregate, repair.stuck_at, 0, UNKNOWN_OUTCOME_REASON)
-    moved = tuple([(old, _renumber(sql, old)) for old in repair.renumber])
+    renumbered = tuple([(old, _renumber(sql, old)) for old in repair.renumber])
     stuck = () if repair.stuck_at is None else (repair.stuck_at,)
-    return Recovered(repair.synced, moved, stuck)
+    return Recovered(repair.synced, renumbered, stuck)
 
 
 def _renumber(sql: sqlite3.Connection, old: int) -> int:
@@ -207,7 +207,7 @@ class QueueStore(QueueFile):
         clock: Clock,
         limits: QueueLimits | None = None,
         client_id: UUID | None = None,
-        owner: Owner | None = None,
+        owner: QueueOwner | None = None,
         name: str = "the queue",
     ) -> None:
         """Take ownership of a connection. Use ``open`` to create a store from a path.
@@ -221,13 +221,15 @@ class QueueStore(QueueFile):
         """Bytes that can be saved before the file size is measured again."""
         self.has_checked_rejections = False
         """Whether the gateway has confirmed the stored rejections since the file was opened."""
-        prepare(connection, name, client_id, owner or Owner())
+        prepare_file(connection, name, client_id, owner or QueueOwner())
         self._page_bytes = connection.execute("PRAGMA page_size").fetchone()[0]
-        most = (self.limits.disk_bytes_max + _RESERVE_BYTES) // self._page_bytes
-        connection.execute(f"PRAGMA max_page_count = {most}")
-        own, *stored = connection.execute("SELECT client_id, user, tenant FROM device").fetchone()
-        self.client_id = ClientId(UUID(bytes=own))
-        self.owner = Owner(*stored)
+        pages_max = (self.limits.disk_bytes_max + _RESERVE_BYTES) // self._page_bytes
+        connection.execute(f"PRAGMA max_page_count = {pages_max}")
+        stored_id, *stored_owner = connection.execute(
+            "SELECT client_id, user, tenant FROM device"
+        ).fetchone()
+        self.client_id = ClientId(UUID(bytes=stored_id))
+        self.owner = QueueOwner(*stored_owner)
         if owner not in (None, self.owner):
             raise ConfigurationError(
                 f"{name} was created with user={self.owner.user!r} and tenant={self.owner.tenant!r}. "
@@ -242,7 +244,7 @@ class QueueStore(QueueFile):
         clock: Clock,
         limits: QueueLimits | None = None,
         client_id: UUID | None = None,
-        owner: Owner | None = None,
+        owner: QueueOwner | None = None,
     ) -> QueueStore:
         """Open or create a queue file, and lock it until ``close``.
 
@@ -280,7 +282,7 @@ class QueueStore(QueueFile):
         """Create a queue store on an open SQLite connection, rolling back any open transaction."""
         if connection.in_transaction:
             connection.execute("ROLLBACK")
-        return cls(configured(connection), clock=clock, **options)
+        return cls(configure_connection(connection), clock=clock, **options)
 
     # --- saving -------------------------------------------------------------------------------
 
@@ -322,10 +324,10 @@ class QueueStore(QueueFile):
         An event whose id is already queued is not added again.
         """
         self.check_route(is_gateway=isinstance(key, str))
-        self._check(entry)
-        known = self._known(sql, key, entry) if may_be_known else None
-        if known is not None:
-            return known
+        self._check_entry(entry)
+        saved = self._find_saved(sql, key, entry) if may_be_known else None
+        if saved is not None:
+            return saved
         self._make_room(sql, len(entry.value) + _ROW_BYTES)
         (seq,) = sql.execute(
             "UPDATE counter SET next_seq = next_seq + 1 RETURNING next_seq - 1"
@@ -345,7 +347,9 @@ class QueueStore(QueueFile):
         )
         return Saved(seq, entry.event_id, key)
 
-    def _known(self, sql: sqlite3.Connection, key: QueueKey, entry: QueuedEvent) -> Saved | None:
+    def _find_saved(
+        self, sql: sqlite3.Connection, key: QueueKey, entry: QueuedEvent
+    ) -> Saved | None:
         """Return the sequence number and id of the saved event with ``entry``'s id, or None.
 
         Raises ``EventIdReusedError`` if that event has different content, or has an unknown outcome and
@@ -388,7 +392,7 @@ class QueueStore(QueueFile):
                 "httpx.Client to DeviceQueue.sync, or an httpx.AsyncClient to AsyncQueue.sync."
             )
 
-    def _check(self, entry: QueuedEvent) -> None:
+    def _check_entry(self, entry: QueuedEvent) -> None:
         if entry.type_major < 1:
             raise MalformedWriteError(
                 f"The event type must be 1 or greater, not {entry.type_major}.", code=2001
@@ -408,10 +412,10 @@ class QueueStore(QueueFile):
         """
         limit = self.limits.disk_bytes_max
         if self._room < needed:
-            used = self._used(sql)
+            used = self._used_bytes(sql)
             if used + needed > limit:
                 self._prune(sql)
-                used = self._used(sql)
+                used = self._used_bytes(sql)
                 if used + needed > limit:
                     raise QueueFullError(used_bytes=used, limit_bytes=limit)
             # Assume half of the free space, because pages fill unevenly and the application has
@@ -451,7 +455,7 @@ class QueueStore(QueueFile):
             if row is None:
                 return None
             aggregate, packed, attempted_seq = row
-            entries = self._first_of(sql, aggregate, events_max, self.limits.run_bytes_max)
+            entries = self._read_oldest(sql, aggregate, events_max, self.limits.run_bytes_max)
             run = Run(aggregate, AggregateKey.from_packed(packed), entries, attempted_seq)
             self._mark_attempted(sql, run)
             return run
@@ -466,15 +470,15 @@ class QueueStore(QueueFile):
             )
             self._set_attempted(sql, run.aggregate, run.last)
 
-    def _first_of(
-        self, sql: sqlite3.Connection, aggregate: int, most: int, bytes_max: int
+    def _read_oldest(
+        self, sql: sqlite3.Connection, aggregate: int, events_max: int, bytes_max: int
     ) -> tuple[QueuedEvent, ...]:
         entries: list[QueuedEvent] = []
         size = 0
         rows = sql.execute(
             f"SELECT {COLUMNS} FROM events WHERE aggregate = ? AND state = 0 "  # noqa: S608
             "ORDER BY client_seq LIMIT ?",
-            (aggregate, most),
+            (aggregate, events_max),
         )
         for row in rows:
             entry = entry_of(row)
@@ -492,14 +496,14 @@ class QueueStore(QueueFile):
         ).rowcount
         if confirmed.upto < run.last:
             self._restore_attempted(sql, run)
-        self._count_synced(sql, run.aggregate, count)
+        self._add_synced_count(sql, run.aggregate, count)
 
-    def _count_synced(self, sql: sqlite3.Connection, aggregate: int, count: int) -> None:
+    def _add_synced_count(self, sql: sqlite3.Connection, aggregate: int, count: int) -> None:
         sql.execute("UPDATE aggregates SET queued = queued - ? WHERE id = ?", (count, aggregate))
-        (kept,) = sql.execute(
+        (synced_count,) = sql.execute(
             "UPDATE device SET synced = synced + ? RETURNING synced", (count,)
         ).fetchone()
-        if kept > self.limits.synced_events_max:
+        if synced_count > self.limits.synced_events_max:
             self._prune(sql)
 
     def record_rejection(self, run: Run[AggregateKey]) -> None:
@@ -550,7 +554,7 @@ class QueueStore(QueueFile):
                 "WHERE id = ? AND (SELECT state FROM events WHERE client_seq = blocked_seq) = ?",
                 (run.aggregate, SYNCED),
             )
-            self._count_synced(sql, run.aggregate, count)
+            self._add_synced_count(sql, run.aggregate, count)
             return count
 
     def take_upload(self, aggregate: int, events_max: int) -> tuple[Run[str], str] | None:
@@ -560,7 +564,7 @@ class QueueStore(QueueFile):
             name, attempted_seq, cursor = sql.execute(
                 "SELECT key, attempted_seq, cursor FROM aggregates WHERE id = ?", (aggregate,)
             ).fetchone()
-            if not (entries := self._first_of(sql, aggregate, events_max, bytes_max)):
+            if not (entries := self._read_oldest(sql, aggregate, events_max, bytes_max)):
                 return None
             run: Run[str] = Run(aggregate, name, entries, attempted_seq)
             self._mark_attempted(sql, run)
@@ -589,7 +593,7 @@ class QueueStore(QueueFile):
             rejected = result.rejected
             if rejected is not None and (seq := self._find_queued(sql, rejected.id)) is not None:
                 self._block(sql, run.aggregate, seq, rejected.code, rejected.detail)
-            self._count_synced(sql, run.aggregate, count)
+            self._add_synced_count(sql, run.aggregate, count)
             return count
 
     def _mark_committed(self, sql: sqlite3.Connection, run: Run[str], ids: list[UUID]) -> int:
@@ -689,15 +693,15 @@ class QueueStore(QueueFile):
         Does nothing while events are still queued. The copy may send the same events, and the log
         detects duplicates only if both senders have the same client id.
         """
-        own = ClientId(uuid4())
+        new_id = ClientId(uuid4())
         with self._transaction() as sql:
             is_new = sql.execute(
                 "UPDATE device SET client_id = ?, copy_detected = 0 WHERE copy_detected "
                 "AND NOT EXISTS (SELECT 1 FROM aggregates WHERE queued > 0)",
-                (own.bytes,),
+                (new_id.bytes,),
             ).rowcount
         if is_new:
-            self.client_id = own
+            self.client_id = new_id
 
     # --- reading ------------------------------------------------------------------------------
 
@@ -716,7 +720,7 @@ class QueueStore(QueueFile):
     def status(self) -> Status:
         """Return the counts of queued, synced and abandoned events, and the blocked aggregates."""
         with self._transaction() as sql:
-            return status_in(sql, self._page_bytes, self.limits.disk_bytes_max)
+            return read_status(sql, self._page_bytes, self.limits.disk_bytes_max)
 
     def prune(self) -> int:
         """Delete synced events from the file and return how many were deleted.
@@ -739,13 +743,14 @@ class QueueStore(QueueFile):
     def _remember(self, sql: sqlite3.Connection, committed: list[tuple[bytes, int]]) -> None:
         """Store the ids and sequences of committed events, and delete the oldest beyond the limit."""
         limits = self.limits
-        most = min(limits.remembered_ids_max, limits.disk_bytes_max // _DISK_BYTES_PER_ID)
+        ids_max = min(limits.remembered_ids_max, limits.disk_bytes_max // _DISK_BYTES_PER_ID)
         sql.executemany(
             "INSERT OR IGNORE INTO committed_ids (event_id, client_seq) VALUES (?, ?)",
-            committed[max(0, len(committed) - most) :],
+            committed[max(0, len(committed) - ids_max) :],
         )
         sql.execute(
-            "DELETE FROM committed_ids WHERE id <= (SELECT max(id) FROM committed_ids) - ?", (most,)
+            "DELETE FROM committed_ids WHERE id <= (SELECT max(id) FROM committed_ids) - ?",
+            (ids_max,),
         )
 
 

@@ -31,7 +31,7 @@ _UNREADABLE_CODES: Final = {"upload_unreadable": "invalid_event", "upload_too_la
 """The gateway's own codes for a request that it cannot read, and the rejection that each leads to."""
 
 
-class _Step(Enum):
+class _SyncAction(Enum):
     """What one request means for the rest of a sync."""
 
     CONTINUE = auto()
@@ -44,7 +44,7 @@ class _Step(Enum):
 class _Failure(NamedTuple):
     """A request without a result. Its outcome is unknown."""
 
-    step: _Step
+    step: _SyncAction
     reason: str
     status: int = 0
     retry_after_s: float = 0.0
@@ -105,7 +105,9 @@ class Uploader:
         deferred = self._deferred
         failed: set[int] = set()
         while waiting := [
-            one for one in await self._in_thread(self._store.list_sendable) if one not in deferred
+            aggregate
+            for aggregate in await self._in_thread(self._store.list_sendable)
+            if aggregate not in deferred
         ]:
             if failed.issuperset(waiting):
                 failed.clear()
@@ -117,16 +119,16 @@ class Uploader:
                 if aggregate in failed:
                     continue
                 match await self._send(aggregate):
-                    case _Step.SKIP_NAME:
+                    case _SyncAction.SKIP_NAME:
                         deferred.add(aggregate)
-                    case _Step.RETRY_NAME:
+                    case _SyncAction.RETRY_NAME:
                         failed.add(aggregate)
-                    case _Step.RETRY_ALL:
+                    case _SyncAction.RETRY_ALL:
                         await self._pause()
-                    case _Step.STOP:
+                    case _SyncAction.STOP:
                         self.needs_login = True
                         return
-                    case _Step.CONTINUE:
+                    case _SyncAction.CONTINUE:
                         pass
 
     async def _check_rejections(self) -> bool:
@@ -134,8 +136,8 @@ class Uploader:
 
         The file may be a backup from before such an event was sent again and committed.
         """
-        for run, stored in await self._in_thread(self._store.list_rejected):
-            cursor = stored
+        for run, stored_cursor in await self._in_thread(self._store.list_rejected):
+            cursor = stored_cursor
             while isinstance(result := await self._request(run, cursor), UploadResult):
                 if result.cursor == cursor:
                     break
@@ -148,30 +150,30 @@ class Uploader:
                 return False
         return True
 
-    async def _send(self, aggregate: int) -> _Step:
+    async def _send(self, aggregate: int) -> _SyncAction:
         store = self._store
-        most = self._store.limits.upload_events_max
-        size = self._sizes.get(aggregate, most)
-        if (taken := await self._in_thread(lambda: store.take_upload(aggregate, size))) is None:
-            return _Step.CONTINUE
-        run, cursor = taken
+        events_max = self._store.limits.upload_events_max
+        size = self._sizes.get(aggregate, events_max)
+        if (upload := await self._in_thread(lambda: store.take_upload(aggregate, size))) is None:
+            return _SyncAction.CONTINUE
+        run, cursor = upload
         result = await self._request(run, cursor)
         if isinstance(result, _Failure):
             # A smaller request may pass a slow network, and it isolates an event that causes an error.
             self._sizes[aggregate] = max(1, len(run.entries) // 2)
             if result.status in _UNREADABLE_STATUSES and len(run.entries) > 1:
-                return _Step.CONTINUE
+                return _SyncAction.CONTINUE
             if result.code in _UNREADABLE_CODES:
                 result = await self._request_verdict(run, cursor, result)
         else:
-            self._sizes[aggregate] = min(most, size * 2)
+            self._sizes[aggregate] = min(events_max, size * 2)
         if isinstance(result, _Failure):
             self.last_error = result.reason
             self._retry_after_s = max(self._retry_after_s, result.retry_after_s)
             return result.step
         count = await self._in_thread(lambda: store.record_upload(run, cursor, result))
         self._report(run, result, count)
-        return _Step.CONTINUE if result.deferred is None else _Step.SKIP_NAME
+        return _SyncAction.CONTINUE if result.deferred is None else _SyncAction.SKIP_NAME
 
     async def _request_verdict(
         self, run: Run[str], cursor: str, failure: _Failure
@@ -192,12 +194,12 @@ class Uploader:
             msgspec.Raw(
                 b'{"id":"%b","ms":%d%b'
                 % (
-                    str(one.event_id).encode(),
-                    one.event_ms,
-                    b"," + one.value[1:] if has_content else b"}",
+                    str(entry.event_id).encode(),
+                    entry.event_ms,
+                    b"," + entry.value[1:] if has_content else b"}",
                 )
             )
-            for one in run.entries
+            for entry in run.entries
         ]
         body = {
             "user": store.owner.user,
@@ -205,7 +207,7 @@ class Uploader:
             "device": store.client_id,
             "name": run.key,
             "cursor": cursor,
-            "tried": any(one.is_attempted for one in run.entries),
+            "tried": any(entry.is_attempted for entry in run.entries),
             "events": events,
         }
         left_s = max(self._ends_s - blocking.now_s(), 0.001)
@@ -214,7 +216,7 @@ class Uploader:
                 msgspec.json.encode(body), min(to_seconds(store.limits.attempt_timeout), left_s)
             )
         except (httpx.RequestError, OSError) as error:
-            return _Failure(_Step.RETRY_ALL, f"{type(error).__name__}: {error}")
+            return _Failure(_SyncAction.RETRY_ALL, f"{type(error).__name__}: {error}")
         with suppress(ValueError, RecursionError):
             result = msgspec.json.decode(response.content, type=UploadResult)
             has_news = result.cursor != cursor or result.deferred is not None or not events
@@ -252,9 +254,9 @@ def _classify(response: httpx.Response) -> _Failure:
     retry_after = response.headers.get("retry-after", "")
     retry_after_s = float(retry_after) if retry_after.isdecimal() else 0.0
     if status == 401 or response.is_redirect or problem.code in _SESSION_CODES:
-        step = _Step.STOP
+        step = _SyncAction.STOP
     elif status < 400 or status == 429 or (status in _PROXY_STATUSES and not problem.code):
-        step = _Step.RETRY_ALL
+        step = _SyncAction.RETRY_ALL
     else:
-        step = _Step.RETRY_NAME
+        step = _SyncAction.RETRY_NAME
     return _Failure(step, reason, status, retry_after_s, problem.code)
