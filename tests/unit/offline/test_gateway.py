@@ -339,7 +339,7 @@ def test_a_key_function_cannot_move_an_event_to_another_tenant(open_shop):
 
 def test_a_clients_event_id_cannot_stand_in_for_a_command(shop):
     key = Key.shared("issue")
-    shop.send(event(id=str(shop.store._identify(key, None))), device=str(uuid4()))
+    shop.send(event(id=str(shop.store._derive_request_id(key, None))), device=str(uuid4()))
     assert shop.store.execute_sync(shop.cards["a"], issue, key=key).state == 99
 
 

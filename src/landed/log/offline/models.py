@@ -349,9 +349,8 @@ def plan_repair(
         is_whole: Whether ``owners`` comes from a history that was never trimmed.
     """
     highest_seq = max(reported, *owners) if owners else reported
-    committed_ids = {
-        id.bytes for id in owners.values() if id
-    }  # a sender can choose UUIDs with equal hashes
+    # As bytes, because a sender can choose UUIDs with equal hashes.
+    committed_ids = {event_id.bytes for event_id in owners.values() if event_id}
     # Sequences increase along a history, so everything after a visible event is visible too. If even
     # the highest one is missing, the aggregate was deleted.
     visible_from = 0 if is_whole and highest_seq in owners else min(owners, default=highest_seq + 1)

@@ -480,7 +480,10 @@ def _open_store(
 ) -> QueueStore:
     if user is None and tenant is not None:
         raise ConfigurationError("tenant= is for the gateway, which also needs user=.")
-    owner = QueueOwner(*(None if value is None else str(value) for value in (user, tenant)))
+    owner = QueueOwner(
+        user=None if user is None else str(user),
+        tenant=None if tenant is None else str(tenant),
+    )
     return QueueStore.open(
         path, clock=clock or SystemClock(), limits=QueueLimits(**limits), owner=owner
     )

@@ -26,8 +26,6 @@ from landed.log.offline.models import SequenceOrderError
 from landed.log.offline.sender import owners_of
 from landed.log.storage.memory import open_memory
 
-# --- Writing events with client sequences that are stable across restarts (rule Q21).
-
 _FACTORY_TOKEN: Final = object()
 
 

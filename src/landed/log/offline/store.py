@@ -317,7 +317,7 @@ class QueueStore(QueueFile):
         sql: sqlite3.Connection,
         key: QueueKey,
         entry: QueuedEvent,
-        may_be_known: bool,  # positional, because Saving calls it that way
+        may_be_known: bool,  # positional, because the Put callback is called that way
     ) -> Saved:
         """Queue one event in an open transaction.
 
@@ -341,8 +341,14 @@ class QueueStore(QueueFile):
             "INSERT INTO events (client_seq, aggregate, event_id, event_ms, type_major, type_minor,"
             " iv, value) VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
             (
-                *(seq, aggregate, entry.event_id.bytes, entry.event_ms, entry.type_major),
-                *(entry.type_minor, entry.iv, entry.value),
+                seq,
+                aggregate,
+                entry.event_id.bytes,
+                entry.event_ms,
+                entry.type_major,
+                entry.type_minor,
+                entry.iv,
+                entry.value,
             ),
         )
         return Saved(seq, entry.event_id, key)
@@ -443,15 +449,14 @@ class QueueStore(QueueFile):
             if confirmed is not None:
                 self._mark_synced(sql, confirmed)
             row = None
-            for start in (after, 0):
-                row = (
-                    row
-                    or sql.execute(
-                        "SELECT id, key, attempted_seq FROM aggregates WHERE queued > 0 "
-                        "AND blocked_seq IS NULL AND id > ? ORDER BY id LIMIT 1",
-                        (start,),
-                    ).fetchone()
-                )
+            for start in (after, 0):  # after the last aggregate, begin with the first again
+                row = sql.execute(
+                    "SELECT id, key, attempted_seq FROM aggregates WHERE queued > 0 "
+                    "AND blocked_seq IS NULL AND id > ? ORDER BY id LIMIT 1",
+                    (start,),
+                ).fetchone()
+                if row is not None:
+                    break
             if row is None:
                 return None
             aggregate, packed, attempted_seq = row
@@ -564,7 +569,8 @@ class QueueStore(QueueFile):
             name, attempted_seq, cursor = sql.execute(
                 "SELECT key, attempted_seq, cursor FROM aggregates WHERE id = ?", (aggregate,)
             ).fetchone()
-            if not (entries := self._read_oldest(sql, aggregate, events_max, bytes_max)):
+            entries = self._read_oldest(sql, aggregate, events_max, bytes_max)
+            if not entries:
                 return None
             run: Run[str] = Run(aggregate, name, entries, attempted_seq)
             self._mark_attempted(sql, run)
@@ -591,8 +597,10 @@ class QueueStore(QueueFile):
                 (result.cursor, *deferred, run.aggregate),
             )
             rejected = result.rejected
-            if rejected is not None and (seq := self._find_queued(sql, rejected.id)) is not None:
-                self._block(sql, run.aggregate, seq, rejected.code, rejected.detail)
+            if rejected is not None:
+                seq = self._find_queued(sql, rejected.id)
+                if seq is not None:
+                    self._block(sql, run.aggregate, seq, rejected.code, rejected.detail)
             self._add_synced_count(sql, run.aggregate, count)
             return count
 
@@ -604,11 +612,11 @@ class QueueStore(QueueFile):
             ).rowcount
         # After a restore, the queue may have never seen some of these events.
         mark = "UPDATE events SET state = ? WHERE event_id = ? AND aggregate = ? AND state = 0"
-        unknown = [
-            (id.bytes, 0)
-            for id in ids
-            if not sql.execute(mark, (SYNCED, id.bytes, run.aggregate)).rowcount
-        ]
+        unknown = []
+        for id in ids:
+            is_marked = sql.execute(mark, (SYNCED, id.bytes, run.aggregate)).rowcount
+            if not is_marked:
+                unknown.append((id.bytes, 0))
         self._remember(sql, unknown)
         return len(ids) - len(unknown)
 
@@ -707,7 +715,8 @@ class QueueStore(QueueFile):
 
     def pending(self, key: QueueKey | None = None) -> tuple[tuple[QueueKey, QueuedEvent], ...]:
         """Return the queued events in order, for one aggregate or for all."""
-        where, values = ("", ()) if key is None else ("AND a.key = ?", (pack_key(key),))
+        where = "" if key is None else "AND a.key = ?"
+        values = () if key is None else (pack_key(key),)
         with self._transaction() as sql:
             rows = sql.execute(
                 f"SELECT a.key, {COLUMNS} FROM events e "  # noqa: S608
@@ -781,7 +790,10 @@ def list_blocked_events(path: Path) -> list[BlockedEvent]:
             f"SELECT a.key, a.blocked_reason, a.queued, {COLUMNS} FROM aggregates a "  # noqa: S608
             "JOIN events e ON e.client_seq = a.blocked_seq ORDER BY e.client_seq"
         ).fetchall()
-    return [BlockedEvent(unpack_key(r[0]), r[1], r[2], entry_of(r[3:])) for r in rows]
+    return [
+        BlockedEvent(unpack_key(key), reason, queued, entry_of(tuple(columns)))
+        for key, reason, queued, *columns in rows
+    ]
 
 
 @contextmanager

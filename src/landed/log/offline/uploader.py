@@ -16,7 +16,7 @@ import msgspec
 from landed._internal import blocking
 from landed._internal.durations import to_seconds
 from landed._internal.instrumentation import EventCallback
-from landed.log.offline.models import Run
+from landed.log.offline.models import QueuedEvent, Run
 from landed.log.offline.protocol import UploadResult
 from landed.log.offline.sender import InThread
 from landed.log.offline.store import QueueStore
@@ -104,11 +104,11 @@ class Uploader:
             self._store.has_checked_rejections = await self._check_rejections()
         deferred = self._deferred
         failed: set[int] = set()
-        while waiting := [
-            aggregate
-            for aggregate in await self._in_thread(self._store.list_sendable)
-            if aggregate not in deferred
-        ]:
+        while True:
+            sendable = await self._in_thread(self._store.list_sendable)
+            waiting = [aggregate for aggregate in sendable if aggregate not in deferred]
+            if not waiting:
+                return
             if failed.issuperset(waiting):
                 failed.clear()
                 await self._pause()
@@ -138,23 +138,25 @@ class Uploader:
         """
         for run, stored_cursor in await self._in_thread(self._store.list_rejected):
             cursor = stored_cursor
-            while isinstance(result := await self._request(run, cursor), UploadResult):
+            while True:
+                result = await self._request(run, cursor)
+                if not isinstance(result, UploadResult):
+                    self.last_error = result.reason
+                    return False
                 if result.cursor == cursor:
                     break
                 self.landed += await self._in_thread(
                     partial(self._store.record_lookup, run, result)
                 )
                 cursor = result.cursor
-            else:
-                self.last_error = result.reason
-                return False
         return True
 
     async def _send(self, aggregate: int) -> _SyncAction:
         store = self._store
         events_max = self._store.limits.upload_events_max
         size = self._sizes.get(aggregate, events_max)
-        if (upload := await self._in_thread(lambda: store.take_upload(aggregate, size))) is None:
+        upload = await self._in_thread(lambda: store.take_upload(aggregate, size))
+        if upload is None:
             return _SyncAction.CONTINUE
         run, cursor = upload
         result = await self._request(run, cursor)
@@ -178,7 +180,7 @@ class Uploader:
     async def _request_verdict(
         self, run: Run[str], cursor: str, failure: _Failure
     ) -> UploadResult | _Failure:
-        """Send only the id of an event that no request can carry. It is looked up, and else rejected."""
+        """Send only the id of an event that the gateway cannot read, which rejects it unless it is committed."""
         result = await self._request(run, cursor, has_content=False)
         if isinstance(result, UploadResult) and result.rejected is not None:
             result.rejected.code = _UNREADABLE_CODES[failure.code]
@@ -189,18 +191,7 @@ class Uploader:
         self, run: Run[str], cursor: str, *, has_content: bool = True
     ) -> UploadResult | _Failure:
         store = self._store
-        # A stored value is a JSON object with the event's other members.
-        events = [
-            msgspec.Raw(
-                b'{"id":"%b","ms":%d%b'
-                % (
-                    str(entry.event_id).encode(),
-                    entry.event_ms,
-                    b"," + entry.value[1:] if has_content else b"}",
-                )
-            )
-            for entry in run.entries
-        ]
+        events = [_encode_event(entry, has_content=has_content) for entry in run.entries]
         body = {
             "user": store.owner.user,
             "tenant": store.owner.tenant,
@@ -242,6 +233,14 @@ class Uploader:
         self._retry_after_s = 0.0
         self._on_event("offline.held", {"reason": self.last_error, "pause_s": round(pause_s, 3)})
         await self._sleep(max(0.0, min(pause_s, self._ends_s - blocking.now_s())))
+
+
+def _encode_event(entry: QueuedEvent, *, has_content: bool) -> msgspec.Raw:
+    """Return an event's JSON for a request, without decoding its stored value."""
+    # The stored value is a JSON object with the other members, so drop its opening brace.
+    rest = b"," + entry.value[1:] if has_content else b"}"
+    event_id = str(entry.event_id).encode()
+    return msgspec.Raw(b'{"id":"%b","ms":%d%b' % (event_id, entry.event_ms, rest))
 
 
 def _classify(response: httpx.Response) -> _Failure:
