@@ -75,7 +75,7 @@ def key_not_stored(swap: Swap) -> None:
     "only_authentic_events_are_accepted",
 )
 def signature_not_compared(swap: Swap) -> None:
-    swap(signatures, "_matching", lambda secrets, signed, values: secrets[0][0])
+    swap(signatures, "_find_hmac_key", lambda secrets, signed, values: secrets[0][0])
 
 
 @_rule("A receipt and its tasks are one transaction", "the tasks are left for later", _ENDS)
@@ -126,7 +126,7 @@ def no_incident_is_opened(swap: Swap) -> None:
 
 @_rule("A volatile field may differ in a repeat", "it is compared", "incident_is_true")
 def volatile_is_compared(swap: Swap) -> None:
-    swap(classification, "_without", lambda document, paths: document)
+    swap(classification, "_remove_paths", lambda document, paths: document)
 
 
 @_rule("Every change notice is handled", "a repeat is a duplicate", _ENDS)
@@ -151,7 +151,7 @@ def tombstone_is_repeated(swap: Swap) -> None:
 
 @_rule("Catching up continues where it stopped", "it reads only the last minute", _ENDS)
 def catch_up_skips(swap: Swap) -> None:
-    swap.edit(catch_up.CatchUpLoop._begin, "range(claimed.done_s", "range(self._until_s - 60")
+    swap.edit(catch_up.CatchUpLoop._begin, "range(state.done_s", "range(self._until_s - 60")
 
 
 # --- Handlers and jobs

@@ -197,7 +197,7 @@ class AggregateHandlers:
         """Return whether the log has events that have not been queued for their handlers yet."""
         info = await self._log.run_on_log(lambda log: log.info())
         cursor = _decode_cursor(
-            await self._runtime.database.read(lambda db: receipts.load(db.conn, SOURCE))
+            await self._runtime.database.read(lambda db: receipts.load_cursor(db.conn, SOURCE))
         )
         return cursor.after < info.position
 
@@ -219,7 +219,7 @@ class AggregateHandlers:
                 "as the log."
             ) from None
         # The caller may hold SQLite's write lock, so only the first deployment asks for it.
-        stored = await runtime.database.read(lambda db: receipts.load(db.conn, SOURCE))
+        stored = await runtime.database.read(lambda db: receipts.load_cursor(db.conn, SOURCE))
         cursor = _decode_cursor(stored)
         _check_same_log(cursor, info)
         if cursor.log is None:
@@ -271,7 +271,7 @@ class _FeedFollower:
         Return the number of changes processed (at least 1), or 0 if there was nothing new.
         """
         info = await self._log.run_on_log(lambda log: log.info())
-        stored = await self._database.read(lambda db: receipts.load(db.conn, SOURCE))
+        stored = await self._database.read(lambda db: receipts.load_cursor(db.conn, SOURCE))
         cursor = _decode_cursor(stored)
         _check_same_log(cursor, info)
         entries: Sequence[FeedEntry] = ()
@@ -287,9 +287,11 @@ class _FeedFollower:
         cursor.log = (info.log_id, info.restore_epoch)
 
         def store(db: AppConnection) -> None:
-            if receipts.lock(db, SOURCE) == (stored or ""):  # otherwise another worker was first
+            if receipts.lock_cursor(db, SOURCE) == (
+                stored or ""
+            ):  # otherwise another worker was first
                 store_receipts(db, list(self._build_receipts(db.conn, info, entries)))
-                receipts.save(db, SOURCE, _encode_cursor(cursor))
+                receipts.save_cursor(db, SOURCE, _encode_cursor(cursor))
                 self._on_event("crash_point", {"point": "before_receipt_commit"})
 
         await self._database.transact(store)
@@ -377,13 +379,13 @@ async def is_restored(log: SharedLog, before: LogInfo) -> bool:
 
 def _start_cursor(info: LogInfo, db: AppConnection) -> None:
     """Start handling events at the current end of the log, unless a position is already stored."""
-    cursor = _decode_cursor(receipts.lock(db, SOURCE))
+    cursor = _decode_cursor(receipts.lock_cursor(db, SOURCE))
     _check_same_log(cursor, info)
     if cursor.log is None:
         cursor.log = (info.log_id, info.restore_epoch)
         cursor.after = info.position
         cursor.newest_ms = SystemClock().wall_ms()
-        receipts.save(db, SOURCE, _encode_cursor(cursor))
+        receipts.save_cursor(db, SOURCE, _encode_cursor(cursor))
 
 
 def _check_same_log(cursor: _Cursor, info: LogInfo) -> None:

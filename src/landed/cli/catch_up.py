@@ -57,7 +57,7 @@ def _catch_up(
     events = provider.create_event_list()
     events.load(ENVIRON)
     now_us = db.context.wall_us()
-    oldest_us = now_us - int(events.kept_s * _SECOND_US)
+    oldest_us = now_us - int(events.history_s * _SECOND_US)
     if since is None:
         since_us = db.read_sync(partial(_find_start, source, config.retry_s or 0, oldest_us))
     else:

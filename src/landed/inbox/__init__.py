@@ -1,6 +1,6 @@
 """The inbox: events are verified, stored once, acknowledged, and handled in one transaction.
 
-Start with ``Source`` in source.py.
+Start with ``Source`` in source.py for the API, and receiver.py for the path of a webhook.
 """
 
 from typing import TYPE_CHECKING

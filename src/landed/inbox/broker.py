@@ -32,7 +32,6 @@ from landed._internal.task_errors import InvalidOptionError
 from landed._internal.times import EPOCH, to_unix_us
 from landed.db.types import is_storable, to_storable
 from landed.effects.call.sdk_errors import iter_causes, status_of_error
-from landed.inbox import events as cloudevents
 from landed.inbox.classification import (
     DecodeOutageError,
     IgnoredEvent,
@@ -41,7 +40,18 @@ from landed.inbox.classification import (
     SourceConfig,
     is_ignored,
 )
-from landed.inbox.events import DeliveredEvent, IdentityRule, RejectedDelivery, Verified
+from landed.inbox.events import (
+    BATCH,
+    STRUCTURED,
+    DeliveredEvent,
+    IdentityRule,
+    RejectedDelivery,
+    Verified,
+    from_attributes,
+    is_json_type,
+    media_type_of,
+    parse_cloudevents,
+)
 from landed.inbox.provider import Headers, Provider
 from landed.inbox.reader import TOMBSTONE, Message, Reader, ReaderLoop
 from landed.inbox.receipts import NewReceipt, new_receipt
@@ -57,7 +67,7 @@ _ID = ":id"
 _TYPE = ":type"
 _KEY = ":key"
 _POSITION = ":position"
-_OUTAGES: Final = (ConnectionError, TimeoutError, socket.gaierror, httpx.TransportError)
+_OUTAGE_ERRORS: Final = (ConnectionError, TimeoutError, socket.gaierror, httpx.TransportError)
 _DECODE_OUTAGES: Final[ContextVar[list[Invalid]]] = ContextVar("landed_decode_outages")
 """The outages that ``decode=`` has met for the current message. Its callers hide their errors."""
 _NOT_JSON: Final = "The message is not JSON. For another format, pass decode= to landed.inbox()."
@@ -139,7 +149,7 @@ class Inbox(Source):
                 f"Inbox {name}: options= does not apply to a reader object, only to a broker "
                 "URL. Remove options=."
             )
-        stand_in = _StandIn(name=name)
+        stand_in = _StandInProvider(name=name)
         stand_in.id_template = id if isinstance(id, str) else None
         super().__init__(
             intake,
@@ -159,7 +169,9 @@ class Inbox(Source):
                     "bytes. Remove one of them."
                 )
         self._decoder = decode
-        self._templates = [n for n, v in (("key", key), ("tenant", tenant)) if isinstance(v, str)]
+        self._template_options = [
+            option for option, value in (("key", key), ("tenant", tenant)) if isinstance(value, str)
+        ]
         if isinstance(id, str) and not _FIELD.search(id):
             raise ConfigurationError(
                 f'{name}: id={id!r} would give every message the same id. Write id="{{{id}}}".'
@@ -228,9 +240,9 @@ class Inbox(Source):
 
         :meta private:
         """
-        if self._templates and TOMBSTONE in self.types:
+        if self._template_options and TOMBSTONE in self.types:
             raise ConfigurationError(
-                f"{self.name}: {self._templates[0]}= is a template over the data, which a tombstone "
+                f"{self.name}: {self._template_options[0]}= is a template over the data, which a tombstone "
                 'lacks. Pass a function of the event. The Kafka key is event.headers[":key"].'
             )
         super().declare(registry)
@@ -264,7 +276,9 @@ class Inbox(Source):
             receipts = self._classify(registry, config, message)
         finally:
             _DECODE_OUTAGES.reset(token)
-        if outages and not all(isinstance(one.disposition, IgnoredEvent) for one in receipts):
+        if outages and not all(
+            isinstance(receipt.disposition, IgnoredEvent) for receipt in receipts
+        ):
             raise outages[0]
         return receipts
 
@@ -310,9 +324,16 @@ class Inbox(Source):
 
         An invalid message gives a single event with ``parse_error`` set.
         """
-        headers = {n: v for n, v in message.headers.items() if not _CREDENTIAL.search(n)}
-        own = {_ID: message.id, _TYPE: message.type, _KEY: message.key, _POSITION: message.position}
-        headers |= {name: value for name, value in own.items() if value}
+        headers = {
+            name: value for name, value in message.headers.items() if not _CREDENTIAL.search(name)
+        }
+        pseudo_headers = {
+            _ID: message.id,
+            _TYPE: message.type,
+            _KEY: message.key,
+            _POSITION: message.position,
+        }
+        headers |= {name: value for name, value in pseudo_headers.items() if value}
         try:
             if len(message.body) > self._max_body_bytes:
                 raise Invalid(  # noqa: TRY301
@@ -326,10 +347,10 @@ class Inbox(Source):
                     "Each event of a batch stores the message's headers, and these copies exceed "
                     f"max_body_bytes={self._max_body_bytes}. Raise that limit, or send smaller batches."
                 )
-            return [_with_headers(_checked(event), headers) for event in events]
+            return [_with_headers(_check_storable(event), headers) for event in events]
         except Exception as e:  # noqa: BLE001  # includes the application's id= and type= functions
             error = prepare_error(str(e) if isinstance(e, Invalid) else e)
-        unreadable = self._identified_by_content(message, type="")
+        unreadable = self._identify_by_content(message, type="")
         return [replace(unreadable, headers=headers, parse_error=error[:500])]
 
     def _read_plain(self, message: Message) -> DeliveredEvent:
@@ -343,7 +364,7 @@ class Inbox(Source):
                 with suppress(Exception):
                     type = _evaluate("type", self._type, message, message.type)
                     if type and self._is_ignored(type):
-                        return self._identified_by_content(message, type=type)
+                        return self._identify_by_content(message, type=type)
                 raise
         evaluate = partial(_evaluate, is_decoded=is_decoded)
         type = evaluate("type", self._type, message, message.type)
@@ -352,9 +373,13 @@ class Inbox(Source):
         with nullcontext() if needs_id else suppress(Exception):
             id = evaluate("id", self._id, message, None)
         if not id and not needs_id:
-            return self._identified_by_content(message, type=str(type))
-        found = {"id": id, "type": type, "key": self._has_key or message.key or not needs_id}
-        if missing := [option for option, value in found.items() if not value]:
+            return self._identify_by_content(message, type=str(type))
+        values_by_option = {
+            "id": id,
+            "type": type,
+            "key": self._has_key or message.key or not needs_id,
+        }
+        if missing := [option for option, value in values_by_option.items() if not value]:
             raise Invalid(
                 f"The message is not a CloudEvent and has no {' and no '.join(missing)}. In "
                 f'landed.inbox("{self.name}", …), pass {". Pass ".join(map(_EXAMPLES.__getitem__, missing))}.'
@@ -375,11 +400,11 @@ class Inbox(Source):
         """Return the event of a record without a value, in which no option could find an id."""
         # The time tells two records apart that have the same position in a recreated topic.
         position = None if message.id else f"{message.position} {_sent_us(message)}"
-        return self._identified_by_content(replace(message, position=position), type=TOMBSTONE)
+        return self._identify_by_content(replace(message, position=position), type=TOMBSTONE)
 
     def _is_encoded(self, message: Message) -> bool:
         """Return whether ``decode=`` applies: the message has a value that is not declared as JSON."""
-        is_json = cloudevents.is_json(message.headers.get("content-type") or "")
+        is_json = is_json_type(message.headers.get("content-type") or "")
         is_plain = is_json and "content-encoding" not in message.headers
         return self._decoder is not None and not is_plain and not _is_tombstone(message)
 
@@ -419,7 +444,7 @@ class Inbox(Source):
 
         return check
 
-    def _identified_by_content(self, message: Message, *, type: str) -> DeliveredEvent:
+    def _identify_by_content(self, message: Message, *, type: str) -> DeliveredEvent:
         """Return an event whose id is a digest of the message, so that a redelivery has the same id.
 
         Most headers are left out of the digest, because brokers add headers to a redelivery.
@@ -442,11 +467,11 @@ class Inbox(Source):
     def _validate(self, event: DeliveredEvent) -> None:
         super()._validate(event)
         self._decode(
-            None, self._unstored(event)
+            None, self._to_received_event(event)
         )  # malformed JSON is quarantined without a model too
 
     def _decode(self, check: SchemaCheck | None, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
-        is_json = cloudevents.is_json(event.headers.get("content-type") or "application/json")
+        is_json = is_json_type(event.headers.get("content-type") or "application/json")
         if is_json or check is not None or self._decoder is not None:
             return super()._decode(check, event)
         if event.data.lstrip().startswith((b"{", b"[")):
@@ -458,7 +483,7 @@ class Inbox(Source):
 def _is_outage(error: BaseException) -> bool:
     """Return whether a service, such as a schema registry, is unreachable, failing or busy."""
     status = status_of_error(error) or getattr(error, "http_status_code", None)  # Confluent's name
-    return isinstance(error, _OUTAGES) or status in (429, 500, 502, 503, 504)
+    return isinstance(error, _OUTAGE_ERRORS) or status in (429, 500, 502, 503, 504)
 
 
 def _sent_us(message: Message) -> int | None:
@@ -474,17 +499,17 @@ def _is_tombstone(message: Message) -> bool:
 
 def _stored_message(body: bytes, stored_headers: Mapping[str, str]) -> Message:
     headers = dict(stored_headers)
-    id, type, key, position = (headers.pop(one, None) for one in (_ID, _TYPE, _KEY, _POSITION))
+    id, type, key, position = (headers.pop(name, None) for name in (_ID, _TYPE, _KEY, _POSITION))
     return Message(body, headers, id, type, key, position)
 
 
-def _is_reader(given: object) -> bool:
-    return not inspect.isclass(given) and callable(getattr(given, "read", None))
+def _is_reader(value: object) -> bool:
+    return not inspect.isclass(value) and callable(getattr(value, "read", None))
 
 
 def _evaluate(
     option: str,
-    given: FromMessage | None,
+    setting: FromMessage | None,
     message: Message,
     default: str | None,
     *,
@@ -492,31 +517,33 @@ def _evaluate(
 ) -> str | None:
     """Compute a message's id or type from the inbox option ``id=`` or ``type=``.
 
-    ``given`` is the option's value: a function of the message, a constant, or a template over the
+    ``setting`` is the option's value: a function of the message, a constant, or a template over the
     JSON body such as ``"{event_id}"``. Returns ``default`` if it is ``None``.
     """
-    if given is None:
+    if setting is None:
         return default
-    if not isinstance(given, str):
-        value: object = given(message)
+    if not isinstance(setting, str):
+        value: object = setting(message)
         if value is not None and type(value) not in (str, int, UUID):
             raise Invalid(f"{option}= returned {type(value).__name__}. Return a str, int or UUID.")
         return None if value is None else str(value)
-    if not _FIELD.search(given):
-        return given
+    if not _FIELD.search(setting):
+        return setting
     try:
         document = message.data if is_decoded else json.loads(message.body.decode())
     except ValueError as e:
-        raise Invalid(f"{option}={given!r}: {_NOT_JSON} ({e})") from None
+        raise Invalid(f"{option}={setting!r}: {_NOT_JSON} ({e})") from None
 
     def substitute(field: re.Match[str]) -> str:
         with suppress(Invalid):
-            found = value_at(document, field[1])
-            if type(found) in (str, int, UUID) and found != "":
-                return str(found)
-        raise Invalid(f"{option}={given!r}: the message has no string or integer at {field[1]!r}.")
+            field_value = value_at(document, field[1])
+            if type(field_value) in (str, int, UUID) and field_value != "":
+                return str(field_value)
+        raise Invalid(
+            f"{option}={setting!r}: the message has no string or integer at {field[1]!r}."
+        )
 
-    return _FIELD.sub(substitute, given)
+    return _FIELD.sub(substitute, setting)
 
 
 def _attributes(message: Message) -> dict[str, str]:
@@ -533,17 +560,17 @@ def _read_cloudevents(message: Message) -> Sequence[DeliveredEvent]:
     """
     content_type = message.headers.get("content-type")
     attributes = _attributes(message)
-    media_type = cloudevents.media_type({"content-type": [content_type or ""]})
-    if media_type not in (cloudevents.STRUCTURED, cloudevents.BATCH):
+    media_type = media_type_of({"content-type": [content_type or ""]})
+    if media_type not in (STRUCTURED, BATCH):
         if "specversion" in attributes:
-            event = cloudevents.from_attributes(attributes, message.body, content_type)
+            event = from_attributes(attributes, message.body, content_type)
             if isinstance(event, RejectedDelivery):
                 raise Invalid(f"The CloudEvent is invalid: {event.detail}")
             return [event]
         if not _is_envelope(message.body):
             return []
-        media_type = cloudevents.STRUCTURED
-    events = cloudevents.read({"content-type": [media_type]}, message.body)
+        media_type = STRUCTURED
+    events = parse_cloudevents({"content-type": [media_type]}, message.body)
     if isinstance(events, RejectedDelivery):
         raise Invalid(f"The CloudEvent is invalid: {events.detail}")
     if not events or any(event.data is message.body for event in events):
@@ -577,7 +604,7 @@ def _is_envelope(body: bytes) -> bool:
     return False
 
 
-def _checked(event: DeliveredEvent) -> DeliveredEvent:
+def _check_storable(event: DeliveredEvent) -> DeliveredEvent:
     """Return the event, or raise ``Invalid`` if the database cannot store one of its attributes.
 
     One such value, such as an id with a NUL character, would otherwise fail the whole batch.
@@ -616,7 +643,7 @@ def _with_headers(event: DeliveredEvent, headers: Mapping[str, str]) -> Delivere
     return replace(event, headers=stored)
 
 
-class _StandIn(Provider):
+class _StandInProvider(Provider):
     """A fake webhook provider that lets tests and ``landed dev`` inject broker messages.
 
     It accepts only requests that carry a token known to this process, so outside requests are
@@ -633,8 +660,8 @@ class _StandIn(Provider):
         self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         del body, now, is_stale_approved
-        given = next(iter(headers.get(_TOKEN, ())), "").encode(errors="replace")
-        if self._token and hmac.compare_digest(given, self._token.encode()):
+        token = next(iter(headers.get(_TOKEN, ())), "").encode(errors="replace")
+        if self._token and hmac.compare_digest(token, self._token.encode()):
             return Verified(source=self.name, key_id="", method="stand-in")
         return RejectedDelivery(
             status=403, reason="no_endpoint", detail="This source accepts no HTTP requests."

@@ -54,8 +54,14 @@ def read_pages(
     config = sources_of(registry)[source]
     assert config.parse is not None, "every source with a provider has one"
     # An endpoint subscribes to some types, and the list has all of them. All releases share one position.
-    stored = database.read_sync(lambda db: subscriptions.handlers_by_type(db.conn, source))
-    types = list(dict.fromkeys((*config.types, *(one.partition("@")[0] for one in sorted(stored)))))
+    subscribed_types = database.read_sync(
+        lambda db: subscriptions.handlers_by_type(db.conn, source)
+    )
+    types = list(
+        dict.fromkeys(
+            (*config.types, *(name.partition("@")[0] for name in sorted(subscribed_types)))
+        )
+    )
     if not types or not interval:
         return
     for body in database.read_sync(lambda db: _read_webhooks(db.conn, source)):
@@ -63,17 +69,19 @@ def read_pages(
     verifier = DeliveryVerifier(registry=registry, now_us=database.context.wall_us)
     verified = Verified(source=source, key_id="", method=LISTED)
     delivery = Delivery(headers={}, body=b"", transport="catch-up")
-    usual = cache(lambda: database.read_sync(lambda db: _read_webhook_version(db.conn, source)))
-    for page in events.read(interval.start, interval.stop, types):
+    read_webhook_version = cache(
+        lambda: database.read_sync(lambda db: _read_webhook_version(db.conn, source))
+    )
+    for page in events.parse_cloudevents(interval.start, interval.stop, types):
         arrivals = [
             verifier.admit_event(event, config, verified, delivery)
             for body in page
             for event in config.parse({}, body)
             if event.type in types or event.parse_error
         ]
-        admitted = [one for one in arrivals if type(one) is NewReceipt]
+        admitted = [arrival for arrival in arrivals if type(arrival) is NewReceipt]
         routed = admitted and database.read_sync(partial(_route, admitted))
-        yield [_hold_if_other(one, usual()) for one in routed]
+        yield [_quarantine_if_other_version(arrival, read_webhook_version()) for arrival in routed]
 
 
 def _route(arrivals: list[NewReceipt], db: AppConnection) -> list[NewReceipt]:
@@ -83,32 +91,36 @@ def _route(arrivals: list[NewReceipt], db: AppConnection) -> list[NewReceipt]:
 def _read_webhooks(conn: Connection, source: str) -> list[bytes]:
     """Return the readable bodies of the source's latest webhooks."""
     is_webhook = receipts.c.source == source, receipts.c.auth_method != LISTED
-    found = select(receipts.c.body).where(*is_webhook).order_by(receipts.c.receipt_id.desc())
-    return [one for one in conn.scalars(found.limit(_WEBHOOKS_CHECKED)) if isinstance(one, bytes)]
+    query = select(receipts.c.body).where(*is_webhook).order_by(receipts.c.receipt_id.desc())
+    return [
+        body for body in conn.scalars(query.limit(_WEBHOOKS_CHECKED)) if isinstance(body, bytes)
+    ]
 
 
 def _read_webhook_version(conn: Connection, source: str) -> str | None:
     """Return the API version of the source's latest webhook."""
     is_webhook = receipts.c.source == source, receipts.c.auth_method != LISTED
-    found = select(receipts.c.schema_version).where(*is_webhook, receipts.c.schema_version != "")
-    return conn.scalar(found.order_by(receipts.c.receipt_id.desc()).limit(1))
+    query = select(receipts.c.schema_version).where(*is_webhook, receipts.c.schema_version != "")
+    return conn.scalar(query.order_by(receipts.c.receipt_id.desc()).limit(1))
 
 
-def _hold_if_other(arrival: NewReceipt, usual: str | None) -> NewReceipt:
+def _quarantine_if_other_version(arrival: NewReceipt, webhook_version: str | None) -> NewReceipt:
     """Quarantine an event in another version than the webhooks, unless its handlers name that version."""
     event = arrival.event
-    if usual in (None, event.schema_version) or not isinstance(arrival.disposition, AcceptedEvent):
+    if webhook_version in (None, event.schema_version) or not isinstance(
+        arrival.disposition, AcceptedEvent
+    ):
         return arrival
     if all(name.endswith(f"@{event.schema_version}") for name in arrival.handlers):
         return arrival
     detail = (
-        f"The event list has API version {event.schema_version}, but the webhooks have {usual}. If "
+        f"The event list has API version {event.schema_version}, but the webhooks have {webhook_version}. If "
         "the handlers can read both, release the event, and list both in their versions= option"
     )
     return replace(arrival, disposition=QuarantinedEvent(QuarantineReason.POLICY_HOLD, detail))
 
 
-class Schedule:
+class CatchUpSchedule:
     """The ``catch_up_every`` option of one source."""
 
     def __init__(self, provider: Provider, every: object, runtime: Runtime) -> None:
@@ -135,7 +147,7 @@ class Schedule:
         return CatchUpLoop(self, context.database, context.registry, is_off=is_off)
 
 
-class _State(NamedTuple):
+class _CatchUpState(NamedTuple):
     """What the workers share, in seconds since 1970. It is restored together with the receipts."""
 
     done_s: int
@@ -158,14 +170,14 @@ class CatchUpLoop:
     ignores_wakeups = True
 
     def __init__(
-        self, schedule: Schedule, database: Database, registry: Registry, *, is_off: bool
+        self, schedule: CatchUpSchedule, database: Database, registry: Registry, *, is_off: bool
     ) -> None:
         self.name = f"catch-up:{schedule.source}"
         self._schedule = schedule
         self._database = database
         self._registry = registry
         self._check_at_s = math.inf if is_off else 0.0
-        self._state = _State(0, 0)
+        self._state = _CatchUpState(0, 0)
         self._until_s = 0
         self._pages: Iterator[list[NewReceipt]] | None = None
 
@@ -194,58 +206,67 @@ class CatchUpLoop:
         schedule = self._schedule
         if now_s < self._check_at_s:
             return None
-        claimed = await self._database.transact(self._claim)
+        state = await self._database.transact(self._claim)
         self._check_at_s = now_s + min(schedule.every_s, 60)
-        if claimed is None:
+        if state is None:
             return None
-        self._state, self._until_s = claimed, max(claimed.done_s, now_s - SETTLE_S)
-        if claimed.done_s < now_s - schedule.events.kept_s:
+        self._state, self._until_s = state, max(state.done_s, now_s - SETTLE_S)
+        if state.done_s < now_s - schedule.events.history_s:
             _LOG.error("%s last ran before the oldest listed event. Some may be lost.", self.name)
         schedule.events.load(ENVIRON)
-        interval = range(claimed.done_s, self._until_s)
+        interval = range(state.done_s, self._until_s)
         return read_pages(
             self._database, self._registry, schedule.source, schedule.events, interval
         )
 
-    def _claim(self, db: AppConnection) -> _State | None:
+    def _claim(self, db: AppConnection) -> _CatchUpState | None:
         now_s = db.context.wall_us() // 1_000_000
         # Events from before the first start may have been handled by the system that Landed replaces.
-        stored = key_values.read(db.conn, self.name) or key_values.write_if_absent(
-            db.conn, self.name, _State(now_s, now_s).encode()
+        stored_text = key_values.read(db.conn, self.name) or key_values.write_if_absent(
+            db.conn, self.name, _CatchUpState(now_s, now_s).encode()
         )
-        state = _State(*map(int, stored.split()))
+        state = _CatchUpState(*map(int, stored_text.split()))
         if (
             now_s < state.due_s <= now_s + 2 * self._schedule.every_s
         ):  # else the interval was shortened
             return None
-        return self._replace(db, state, state._replace(due_s=now_s + self._schedule.every_s))
+        return self._compare_and_set(
+            db, state, state._replace(due_s=now_s + self._schedule.every_s)
+        )
 
-    def _replace(self, db: AppConnection, old: _State, new: _State) -> _State | None:
+    def _compare_and_set(
+        self, db: AppConnection, old: _CatchUpState, new: _CatchUpState
+    ) -> _CatchUpState | None:
         is_unchanged = meta.c.name == self.name, meta.c.value == old.encode()
-        changed = db.conn.execute(update(meta).where(*is_unchanged).values(value=new.encode()))
-        return new if changed.rowcount == 1 else None
+        result = db.conn.execute(update(meta).where(*is_unchanged).values(value=new.encode()))
+        return new if result.rowcount == 1 else None
 
-    def _store(self, page: list[NewReceipt] | None, db: AppConnection) -> _State | None:
+    def _store(self, page: list[NewReceipt] | None, db: AppConnection) -> _CatchUpState | None:
         """Store a page, or finish if there is none. Return ``None`` if this worker must stop."""
         # With a margin, because the list need not be sorted strictly by time.
-        times = [(one.event.occurred_us or 0) // 1_000_000 - SETTLE_S for one in page or ()]
+        times = [(arrival.event.occurred_us or 0) // 1_000_000 - SETTLE_S for arrival in page or ()]
         done_s = self._until_s if page is None else max([self._state.done_s, *times])
         due_s = db.context.wall_us() // 1_000_000 + self._schedule.every_s
         failing_s = 0 if page is None else self._state.failing_s
-        state = self._replace(db, self._state, _State(min(done_s, self._until_s), due_s, failing_s))
+        state = self._compare_and_set(
+            db, self._state, _CatchUpState(min(done_s, self._until_s), due_s, failing_s)
+        )
         if state is None:
             return None
         if page is None:
             incidents.close_subjects(db, [self.name], note="The event list was read.", only=FAILED)
-        elif missed := sum(type(one) is StoredReceipt for one in store_receipts(db, page)):
+        elif missed := sum(type(result) is StoredReceipt for result in store_receipts(db, page)):
             _LOG.warning("%s found %d events whose webhooks had not arrived.", self.name, missed)
         return state
 
     def _record_failure(self, error: str, db: AppConnection) -> None:
         now_s = db.context.wall_us() // 1_000_000
         due_s = now_s + min(self._schedule.every_s, _RETRY_S)
-        state = _State(self._state.done_s, due_s, self._state.failing_s or now_s)
-        if self._replace(db, self._state, state) and now_s - state.failing_s >= _INCIDENT_AFTER_S:
+        state = _CatchUpState(self._state.done_s, due_s, self._state.failing_s or now_s)
+        if (
+            self._compare_and_set(db, self._state, state)
+            and now_s - state.failing_s >= _INCIDENT_AFTER_S
+        ):
             incident = incidents.NewIncident(
                 kind=FAILED,
                 subject_kind="source",

@@ -19,7 +19,7 @@ from landed._internal.fingerprint import (
     parse_json,
 )
 from landed.inbox.events import DeliveredEvent
-from landed.inbox.signatures import Sender
+from landed.inbox.signatures import SignatureVerifier
 
 # --- Source settings
 
@@ -61,7 +61,7 @@ class SourceConfig:
     """Raises ``Invalid`` or ``UnsupportedVersionError`` if the handlers cannot accept an event."""
     check_mode: Callable[[DeliveredEvent], Disposition | None] | None = None
     """Returns the disposition of an event of the other mode, such as a test event at a live endpoint."""
-    authentication: Sender | None = None
+    authentication: SignatureVerifier | None = None
     """Verifies deliveries. ``None`` if the source accepts no HTTP requests."""
     ignore: frozenset[str] = frozenset()
     """Types or shell-style patterns that are stored without an incident. A declared type overrides a pattern."""
@@ -154,8 +154,8 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
     """
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
-    if source_config.check_mode and (other := source_config.check_mode(event)):
-        return other
+    if source_config.check_mode and (mode_disposition := source_config.check_mode(event)):
+        return mode_disposition
     if event.type not in source_config.types or event.type in source_config.ignore:
         if is_ignored(event.type, source_config.ignore):
             return TYPE_IGNORED
@@ -179,7 +179,7 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
 
 def is_ignored(type: str, patterns: frozenset[str]) -> bool:
     """Return whether an event type matches a name or glob pattern of the ``ignore=`` option."""
-    return any(type == one or fnmatchcase(type, one) for one in patterns)
+    return any(type == pattern or fnmatchcase(type, pattern) for pattern in patterns)
 
 
 def is_beyond_floor(event: DeliveredEvent, floor_us: int | None) -> bool:
@@ -204,7 +204,7 @@ def fingerprint_data(data: bytes, excluded_paths: Paths = ()) -> Fingerprint:
     """
     try:
         document = parse_json(data)
-        canonical = canonical_json(_without(document, excluded_paths))
+        canonical = canonical_json(_remove_paths(document, excluded_paths))
     except NotExactError:
         return fingerprint_raw(data)
     return Fingerprint(form_name(excluded_paths), hashlib.sha256(canonical).digest())
@@ -218,8 +218,8 @@ def form_name(excluded_paths: Paths) -> str:
     """
     if not excluded_paths:
         return JCS
-    declared: Json = sorted("/".join(path) for path in excluded_paths)
-    return f"{JCS}-{hashlib.sha256(canonical_json(declared)).hexdigest()[:16]}"
+    joined_paths: Json = sorted("/".join(path) for path in excluded_paths)
+    return f"{JCS}-{hashlib.sha256(canonical_json(joined_paths)).hexdigest()[:16]}"
 
 
 def find_differences(first: bytes, second: bytes, excluded_paths: Paths) -> list[str]:
@@ -227,45 +227,47 @@ def find_differences(first: bytes, second: bytes, excluded_paths: Paths) -> list
 
     The empty path is the whole payload. It is also the result if one of them is not JSON.
     """
-    found: set[str] = set()
+    differences: set[str] = set()
 
-    def compare(one: Json, other: Json, path: str) -> None:
-        if isinstance(one, dict) and isinstance(other, dict):
-            for name in one.keys() | other.keys():
+    def compare(left: Json, right: Json, path: str) -> None:
+        if isinstance(left, dict) and isinstance(right, dict):
+            for name in left.keys() | right.keys():
                 # Names are cut, so that the paths of a hostile payload stay small.
-                inner = f"{path}.{name[:_PATH_CHARS_MAX]}"[:_PATH_CHARS_MAX]
-                if name in one and name in other:
-                    compare(one[name], other[name], inner)
+                member_path = f"{path}.{name[:_PATH_CHARS_MAX]}"[:_PATH_CHARS_MAX]
+                if name in left and name in right:
+                    compare(left[name], right[name], member_path)
                 else:
-                    found.add(inner)
-        elif isinstance(one, list) and isinstance(other, list) and len(one) == len(other):
-            for pair in zip(one, other, strict=True):
+                    differences.add(member_path)
+        elif isinstance(left, list) and isinstance(right, list) and len(left) == len(right):
+            for pair in zip(left, right, strict=True):
                 compare(*pair, path)
-        elif one != other or isinstance(one, bool) != isinstance(other, bool):
-            found.add(path)
+        elif left != right or isinstance(left, bool) != isinstance(right, bool):
+            differences.add(path)
 
     try:
-        one, other = (_without(parse_json(data), excluded_paths) for data in (first, second))
+        first_document, second_document = (
+            _remove_paths(parse_json(data), excluded_paths) for data in (first, second)
+        )
     except NotExactError:
         return [""]
-    compare(one, other, "")
-    return sorted(path[1:] for path in found)
+    compare(first_document, second_document, "")
+    return sorted(path[1:] for path in differences)
 
 
-def _without(document: Json, paths: Paths) -> Json:
+def _remove_paths(document: Json, paths: Paths) -> Json:
     """Return a copy of a JSON document without the fields at ``paths``.
 
     If a path leads through a list, the field is removed from every item.
     """
     if paths and isinstance(document, list):
-        return [_without(item, paths) for item in document]
+        return [_remove_paths(item, paths) for item in document]
     if not paths or not isinstance(document, dict):
         return document
-    here = {path[0] for path in paths if len(path) == 1}
+    removed_names = {path[0] for path in paths if len(path) == 1}
     return {
-        name: _without(
+        name: _remove_paths(
             value, tuple(path[1:] for path in paths if len(path) > 1 and path[0] == name)
         )
         for name, value in document.items()
-        if name not in here
+        if name not in removed_names
     }

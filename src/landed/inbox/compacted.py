@@ -40,13 +40,15 @@ def write_markers(db: AppConnection, rows: Sequence[Row[Any]]) -> None:
     conflicts = select(*receipt_conflicts.c["receipt_id", "fingerprint"]).where(
         receipt_conflicts.c.receipt_id.in_(identities)
     )
-    reviewed = [
+    conflict_markers = [
         Marker(conflict_digest(identities[id], bytes(fingerprint)))
         for id, fingerprint in db.conn.execute(conflicts)
     ]
-    markers.write(db, [*map(_marker_of, rows), *reviewed])
-    newest = {row.source: row.received_at for row in sorted(rows, key=lambda r: r.received_at)}
-    for source, received_us in sorted(newest.items()):
+    markers.write(db, [*map(_marker_of, rows), *conflict_markers])
+    newest_us_by_source = {
+        row.source: row.received_at for row in sorted(rows, key=lambda row: row.received_at)
+    }
+    for source, received_us in sorted(newest_us_by_source.items()):
         if received_us > (deleted_until(db.conn, source) or 0):
             key_values.write(db.conn, f"deleted_until/{source}", str(received_us))
 

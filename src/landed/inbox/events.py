@@ -122,10 +122,10 @@ _QUOTED: Final = re.compile(r'"((?:[^"\\]|\\.)*)"?')
 _ESCAPED: Final = re.compile(r"\\(.)")
 _PERCENT: Final = re.compile(rb"%([0-9A-Fa-f]{2})")
 _LEAP_SECOND: Final = re.compile(r"(?<=^.{11}\d\d:\d\d:)60")
-_KNOWN: Final = frozenset(
+_STANDARD_ATTRIBUTES: Final = frozenset(
     {"id", "source", "type", "specversion", "subject", "time", "datacontenttype", "dataschema"}
 )
-_DATA: Final = frozenset({"data", "data_base64"})
+_DATA_MEMBERS: Final = frozenset({"data", "data_base64"})
 
 
 def is_binary(headers: Mapping[str, Sequence[str]]) -> bool:
@@ -133,54 +133,56 @@ def is_binary(headers: Mapping[str, Sequence[str]]) -> bool:
 
     A signature over the body does not cover those attributes.
     """
-    return "ce-specversion" in headers and media_type(headers) not in (STRUCTURED, BATCH)
+    return "ce-specversion" in headers and media_type_of(headers) not in (STRUCTURED, BATCH)
 
 
-def media_type(headers: Mapping[str, Sequence[str]]) -> str:
+def media_type_of(headers: Mapping[str, Sequence[str]]) -> str:
     """Return the lower-case media type without parameters, or an empty string."""
     lines = headers.get("content-type", ())
     return lines[0].partition(";")[0].strip().lower() if lines else ""
 
 
-def read(
+def parse_cloudevents(
     headers: Mapping[str, Sequence[str]], body: bytes, *, depth_max: int = DEPTH_MAX
 ) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
     """Parse an HTTP request into CloudEvents. Return a rejection if the request is malformed."""
-    kind = media_type(headers)
+    kind = media_type_of(headers)
     if kind == BATCH:
-        return _batch(body, depth_max)
+        return _parse_batch(body, depth_max)
     if kind == STRUCTURED:
-        event = _structured_body(body, depth_max)
+        event = _parse_structured_body(body, depth_max)
         return event if isinstance(event, RejectedDelivery) else (event,)
     if "ce-specversion" in headers:
-        event = _binary(headers, body)
+        event = _parse_binary(headers, body)
         return event if isinstance(event, RejectedDelivery) else (event,)
-    return _bad(
+    return _bad_syntax(
         "not a CloudEvent: it has neither a ce-specversion header nor a CloudEvents media type"
     )
 
 
-def _binary(headers: Mapping[str, Sequence[str]], body: bytes) -> DeliveredEvent | RejectedDelivery:
+def _parse_binary(
+    headers: Mapping[str, Sequence[str]], body: bytes
+) -> DeliveredEvent | RejectedDelivery:
     attributes: dict[str, str] = {}
     for name, lines in headers.items():
         if not name.startswith("ce-"):
             continue
         if len(lines) != 1:
-            return _bad(f"{name} occurs more than once")
+            return _bad_syntax(f"{name} occurs more than once")
         value = header_value(lines[0])
         if value is None:
-            return _bad(f"{name} is not ASCII with percent-encoded UTF-8")
+            return _bad_syntax(f"{name} is not ASCII with percent-encoded UTF-8")
         attributes[name[3:]] = value
     content_type = next(iter(headers.get("content-type", ())), None)
     return from_attributes(attributes, body, content_type)
 
 
-def _structured_body(body: bytes, depth_max: int) -> DeliveredEvent | RejectedDelivery:
+def _parse_structured_body(body: bytes, depth_max: int) -> DeliveredEvent | RejectedDelivery:
     try:
-        return _structured(parse_json(body, depth_max=depth_max))
+        return _parse_structured(parse_json(body, depth_max=depth_max))
     except NotExactError as e:
         if e.reason not in ("repeated_member", "number_out_of_domain"):
-            return _bad(f"the body is not a JSON document ({e.reason})")
+            return _bad_syntax(f"the body is not a JSON document ({e.reason})")
     # The JSON is valid but ambiguous. If the envelope is unambiguous, the event has an identity and
     # can be stored and quarantined, with the whole document as its data.
     outermost: list[tuple[str, Json]] = []
@@ -193,35 +195,37 @@ def _structured_body(body: bytes, depth_max: int) -> DeliveredEvent | RejectedDe
         envelope: Json = json.loads(body, object_pairs_hook=keep_last)
     except (ValueError, RecursionError):
         # The strict parser stopped at the first problem, before this syntax error.
-        return _bad("the body is not a JSON document (syntax)")
+        return _bad_syntax("the body is not a JSON document (syntax)")
     if not isinstance(envelope, dict) or len(envelope) != len(outermost):
-        return _bad("an attribute occurs twice")
-    event = _structured({name: v for name, v in envelope.items() if name not in _DATA})
+        return _bad_syntax("an attribute occurs twice")
+    event = _parse_structured(
+        {name: value for name, value in envelope.items() if name not in _DATA_MEMBERS}
+    )
     return event if isinstance(event, RejectedDelivery) else replace(event, data=body)
 
 
-def _structured(document: Json) -> DeliveredEvent | RejectedDelivery:
+def _parse_structured(document: Json) -> DeliveredEvent | RejectedDelivery:
     if not isinstance(document, dict):
-        return _bad("a structured CloudEvent must be a JSON object")
+        return _bad_syntax("a structured CloudEvent must be a JSON object")
     attributes: dict[str, str] = {}
     for name, value in document.items():
-        if name in _DATA or value is None:
+        if name in _DATA_MEMBERS or value is None:
             continue
         if isinstance(value, bool):
             attributes[name] = "true" if value else "false"
         elif isinstance(value, str | int):
             attributes[name] = str(value)
         else:
-            return _bad(f"attribute {name[:64]!r} is not a string, an integer or a boolean")
-        if isinstance(value, int) and name in _KNOWN:
-            return _bad(f"attribute {name!r} must be a string")
+            return _bad_syntax(f"attribute {name[:64]!r} is not a string, an integer or a boolean")
+        if isinstance(value, int) and name in _STANDARD_ATTRIBUTES:
+            return _bad_syntax(f"attribute {name!r} must be a string")
     if "data" in document and "data_base64" in document:
-        return _bad("data and data_base64 are mutually exclusive")
+        return _bad_syntax("data and data_base64 are mutually exclusive")
     content_type = attributes.get("datacontenttype")
     if "data_base64" in document:
         data = _from_base64(document["data_base64"])
         if data is None:
-            return _bad("data_base64 is not base64")
+            return _bad_syntax("data_base64 is not base64")
     elif "data" not in document:
         data = b""
     else:
@@ -232,19 +236,19 @@ def _structured(document: Json) -> DeliveredEvent | RejectedDelivery:
     return from_attributes(attributes, data, content_type or "application/json")
 
 
-def _batch(body: bytes, depth_max: int) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
-    document = _document(body, depth_max)
+def _parse_batch(body: bytes, depth_max: int) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
+    document = _parse_document(body, depth_max)
     if isinstance(document, RejectedDelivery):
         return document
     if not isinstance(document, list):
-        return _bad("a batch must be a JSON array")
+        return _bad_syntax("a batch must be a JSON array")
     if len(document) > BATCH_EVENTS_MAX:
         return RejectedDelivery(
             status=413, reason="too_large", detail=f"more than {BATCH_EVENTS_MAX} events"
         )
     events = []
     for item in document:
-        event = _structured(item)
+        event = _parse_structured(item)
         if isinstance(event, RejectedDelivery):
             # One invalid member rejects the whole batch.
             return event
@@ -260,26 +264,26 @@ def from_attributes(
     Returns a 400 rejection if an attribute is invalid or a required one is missing.
     """
     for name, value in attributes.items():
-        if name not in _KNOWN and not _EXTENSION.match(name):
-            return _bad(
+        if name not in _STANDARD_ATTRIBUTES and not _EXTENSION.match(name):
+            return _bad_syntax(
                 f"attribute name {name[:64]!r} may contain only lower-case letters and digits"
             )
         if len(value) > TEXT_CHARS_MAX:
-            return _bad(f"attribute {name!r} is longer than {TEXT_CHARS_MAX} characters")
+            return _bad_syntax(f"attribute {name!r} is longer than {TEXT_CHARS_MAX} characters")
         if not _is_unicode(value):
             return _not_unicode(f"attribute {name!r}")
     version = attributes.get("specversion", "")
     if version not in SPEC_VERSIONS:
-        return _bad(f"specversion {version[:16]!r} is not supported")
+        return _bad_syntax(f"specversion {version[:16]!r} is not supported")
     for name in ("id", "source", "type"):
         if not attributes.get(name):
-            return _bad(f"{name} is missing or empty")
-    occurred = attributes.get("time")
+            return _bad_syntax(f"{name} is missing or empty")
+    time_text = attributes.get("time")
     occurred_us = None
-    if occurred is not None:
-        occurred_us = timestamp_us(occurred)
+    if time_text is not None:
+        occurred_us = timestamp_us(time_text)
         if occurred_us is None:
-            return _bad("time is not an RFC 3339 timestamp")
+            return _bad_syntax("time is not an RFC 3339 timestamp")
     return DeliveredEvent(
         event_source=attributes["source"],
         id=attributes["id"],
@@ -291,7 +295,9 @@ def from_attributes(
         sequence=attributes.get("sequence"),
         content_type=content_type,
         data=data,
-        extensions={name: text for name, text in attributes.items() if name not in _KNOWN},
+        extensions={
+            name: text for name, text in attributes.items() if name not in _STANDARD_ATTRIBUTES
+        },
     )
 
 
@@ -300,9 +306,9 @@ def timestamp_us(text: str) -> int | None:
 
     A leap second counts as the first second of the next minute, as in POSIX time.
     """
-    normal, leap_seconds = _LEAP_SECOND.subn("59", text.upper())
+    normalized, leap_seconds = _LEAP_SECOND.subn("59", text.upper())
     try:
-        moment = datetime.fromisoformat(normal)
+        moment = datetime.fromisoformat(normalized)
     except ValueError:
         return None
     if moment.tzinfo is None or len(text) < len("2026-01-01T00:00:00Z"):
@@ -310,24 +316,24 @@ def timestamp_us(text: str) -> int | None:
     return to_unix_us(moment) + leap_seconds * 1_000_000
 
 
-def _document(body: bytes, depth_max: int) -> Json | RejectedDelivery:
+def _parse_document(body: bytes, depth_max: int) -> Json | RejectedDelivery:
     try:
         return parse_json(body, depth_max=depth_max)
     except NotExactError as e:
         # An ambiguous envelope has no reliable identity.
-        return _bad(f"the body is not an exact JSON document ({e.reason})")
+        return _bad_syntax(f"the body is not an exact JSON document ({e.reason})")
 
 
 def _data_bytes(data: Json, content_type: str | None) -> bytes:
-    if isinstance(data, str) and content_type is not None and not is_json(content_type):
+    if isinstance(data, str) and content_type is not None and not is_json_type(content_type):
         return data.encode()
     return json.dumps(data, ensure_ascii=False, separators=(",", ":")).encode()
 
 
-def is_json(content_type: str) -> bool:
+def is_json_type(content_type: str) -> bool:
     """Return whether a content type is JSON."""
-    kind = content_type.partition(";")[0].strip().lower()
-    return kind.endswith(("/json", "+json"))
+    media_type_of = content_type.partition(";")[0].strip().lower()
+    return media_type_of.endswith(("/json", "+json"))
 
 
 def _from_base64(value: Json) -> bytes | None:
@@ -344,9 +350,9 @@ def header_value(text: str) -> str | None:
 
     Return ``None`` if the result is not valid UTF-8.
     """
-    plain = _QUOTED.sub(lambda quoted: _ESCAPED.sub(r"\1", quoted[1]), text.strip(" \t"))
+    unquoted = _QUOTED.sub(lambda quoted: _ESCAPED.sub(r"\1", quoted[1]), text.strip(" \t"))
     try:
-        raw = plain.encode("ascii")
+        raw = unquoted.encode("ascii")
         return _PERCENT.sub(lambda byte: bytes.fromhex(byte[1].decode()), raw).decode()
     except UnicodeError:
         return None
@@ -361,11 +367,11 @@ def _is_unicode(text: str) -> bool:
     return True
 
 
-def _not_unicode(what: str) -> RejectedDelivery:
+def _not_unicode(part: str) -> RejectedDelivery:
     return RejectedDelivery(
-        status=400, reason="not_unicode", detail=f"{what} contains an unpaired surrogate"
+        status=400, reason="not_unicode", detail=f"{part} contains an unpaired surrogate"
     )
 
 
-def _bad(detail: str) -> RejectedDelivery:
+def _bad_syntax(detail: str) -> RejectedDelivery:
     return RejectedDelivery(status=400, reason="bad_syntax", detail=detail)

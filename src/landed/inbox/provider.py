@@ -63,7 +63,7 @@ class ProviderEvent:
 class EventList(Protocol):
     """A provider's list of the events that it has created, whether or not they were delivered."""
 
-    kept_s: float
+    history_s: float
     """The age of the oldest events in the list."""
 
     def load(self, environ: Mapping[str, str]) -> None:
@@ -154,24 +154,24 @@ class Provider:
         mode: Mode | None = None,
     ) -> None:
         if name is not None:
-            self.name = _checked_name(name)
+            self.name = _check_name(name)
         if mode is not None and not self.has_modes:
             raise ConfigurationError(
                 f"{self.name}: mode= does not apply, because its test events have another secret. Remove it."
             )
         self._mode = mode
-        extra = [headers] if isinstance(headers, str) else headers
-        self.stored_headers = (*self.stored_headers, *map(str.lower, extra))
+        extra_headers = [headers] if isinstance(headers, str) else headers
+        self.stored_headers = (*self.stored_headers, *map(str.lower, extra_headers))
         secret = unwrap_setting(secret)
         url = unwrap_setting(url)
-        self._given = (secret,) if isinstance(secret, str) else secret
+        self._passed_secrets = (secret,) if isinstance(secret, str) else secret
         self.url = url or ""
         self._subjects = (
             (subject,) if isinstance(subject, str) else tuple(subject)
         ) or self.subjects
-        if plain := [text for text in self._subjects if not _PLACE.search(text)]:
+        if constant_subjects := [text for text in self._subjects if not _PLACEHOLDER.search(text)]:
             raise ConfigurationError(
-                f"{self.name}: subject={plain[0]!r} names no field of the event. Put the field in "
+                f"{self.name}: subject={constant_subjects[0]!r} names no field of the event. Put the field in "
                 "braces, as in "
                 '"order/{metadata.order_id}".'
             )
@@ -189,7 +189,7 @@ class Provider:
             ConfigurationError: A secret is missing or insecure, or the provider signs the
                 endpoint's URL and no URL is configured.
         """
-        self._load(environ, self._given)
+        self._load(environ, self._passed_secrets)
 
     def load_for_testing(self) -> None:
         """Load a random secret and a local URL, unless the application passed a valid secret.
@@ -204,14 +204,16 @@ class Provider:
         except ConfigurationError:
             self._load(self._test_environ, None)
 
-    def _load(self, environ: Mapping[str, str], given: Sequence[str] | None) -> None:
+    def _load(self, environ: Mapping[str, str], signing_secrets: Sequence[str] | None) -> None:
         variable = self._variable
         self.read_mode()
-        self.has_configured_secret = given is not None or environ is not self._test_environ
-        if given is None:
+        self.has_configured_secret = (
+            signing_secrets is not None or environ is not self._test_environ
+        )
+        if signing_secrets is None:
             names = (f"{variable}_SECRET", f"{variable}_SECRET_OLD")
-            given = [environ[name] for name in names if environ.get(name)]
-        if not given:
+            signing_secrets = [environ[name] for name in names if environ.get(name)]
+        if not signing_secrets:
             raise ConfigurationError(
                 f"{self.name}: no secret is configured. Set {variable}_SECRET, or pass "
                 f"{type(self).__name__}(secret=…)."
@@ -222,12 +224,12 @@ class Provider:
                 f"{self.name} signs the endpoint's URL. Set {variable}_URL to the URL that "
                 f"you registered with the provider, or pass {type(self).__name__}(url=…)."
             )
-        for secret in given:
+        for secret in signing_secrets:
             check_secret(secret.strip().encode(), f"{self.name}: the webhook secret")
         self._authentication = self._scheme(
             tuple(
                 SigningKey(id=f"{self.name}-{number}", secret=secret.strip().encode())
-                for number, secret in enumerate(given, 1)
+                for number, secret in enumerate(signing_secrets, 1)
             )
         )
 
@@ -361,12 +363,12 @@ class Provider:
         This is the value at ``object_path``, such as ``data.object`` for Stripe, or the whole body
         if that path is missing.
         """
-        found = document
+        value = document
         for name in self.object_path:
-            if not isinstance(found, dict) or name not in found:
+            if not isinstance(value, dict) or name not in value:
                 return document
-            found = found[name]
-        return found
+            value = value[name]
+        return value
 
     def without_unsigned(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         """Return an event without the parts that could be altered in a captured delivery, for ``tenant=``.
@@ -386,12 +388,12 @@ class Provider:
         It comes from the first ``subject`` template whose fields all exist in the event. Returns
         ``None`` if there is no such template, or if the name cannot be stored.
         """
-        found = self.object_of(document)
-        for form in self._subjects:
-            texts = [_plain(found, path) for path in _PLACE.findall(form)]
+        event_object = self.object_of(document)
+        for template in self._subjects:
+            texts = [_text_at(event_object, path) for path in _PLACEHOLDER.findall(template)]
             if all(texts):
-                left = iter(texts)
-                subject = _PLACE.sub(lambda _: next(left), form)  # noqa: B023  # called at once
+                remaining_texts = iter(texts)
+                subject = _PLACEHOLDER.sub(lambda _: next(remaining_texts), template)  # noqa: B023  # called at once
                 return (
                     subject if len(subject) <= SUBJECT_CHARS_MAX and is_storable(subject) else None
                 )
@@ -426,8 +428,8 @@ class Provider:
         Unlike ``sign``, this takes the whole JSON body as ``document``, not only ``event.object``.
         If ``body`` is given, those exact bytes are signed instead.
         """
-        headers, made = self._delivery(type, document, id)
-        body = made if body is None else body
+        headers, generated_body = self._delivery(type, document, id)
+        body = generated_body if body is None else body
         return headers | self.signature(body, id, now=now), body
 
     def signature(
@@ -461,8 +463,10 @@ class Provider:
         """Parse a webhook body, or one item of a batched body, into events."""
         document = self.document(data)
         event = self._identify(headers, data, document)
-        version = _plain(document, self.version_member) or _first(headers, self.version_header)
-        time = _plain(document, self.time_member) or _first(headers, self.time_header)
+        version = _text_at(document, self.version_member) or _first_header(
+            headers, self.version_header
+        )
+        time = _text_at(document, self.time_member) or _first_header(headers, self.time_header)
         occurred_us = int(time) * 1_000_000 if _SECONDS.fullmatch(time) else timestamp_us(time)
         return [
             replace(
@@ -478,8 +482,8 @@ class Provider:
         """Return a webhook event's id and type, read from the headers or else from the body."""
         if not self.id_headers:
             return self._event(data, document)
-        found = [name for name in self.id_headers if name in headers] or self.id_headers
-        return ProviderEvent(line(headers, found[0]), line(headers, self.type_header))
+        present_names = [name for name in self.id_headers if name in headers] or self.id_headers
+        return ProviderEvent(line(headers, present_names[0]), line(headers, self.type_header))
 
     def _event(self, data: bytes, document: Any) -> ProviderEvent:
         """Read the id and type from an event's body."""
@@ -491,8 +495,8 @@ class Provider:
         if self.id_headers:
             return {self.id_headers[0]: id, self.type_header: type}, json.dumps(document).encode()
         # For providers without event ids, test_id keeps two test events distinct.
-        named = {self.id_member or "test_id": id, self.type_member: type}
-        return {}, json.dumps({**document, **named}).encode()
+        identity = {self.id_member or "test_id": id, self.type_member: type}
+        return {}, json.dumps({**document, **identity}).encode()
 
 
 def signing_time_s(now: datetime | None) -> int:
@@ -533,7 +537,7 @@ def notice(event: ProviderEvent) -> ProviderEvent:
 _RESERVED_NAMES = ("activity", "dev", "healthz", "metrics", "readyz", "workers")
 
 
-def _checked_name(name: str) -> str:
+def _check_name(name: str) -> str:
     if not _NAME.fullmatch(name) or name in _RESERVED_NAMES:
         raise ConfigurationError(
             f"{name!r} cannot be the name of a source, because the name is part of a URL. Use up to 64 letters, "
@@ -542,7 +546,7 @@ def _checked_name(name: str) -> str:
     return name
 
 
-def _first(headers: Headers, name: str) -> str:
+def _first_header(headers: Headers, name: str) -> str:
     return next(iter(headers.get(name, ())), "")
 
 
@@ -554,22 +558,22 @@ def members(body: bytes) -> tuple[bytes, ...]:
     """
     if not body.lstrip().startswith(b"["):
         return (body,)
-    sent = body.decode()
-    found: list[bytes] = []
-    at = sent.index("[") + 1
-    if (count := len(json.loads(sent))) > MEMBERS_MAX:
+    array_text = body.decode()
+    items: list[bytes] = []
+    offset = array_text.index("[") + 1
+    if (count := len(json.loads(array_text))) > MEMBERS_MAX:
         raise ValueError(f"The batch has {count} events, and the limit is {MEMBERS_MAX}.")
     for _ in range(count):
-        at = _GAP.match(sent, at).end()  # type: ignore[union-attr]  # it always matches
-        _, end = _DECODER.raw_decode(sent, at)
-        found.append(sent[at:end].encode())
-        at = end
-    if not found:
+        offset = _GAP.match(array_text, offset).end()  # type: ignore[union-attr]  # it always matches
+        _, end = _DECODER.raw_decode(array_text, offset)
+        items.append(array_text[offset:end].encode())
+        offset = end
+    if not items:
         raise ValueError("The body is an empty JSON array, so the batch has no events.")
-    return tuple(found)
+    return tuple(items)
 
 
-def _plain(document: Any, path: str) -> str:
+def _text_at(document: Any, path: str) -> str:
     """Return the string or integer at a dotted path as a string, or ``""`` if there is none."""
     for name in path.split("."):
         document = document.get(name) if isinstance(document, dict) else None
@@ -580,7 +584,7 @@ def _plain(document: Any, path: str) -> str:
 SUBJECT_CHARS_MAX: Final = 200
 MEMBERS_MAX: Final = 10_000
 """Each item becomes a row, and two bytes are enough for an item."""
-_PLACE: Final = re.compile(r"\{([^{}]+)\}")
+_PLACEHOLDER: Final = re.compile(r"\{([^{}]+)\}")
 _NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _SECONDS: Final = re.compile(r"[0-9]{1,11}")
 _GAP: Final = re.compile(r"[\s,]*")
@@ -606,7 +610,7 @@ def digest(signed: bytes) -> str:
 
 def parameter(headers: Headers, name: str) -> str:
     """Return the first value of a parameter in the request's query string, undecoded, or ``""``."""
-    return f"&{_first(headers, QUERY)}".partition(f"&{name}=")[2].partition("&")[0]
+    return f"&{_first_header(headers, QUERY)}".partition(f"&{name}=")[2].partition("&")[0]
 
 
 def line(headers: Headers, name: str) -> str:
@@ -614,8 +618,8 @@ def line(headers: Headers, name: str) -> str:
 
     Raise an error if it is missing, empty or repeated.
     """
-    (found,) = headers[name]
-    return text(found)
+    (value,) = headers[name]
+    return text(value)
 
 
 def text(value: object) -> str:

@@ -41,7 +41,7 @@ from landed.inbox.receipts import (
 PARSED: Final = "parsed later, and stored as new events"
 
 
-class Released(NamedTuple):
+class ReleaseResult(NamedTuple):
     """The result of releasing an event from quarantine: its row id and its new handler task ids.
 
     There are no task ids if the event's source now ignores its type.
@@ -72,7 +72,7 @@ def release(
     why: str,
     source_config: SourceConfig,
     routes: Routes,
-) -> Released:
+) -> ReleaseResult:
     """Take an event out of quarantine and enqueue it, if it now passes the handlers' validation.
 
     All changes, including closing its incident, are made in the caller's transaction. Effects
@@ -91,7 +91,7 @@ def release(
         .first()
     )
     if row is None or row["body"] is None or row["event_id"] is None:
-        raise _not_open(db.conn, receipt_id, "release")
+        raise _not_open_error(db.conn, receipt_id, "release")
     events = [stored_event(row, bytes(check_row(receipts.c.body, receipt_id, row["body"])))]
     was_unparseable = row["reason"] == QuarantineReason.UNPARSEABLE
     if was_unparseable and source_config.parse is not None:
@@ -101,27 +101,27 @@ def release(
         events = [replace(event, headers={**headers, **event.headers}) for event in parsed]
     arrivals = route(db.conn, [reclassify(row, event, source_config, routes) for event in events])
     for arrival in arrivals:
-        found = arrival.disposition
+        disposition = arrival.disposition
         # A delivery that parses now is stored as new events, which may be quarantined on their own.
         is_new_event = was_unparseable and arrival.event.parse_error is None
-        if isinstance(found, QuarantinedEvent) and not is_new_event:
+        if isinstance(disposition, QuarantinedEvent) and not is_new_event:
             raise ActionRejectedError(
                 "The event stays in quarantine, because it is still not acceptable: "
-                f"{found.reason.value}: {found.detail}"
+                f"{disposition.reason.value}: {disposition.detail}"
             )
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why):
-        raise _not_open(db.conn, receipt_id, "release")
+        raise _not_open_error(db.conn, receipt_id, "release")
     if was_unparseable or arrivals[0].tenant != row["tenant"]:  # its identity is known only now
-        if (held := held_position(db.conn, receipt_id, source_config.name)) is not None:
-            arrivals[0] = replace(arrivals[0], position=held)
+        if (position := held_position(db.conn, receipt_id, source_config.name)) is not None:
+            arrivals[0] = replace(arrivals[0], position=position)
         store_receipts(db, arrivals)
         _finish(db, receipt_id, disposition="released", reason=PARSED)
-        return Released(receipt_id, ())
+        return ReleaseResult(receipt_id, ())
     (arrival,) = arrivals
     if isinstance(arrival.disposition, IgnoredEvent):
         _finish(db, receipt_id, disposition="released", reason=arrival.disposition.reason)
-        return Released(receipt_id, ())
-    return Released(receipt_id, tuple(enqueue_released(db, receipt_id, arrival)))
+        return ReleaseResult(receipt_id, ())
+    return ReleaseResult(receipt_id, tuple(enqueue_released(db, receipt_id, arrival)))
 
 
 def reject(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
@@ -133,7 +133,7 @@ def reject(db: AppConnection, receipt_id: UUID, *, by: str, why: str) -> None:
         ActionRejectedError: The event was already released or rejected, or was never quarantined.
     """
     if not close_quarantine(db, receipt_id, to="rejected", by=by, why=why):
-        raise _not_open(db.conn, receipt_id, "reject")
+        raise _not_open_error(db.conn, receipt_id, "reject")
     _finish(db, receipt_id, disposition="rejected", reason=why[:200])
 
 
@@ -195,20 +195,20 @@ def _finish(db: AppConnection, receipt_id: UUID, *, disposition: str, reason: st
     )
 
 
-def _not_open(conn: Connection, receipt_id: UUID, verb: str) -> ActionRejectedError:
-    found = find(conn, receipt_id)
-    if found is None:
+def _not_open_error(conn: Connection, receipt_id: UUID, verb: str) -> ActionRejectedError:
+    row = find(conn, receipt_id)
+    if row is None:
         return ActionRejectedError(f"Cannot {verb}: event {receipt_id} is not quarantined.")
-    if found["decision"] == "open":
+    if row["decision"] == "open":
         return ActionRejectedError(f"Cannot {verb}: the payload of event {receipt_id} was erased.")
     return ActionRejectedError(
-        f"Cannot {verb}: the event was already {found['decision']} by {found['decided_by']}."
+        f"Cannot {verb}: the event was already {row['decision']} by {row['decided_by']}."
     )
 
 
 # --- Conflicting payloads
 
-_OWN: Final = (
+_UNCOPIED_COLUMNS: Final = (
     "receipt_id",
     "identity_digest",
     "finished_at",
@@ -237,39 +237,41 @@ def accept(
     Raises:
         ActionRejectedError: The payload was erased, or the current handlers do not accept it.
     """
-    first = (
+    original = (
         db.conn.execute(select(receipts).where(receipts.c.receipt_id == receipt_id))
         .mappings()
         .one()
     )
-    second = newest_conflict(db.conn, receipt_id)
-    if second is None or second.body is None or first["event_id"] is None:
+    conflict = newest_conflict(db.conn, receipt_id)
+    if conflict is None or conflict.body is None or original["event_id"] is None:
         raise ActionRejectedError(
             f"The conflicting payload of event {receipt_id} was erased, so it cannot be handled."
         )
-    body = bytes(check_row(receipt_conflicts.c.body, second.conflict_id, second.body))
-    values: dict[str, Any] = {name: value for name, value in first.items() if name not in _OWN}
-    own_id = db.new_id()
-    digest = db.context.identity_digest(str(receipt_id), second.fingerprint.hex())
+    body = bytes(check_row(receipt_conflicts.c.body, conflict.conflict_id, conflict.body))
+    values: dict[str, Any] = {
+        name: value for name, value in original.items() if name not in _UNCOPIED_COLUMNS
+    }
+    new_id = db.new_id()
+    digest = db.context.identity_digest(str(receipt_id), conflict.fingerprint.hex())
     values |= {
-        "receipt_id": own_id,
+        "receipt_id": new_id,
         "identity_digest": digest,
-        "fingerprint_form": second.fingerprint_form,
-        "fingerprint": second.fingerprint,
-        "schema_version": second.schema_version,
+        "fingerprint_form": conflict.fingerprint_form,
+        "fingerprint": conflict.fingerprint,
+        "schema_version": conflict.schema_version,
         "disposition_reason": None,
         "size_bytes": len(body),
-        "received_at": second.received_at,
+        "received_at": conflict.received_at,
         "disposition": "accepted",
     }
-    event = replace(stored_event(first, body), schema_version=second.schema_version)
-    (arrival,) = route(db.conn, [reclassify(first, event, source_config, routes)])
+    event = replace(stored_event(original, body), schema_version=conflict.schema_version)
+    (arrival,) = route(db.conn, [reclassify(original, event, source_config, routes)])
     if not isinstance(arrival.disposition, AcceptedEvent):
         raise ActionRejectedError(
             f"The conflicting payload of event {receipt_id} cannot be handled by the current "
             f"handlers: {', '.join(map(str, arrival.disposition))}"
         )
     db.conn.execute(insert(receipts).values(values))
-    store_payload(db.conn, own_id, arrival)
-    enqueue(db, [(own_id, arrival)], take_positions(db, [(own_id, arrival)]))
-    return own_id
+    store_payload(db.conn, new_id, arrival)
+    enqueue(db, [(new_id, arrival)], take_positions(db, [(new_id, arrival)]))
+    return new_id

@@ -34,7 +34,7 @@ BACKLOG_MAX: Final = 2000
 """Reading slows down while more tasks of the inbox than this wait in the database."""
 THROTTLE_S: Final = 1.0
 _THROTTLE_ROUNDS: Final = 10
-_COUNTED_MAX: Final = 50_000
+_BACKLOG_COUNT_MAX: Final = 50_000
 _EMPTY_BATCHES_MAX: Final = 5
 _CHUNK_RECEIPTS: Final = 500
 _CHUNK_BYTES: Final = 8 * 1024 * 1024
@@ -132,13 +132,15 @@ class ReaderLoop:
         self._to_receipts = to_receipts
         self._notify = notify
         self._context = context
-        handlers = [one for one in context.registry.handlers.values() if one.source == name]
+        handlers = [
+            handler for handler in context.registry.handlers.values() if handler.source == name
+        ]
         self._functions = [name for handler in handlers for name in handler.names]
         self._owner = f"{context.worker}/{secrets.token_hex(4)}"
         self._supervisor: asyncio.Task[None] | None = None
         self._progress = asyncio.Event()
         self._is_idle = False
-        self._stored = 0
+        self._stored_count = 0
         self._status: broker_status.BrokerStatus | None = None
         """``None`` while this loop does not read, and until its first attempt has a result."""
 
@@ -151,19 +153,19 @@ class ReaderLoop:
         if self._reader is None:
             return 0
         if self._supervisor is None or self._supervisor.done():
-            failed = self._supervisor
+            previous_supervisor = self._supervisor
             self._supervisor = asyncio.create_task(
                 self._supervise(self._reader), name=f"landed {self.name}"
             )
-            if failed is not None and not failed.cancelled():
-                failed.result()
+            if previous_supervisor is not None and not previous_supervisor.cancelled():
+                previous_supervisor.result()
         with suppress(TimeoutError):  # a broker that hangs must not fail the liveness probe
             async with asyncio.timeout(2 * self._context.database.server.timeout_s):
-                while not self._stored and not self._is_idle:
+                while not self._stored_count and not self._is_idle:
                     self._progress.clear()
                     await self._progress.wait()
-        count = self._stored
-        self._stored = 0
+        count = self._stored_count
+        self._stored_count = 0
         return count
 
     async def close(self) -> None:
@@ -186,7 +188,7 @@ class ReaderLoop:
         Some brokers allow only one reader at a time. For those, this method acquires and renews a
         lease in the database, and reads only while it holds the lease.
         """
-        reading: asyncio.Task[None] | None = None
+        read_task: asyncio.Task[None] | None = None
 
         def heartbeat(db: AppConnection) -> bool:
             if (status := self._status) is not None:
@@ -200,16 +202,16 @@ class ReaderLoop:
                 try:
                     may_read = await self._lease_database.transact(heartbeat, is_atomic=False)
                 except StorageError:
-                    may_read = reading is not None  # a held batch is not given back
-                if may_read and reading is None:
-                    reading = asyncio.create_task(self._read_forever(reader))
+                    may_read = read_task is not None  # a held batch is not given back
+                if may_read and read_task is None:
+                    read_task = asyncio.create_task(self._read_forever(reader))
                 elif not may_read:
-                    await _cancel(reading)
-                    reading = None
+                    await _cancel(read_task)
+                    read_task = None
                     self._report(None, is_idle=True)
                 await asyncio.sleep(broker_status.LEASE_S / 4)
         finally:
-            await _cancel(reading)
+            await _cancel(read_task)
             self._report(None, is_idle=True)
 
     async def _read_forever(self, reader: Reader) -> None:
@@ -236,7 +238,7 @@ class ReaderLoop:
                 messages = batch.messages
                 if messages:
                     await self._store(messages)
-                    self._stored += len(messages)
+                    self._stored_count += len(messages)
                 # With a lag, the reader may still be starting. Or the messages belong to another worker.
                 empty_batches = 0 if messages else empty_batches + 1
                 is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if batch.lag else 1)
@@ -250,21 +252,21 @@ class ReaderLoop:
         The pause ends as soon as that backlog stops shrinking. Otherwise messages that cannot be
         handled yet would keep new, unrelated messages from being read.
         """
-        previous = math.inf
+        previous_count = math.inf
         with suppress(StorageError):
             for _ in range(_THROTTLE_ROUNDS):
                 count = await self._context.database.read(self._count_backlog)
-                if not BACKLOG_MAX < count < previous:
+                if not BACKLOG_MAX < count < previous_count:
                     return
-                previous = count
+                previous_count = count
                 await asyncio.sleep(THROTTLE_S)
 
     def _count_backlog(self, db: AppConnection) -> int:
-        is_ours = tasks.c.queue == HANDLE_QUEUE, tasks.c.function.in_(self._functions)
+        is_inbox_task = tasks.c.queue == HANDLE_QUEUE, tasks.c.function.in_(self._functions)
         rows = (
             select(tasks.c.function)
-            .where(*is_ours, tasks.c.ready_at.is_not(None))
-            .limit(_COUNTED_MAX)
+            .where(*is_inbox_task, tasks.c.ready_at.is_not(None))
+            .limit(_BACKLOG_COUNT_MAX)
             .subquery()
         )
         return db.conn.execute(select(func.count()).select_from(rows)).scalar_one()

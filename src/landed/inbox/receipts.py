@@ -67,7 +67,7 @@ _CONFLICT: Final = "receipt_conflict"
 _FIELDS_SHOWN: Final = 8
 _OBJECT_KEY_BYTES: Final = 8
 """Enough, because a collision only makes the events of two objects wait for each other."""
-_NO_HANDLER: Final = (
+_NO_HANDLER_REASONS: Final = (
     QuarantineReason.UNSUPPORTED_TYPE,
     QuarantineReason.UNSUPPORTED_SCHEMA_VERSION,
 )
@@ -104,7 +104,7 @@ class NewReceipt:
     """Why the tenant or the order key could not be computed. It matters only if the event has a handler."""
     lacks_tenant: bool = False
     """The source has tenants, and this event's could not be computed."""
-    position: Position | None = None
+    position: OrderPosition | None = None
     """The place that the event held in the quarantine, before it could be parsed."""
     traceparent: str | None = field(default_factory=current_traceparent)
     """The span of its delivery. Events of several deliveries are stored together."""
@@ -160,10 +160,10 @@ def new_receipt(
     def fingerprint_under(form: str) -> Fingerprint | None:
         if form == RAW:
             return fingerprint_raw(event.data)
-        declared = source_config.excluded_paths
-        known = {**(forms or {}), form_name(()): (), form_name(declared): declared}
-        found = fingerprint_event(event, known[form]) if form in known else None
-        return found if found is not None and found.form == form else None
+        current_paths = source_config.excluded_paths
+        schemes = {**(forms or {}), form_name(()): (), form_name(current_paths): current_paths}
+        fingerprint = fingerprint_event(event, schemes[form]) if form in schemes else None
+        return fingerprint if fingerprint is not None and fingerprint.form == form else None
 
     return NewReceipt(
         event=event,
@@ -190,30 +190,33 @@ def route(conn: Connection, arrivals: Sequence[NewReceipt]) -> list[NewReceipt]:
     version of the application handles. Such an event is marked as accepted too.
     """
 
-    def topics(a: NewReceipt) -> set[str]:
-        versions = (None, a.event.schema_version)
-        return {event_topic(a.verified.source, a.event.type, one) for one in versions}
+    def topics(arrival: NewReceipt) -> set[str]:
+        versions = (None, arrival.event.schema_version)
+        return {
+            event_topic(arrival.verified.source, arrival.event.type, version)
+            for version in versions
+        }
 
-    subscribers = Subscribers(conn, {topic for a in arrivals for topic in topics(a)})
+    subscribers = Subscribers(conn, {topic for arrival in arrivals for topic in topics(arrival)})
     routed = []
-    for a in arrivals:
-        disposition = a.disposition
-        handlers = a.handlers if isinstance(disposition, AcceptedEvent) else ()
-        if not a.is_routed and (
+    for arrival in arrivals:
+        disposition = arrival.disposition
+        handlers = arrival.handlers if isinstance(disposition, AcceptedEvent) else ()
+        if not arrival.is_routed and (
             isinstance(disposition, AcceptedEvent) or _lacks_handler(disposition)
         ):
-            handlers = subscribers.including(handlers, *topics(a))
-            if handlers and a.routing_error is not None:
-                disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, a.routing_error)
+            handlers = subscribers.including(handlers, *topics(arrival))
+            if handlers and arrival.routing_error is not None:
+                disposition = QuarantinedEvent(QuarantineReason.POLICY_HOLD, arrival.routing_error)
             elif handlers and not isinstance(disposition, AcceptedEvent):
-                disposition = AcceptedEvent(a.event.data)
-        routed.append(replace(a, disposition=disposition, handlers=handlers))
+                disposition = AcceptedEvent(arrival.event.data)
+        routed.append(replace(arrival, disposition=disposition, handlers=handlers))
     return routed
 
 
 def _lacks_handler(disposition: Disposition) -> bool:
     return disposition == TYPE_IGNORED or (
-        isinstance(disposition, QuarantinedEvent) and disposition.reason in _NO_HANDLER
+        isinstance(disposition, QuarantinedEvent) and disposition.reason in _NO_HANDLER_REASONS
     )
 
 
@@ -263,25 +266,29 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     if not arrivals:
         return []
     arrivals = route(db.conn, arrivals)
-    digests = [identity_of(db, a) for a in arrivals]
+    digests = [identity_of(db, arrival) for arrival in arrivals]
     ids = [db.new_id() for _ in arrivals]
     inserted = _insert_receipts(db, arrivals, digests, ids)
-    fresh = [(id, a) for id, a in zip(ids, arrivals, strict=True) if id in inserted]
-    repeated = [digests[i] for i in range(len(ids)) if ids[i] not in inserted]
-    known = _known(db.conn, repeated)
-    deleted = markers.find_all(db.conn, [digest for digest in repeated if digest not in known])
-    positions = take_positions(db, fresh)
-    _quarantine(db, fresh, positions)
-    enqueue(db, fresh, positions | first_attempt_positions(db, fresh))
-    taken: list[ReceiptResult] = []
+    new_receipts = [
+        (id, arrival) for id, arrival in zip(ids, arrivals, strict=True) if id in inserted
+    ]
+    repeated_digests = [digests[i] for i in range(len(ids)) if ids[i] not in inserted]
+    existing_by_digest = _read_existing(db.conn, repeated_digests)
+    markers_by_digest = markers.find_all(
+        db.conn, [digest for digest in repeated_digests if digest not in existing_by_digest]
+    )
+    positions = take_positions(db, new_receipts)
+    _store_quarantined(db, new_receipts, positions)
+    enqueue(db, new_receipts, positions | first_attempt_positions(db, new_receipts))
+    results: list[ReceiptResult] = []
     for index, arrival in enumerate(arrivals):
         if ids[index] in inserted:
-            taken.append(StoredReceipt(ids[index], _disposition_name(arrival.disposition)))
-        elif (digest := digests[index]) in known:
-            taken.append(_classify_redelivery(db, arrival, known[digest]))
+            results.append(StoredReceipt(ids[index], _disposition_name(arrival.disposition)))
+        elif (digest := digests[index]) in existing_by_digest:
+            results.append(_classify_redelivery(db, arrival, existing_by_digest[digest]))
         else:
-            taken.append(_classify_deleted(db, arrival, digest, deleted[digest]))
-    return taken
+            results.append(_classify_deleted(db, arrival, digest, markers_by_digest[digest]))
+    return results
 
 
 def identity_of(db: AppConnection, arrival: NewReceipt) -> bytes:
@@ -291,11 +298,11 @@ def identity_of(db: AppConnection, arrival: NewReceipt) -> bytes:
         parts.append(arrival.tenant)
     elif arrival.lacks_tenant and isinstance(arrival.disposition, QuarantinedEvent):
         # Another tenant's event may have the same id. Duplicates are detected at the release.
-        parts += [arrival.fingerprint.digest.hex(), _headers(arrival)]
+        parts += [arrival.fingerprint.digest.hex(), _encode_headers(arrival)]
     return db.context.identity_digest(*parts)
 
 
-class _Known(NamedTuple):
+class _ExistingReceipt(NamedTuple):
     receipt_id: UUID
     disposition: str
     form: str
@@ -312,54 +319,56 @@ def _insert_receipts(
     digests: Sequence[bytes],
     ids: Sequence[UUID],
 ) -> set[UUID]:
-    rows = [_values_of(db, *one) for one in zip(arrivals, digests, ids, strict=True)]
+    rows = [_values_of(db, *values) for values in zip(arrivals, digests, ids, strict=True)]
     # A consistent order prevents a deadlock between two groups that share events.
     rows.sort(key=lambda row: str(row["identity_digest"]))
     return {row.receipt_id for row in _RECEIVE.run_returning(db, rows)}
 
 
-def _values_of(db: AppConnection, a: NewReceipt, digest: bytes, receipt_id: UUID) -> dict[str, Any]:
+def _values_of(
+    db: AppConnection, arrival: NewReceipt, digest: bytes, receipt_id: UUID
+) -> dict[str, Any]:
     return {
         "receipt_id": receipt_id,
-        "source": a.verified.source,
+        "source": arrival.verified.source,
         "identity_digest": digest,
         "marker": digest[: markers.DIGEST_BYTES],
-        "event_source": a.event.event_source,
-        "event_id": a.event.id,
-        "identity_rule": a.event.identity_rule.value,
-        "type": a.event.type,
-        "schema_version": a.event.schema_version,
-        "subject": a.event.subject,
-        "occurred_at": a.event.occurred_us,
-        "signed_at": a.verified.signed_us,
-        "fingerprint_form": a.fingerprint.form,
-        "fingerprint": db.context.content_digest(a.fingerprint.digest),
-        "size_bytes": len(a.event.data),
-        "content_type": a.event.content_type,
-        "auth_method": a.verified.method,
-        "auth_key_id": a.verified.key_id,
-        "auth_result": a.verified.result,
-        "transport": a.transport,
-        "transport_ref": a.transport_ref,
-        "disposition": _disposition_name(a.disposition),
-        "disposition_reason": _reason(a.disposition),
-        "origin": a.origin,
-        "sequence": a.event.sequence,
-        "tenant": a.tenant,
-        "headers": _headers(a),
-        "body": bind_to_row(receipts.c.body, receipt_id, a.event.data),
-        "is_over": isinstance(a.disposition, IgnoredEvent),
+        "event_source": arrival.event.event_source,
+        "event_id": arrival.event.id,
+        "identity_rule": arrival.event.identity_rule.value,
+        "type": arrival.event.type,
+        "schema_version": arrival.event.schema_version,
+        "subject": arrival.event.subject,
+        "occurred_at": arrival.event.occurred_us,
+        "signed_at": arrival.verified.signed_us,
+        "fingerprint_form": arrival.fingerprint.form,
+        "fingerprint": db.context.content_digest(arrival.fingerprint.digest),
+        "size_bytes": len(arrival.event.data),
+        "content_type": arrival.event.content_type,
+        "auth_method": arrival.verified.method,
+        "auth_key_id": arrival.verified.key_id,
+        "auth_result": arrival.verified.result,
+        "transport": arrival.transport,
+        "transport_ref": arrival.transport_ref,
+        "disposition": _disposition_name(arrival.disposition),
+        "disposition_reason": _reason(arrival.disposition),
+        "origin": arrival.origin,
+        "sequence": arrival.event.sequence,
+        "tenant": arrival.tenant,
+        "headers": _encode_headers(arrival),
+        "body": bind_to_row(receipts.c.body, receipt_id, arrival.event.data),
+        "is_over": isinstance(arrival.disposition, IgnoredEvent),
     }
 
 
-def _receiving(each: StatementParts, *conditions: Any) -> ReturningInsert[Any]:
-    is_over = each["is_over"]
+def _build_insert(parts: StatementParts, *conditions: Any) -> ReturningInsert[Any]:
+    is_over = parts["is_over"]
     return (
-        each.insert(
+        parts.insert(
             receipts,
             *conditions,
-            received_at=each.now,
-            finished_at=case((is_over, each.now), else_=null()),
+            received_at=parts.now,
+            finished_at=case((is_over, parts.now), else_=null()),
         )
         .on_conflict_do_nothing(index_elements=["identity_digest"])
         .returning(receipts.c.receipt_id)
@@ -398,13 +407,13 @@ _COLUMNS: Final[Mapping[str, Any]] = {
     "marker": BYTES,
 }
 _RECEIVE: Final = BulkStatement(
-    lambda each: _receiving(each, markers.is_new(each, "receipt", each["identity_digest"])),
+    lambda parts: _build_insert(parts, markers.is_new(parts, "receipt", parts["identity_digest"])),
     **_COLUMNS,
 )
-_RESTORE: Final = BulkStatement(_receiving, erased_level=NUMBER, **_COLUMNS)
+_RESTORE: Final = BulkStatement(_build_insert, erased_level=NUMBER, **_COLUMNS)
 
 
-def _known(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _Known]:
+def _read_existing(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _ExistingReceipt]:
     if not digests:
         return {}
     rows = conn.execute(
@@ -422,14 +431,14 @@ def _known(conn: Connection, digests: Sequence[bytes]) -> dict[bytes, _Known]:
         # Keeps retention from deleting an event that is about to get a task or an incident.
         .with_for_update(read=True, key_share=True)
     )
-    return {row[0]: _Known._make((*row[1:], row[0])) for row in rows}
+    return {row[0]: _ExistingReceipt._make((*row[1:], row[0])) for row in rows}
 
 
-_Stored = Sequence[tuple[UUID, NewReceipt]]
+_ReceiptsWithIds = Sequence[tuple[UUID, NewReceipt]]
 """Events with the ids of their receipts."""
 
 
-def _headers(arrival: NewReceipt) -> str:
+def _encode_headers(arrival: NewReceipt) -> str:
     return json.dumps(dict(arrival.event.headers))
 
 
@@ -441,7 +450,7 @@ def stored_headers(column: str | None) -> dict[str, str]:
     return json.loads(column) if column and column.startswith("{") else {}
 
 
-class Position(NamedTuple):
+class OrderPosition(NamedTuple):
     """An event's sequence number within its ordering key, such as a customer id.
 
     Events with the same key are handled in sequence number order. All handlers of an event use the
@@ -463,7 +472,7 @@ def order_domain(source: str) -> str:
     return f"source:{source}"
 
 
-def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
+def take_positions(db: AppConnection, stored: _ReceiptsWithIds) -> dict[UUID, OrderPosition]:
     """Assign sequence numbers to events within each ordering key, such as a customer id.
 
     Returns the positions by the events' row ids. A quarantined event is numbered too, so later
@@ -472,26 +481,32 @@ def take_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
     """
     keys = {
         receipt_id: (
-            order_domain(a.verified.source),
+            order_domain(arrival.verified.source),
             db.context.identity_digest(
-                "order key", to_storable(scoped_order_key(a.order_key, a.tenant))
+                "order key", to_storable(scoped_order_key(arrival.order_key, arrival.tenant))
             ).hex(),
         )
-        for receipt_id, a in stored
-        if a.order_key is not None
-        and not isinstance(a.disposition, IgnoredEvent)
-        and _reason(a.disposition) != QuarantineReason.UNSUPPORTED_TYPE
+        for receipt_id, arrival in stored
+        if arrival.order_key is not None
+        and not isinstance(arrival.disposition, IgnoredEvent)
+        and _reason(arrival.disposition) != QuarantineReason.UNSUPPORTED_TYPE
     }
-    positions = {id: a.position for id, a in stored if id in keys and a.position is not None}
+    positions = {
+        id: arrival.position
+        for id, arrival in stored
+        if id in keys and arrival.position is not None
+    }
     keys = {id: key for id, key in keys.items() if id not in positions}
     numbers = tasks.next_seqs(db, Counter(keys.values()))
     for receipt_id, key in keys.items():
-        positions[receipt_id] = Position(*key, numbers[key])
+        positions[receipt_id] = OrderPosition(*key, numbers[key])
         numbers[key] += 1
     return positions
 
 
-def first_attempt_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Position]:
+def first_attempt_positions(
+    db: AppConnection, stored: _ReceiptsWithIds
+) -> dict[UUID, OrderPosition]:
     """Return the positions of events in the default order, by their row ids.
 
     They are relative. ``tasks.add`` puts them behind the unfinished events about the same objects.
@@ -502,23 +517,27 @@ def first_attempt_positions(db: AppConnection, stored: _Stored) -> dict[UUID, Po
         if arrival.object_id is not None:
             parts = arrival.verified.source, arrival.tenant or "", to_storable(arrival.object_id)
             key = db.context.identity_digest("object", *parts)[:_OBJECT_KEY_BYTES].hex()
-            positions[receipt_id] = Position(tasks.FIRST_ATTEMPTS, key, counts[key])
+            positions[receipt_id] = OrderPosition(tasks.FIRST_ATTEMPTS, key, counts[key])
             counts[key] += 1
     return positions
 
 
-def position_for(handler: str, arrival: NewReceipt, position: Position | None) -> Position | None:
+def position_for(
+    handler: str, arrival: NewReceipt, position: OrderPosition | None
+) -> OrderPosition | None:
     """Return the position of one handler's task, given that of its event."""
     if position is not None and position.domain == tasks.FIRST_ATTEMPTS:
         return None if handler in arrival.batch_handlers else position
     return position
 
 
-def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Position]) -> None:
+def _store_quarantined(
+    db: AppConnection, new_receipts: _ReceiptsWithIds, positions: Mapping[UUID, OrderPosition]
+) -> None:
     quarantined = [
-        (receipt_id, a, a.disposition, positions.get(receipt_id))
-        for receipt_id, a in fresh
-        if isinstance(a.disposition, QuarantinedEvent)
+        (receipt_id, arrival, arrival.disposition, positions.get(receipt_id))
+        for receipt_id, arrival in new_receipts
+        if isinstance(arrival.disposition, QuarantinedEvent)
     ]
     if not quarantined:
         return
@@ -527,18 +546,20 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
             "receipt_id": receipt_id,
             "reason": disposition.reason.value,
             "detail": disposition.detail,
-            "owner": a.owner,
+            "owner": arrival.owner,
             "order_key": position and position.key,
             "order_seq": position and position.seq,
         }
-        for receipt_id, a, disposition, position in quarantined
+        for receipt_id, arrival, disposition, position in quarantined
     ]
     db.conn.execute(insert(quarantine).values(opened_at=db.now), rows)
     # Later events with the same order key wait until this one is released or rejected.
-    claims.put(db, [claims.placeholder(id, *held) for id, _, _, held in quarantined if held])
-    for receipt_id, a, disposition, _ in quarantined:
+    claims.put(
+        db, [claims.placeholder(id, *position) for id, _, _, position in quarantined if position]
+    )
+    for receipt_id, arrival, disposition, _ in quarantined:
         kind = disposition.reason.value
-        source = a.verified.source
+        source = arrival.verified.source
         incidents.open_incident(
             db,
             incidents.NewIncident(
@@ -546,30 +567,32 @@ def _quarantine(db: AppConnection, fresh: _Stored, positions: Mapping[UUID, Posi
                 subject_kind=RECEIPT,
                 subject_id=str(receipt_id),
                 severity="warning",
-                owner=a.owner,
-                description=f"{source} sent {a.event.type[:200]}: {disposition.detail}",
-                cause=incidents.cause_digest(kind, source, a.event.type),
+                owner=arrival.owner,
+                description=f"{source} sent {arrival.event.type[:200]}: {disposition.detail}",
+                cause=incidents.cause_digest(kind, source, arrival.event.type),
             ),
         )
 
 
-def enqueue(db: AppConnection, stored: _Stored, positions: Mapping[UUID, Position]) -> list[UUID]:
+def enqueue(
+    db: AppConnection, stored: _ReceiptsWithIds, positions: Mapping[UUID, OrderPosition]
+) -> list[UUID]:
     """Create one task per handler for each accepted event, and return the task ids."""
     return tasks.add(
         db,
         [
-            handling(
+            handler_task(
                 id,
                 handler,
-                event_type=a.event.type,
-                origin=a.origin,
-                position=position_for(handler, a, positions.get(id)),
-                tenant=a.tenant,
-                traceparent=a.traceparent,
+                event_type=arrival.event.type,
+                origin=arrival.origin,
+                position=position_for(handler, arrival, positions.get(id)),
+                tenant=arrival.tenant,
+                traceparent=arrival.traceparent,
             )
-            for id, a in stored
-            if isinstance(a.disposition, AcceptedEvent)
-            for handler in a.handlers
+            for id, arrival in stored
+            if isinstance(arrival.disposition, AcceptedEvent)
+            for handler in arrival.handlers
         ],
     )
 
@@ -580,12 +603,12 @@ def close_quarantine(db: AppConnection, receipt_id: UUID, *, to: str, by: str, w
     This also removes the placeholder that made later events with the same ordering key wait. Returns
     ``False`` if the event was already resolved. See rule H19 in docs/development/rules.
     """
-    decided = db.conn.execute(
+    result = db.conn.execute(
         update(quarantine)
         .where(quarantine.c.receipt_id == receipt_id, quarantine.c.decision == "open")
         .values(decision=to, decided_by=by, decided_at=db.now, decision_reason=why)
     )
-    if decided.rowcount != 1:
+    if result.rowcount != 1:
         return False
     claims.drop(db.conn, claims.placeholder_id(receipt_id))
     incidents.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", but=_CONFLICT)
@@ -600,19 +623,21 @@ def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -
     db.conn.execute(
         update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
     )
-    held = held_position(db.conn, receipt_id, arrival.verified.source)
+    position = held_position(db.conn, receipt_id, arrival.verified.source)
     stored = [(receipt_id, arrival)]
-    return enqueue(db, stored, take_positions(db, stored) if held is None else {receipt_id: held})
+    return enqueue(
+        db, stored, take_positions(db, stored) if position is None else {receipt_id: position}
+    )
 
 
-def held_position(conn: Connection, receipt_id: UUID, source: str) -> Position | None:
+def held_position(conn: Connection, receipt_id: UUID, source: str) -> OrderPosition | None:
     """Return a quarantined event's ordering key and sequence number, or ``None`` if it has none."""
-    held = conn.execute(
+    row = conn.execute(
         select(quarantine.c.order_key, quarantine.c.order_seq).where(
             quarantine.c.receipt_id == receipt_id, quarantine.c.order_key.is_not(None)
         )
     ).first()
-    return None if held is None else Position(order_domain(source), *held)
+    return None if row is None else OrderPosition(order_domain(source), *row)
 
 
 def store_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> None:
@@ -621,11 +646,11 @@ def store_payload(conn: Connection, receipt_id: UUID, arrival: NewReceipt) -> No
     conn.execute(
         update(receipts)
         .where(receipts.c.receipt_id == receipt_id)
-        .values(body=body, headers=_headers(arrival))
+        .values(body=body, headers=_encode_headers(arrival))
     )
 
 
-_REVERSIBLE: Final = (TYPE_IGNORED.reason, TEST_IGNORED.reason)
+_REVERSIBLE_REASONS: Final = (TYPE_IGNORED.reason, TEST_IGNORED.reason)
 
 
 def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
@@ -634,12 +659,12 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
     Returns whether the event was changed. It is not changed if it was ignored for another
     reason, or if its event id has been erased.
     """
-    changed = conn.execute(
+    result = conn.execute(
         update(receipts)
         .where(
             receipts.c.receipt_id == receipt_id,
             receipts.c.disposition.in_(["ignored", "released"]),
-            receipts.c.disposition_reason.in_(_REVERSIBLE),
+            receipts.c.disposition_reason.in_(_REVERSIBLE_REASONS),
             receipts.c.erased_level < 2,
         )
         .values(
@@ -649,24 +674,24 @@ def accept_ignored(conn: Connection, receipt_id: UUID) -> bool:
             erased_level=0,
         )
     )
-    return changed.rowcount == 1
+    return result.rowcount == 1
 
 
-def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> bool:
+def _handle_resent(db: AppConnection, arrival: NewReceipt, existing: _ExistingReceipt) -> bool:
     """Enqueue a redelivered event that was quarantined or ignored, if a handler accepts it now.
 
     Returns whether it was enqueued. See rule H51 in docs/development/rules.
     """
-    id = known.receipt_id
+    id = existing.receipt_id
     if not isinstance(arrival.disposition, AcceptedEvent):
         return False
-    if known.disposition == "quarantined":
+    if existing.disposition == "quarantined":
         sender = arrival.verified.source
         if close_quarantine(db, id, to="released", by=sender, why="resent, and now accepted"):
             enqueue_released(db, id, arrival)
             store_payload(db.conn, id, arrival)
             return True
-    elif known.reason in _REVERSIBLE and accept_ignored(db.conn, id):
+    elif existing.reason in _REVERSIBLE_REASONS and accept_ignored(db.conn, id):
         store_payload(db.conn, id, arrival)
         stored = [(id, arrival)]
         enqueue(db, stored, take_positions(db, stored) | first_attempt_positions(db, stored))
@@ -674,13 +699,13 @@ def _handle_resent(db: AppConnection, arrival: NewReceipt, known: _Known) -> boo
     return False
 
 
-def handling(
+def handler_task(
     receipt_id: UUID,
     handler: str,
     *,
     event_type: str,
     origin: str,
-    position: Position | None,
+    position: OrderPosition | None,
     tenant: str | None = None,
     traceparent: str | None = None,
 ) -> tasks.NewTask:
@@ -701,7 +726,9 @@ def handling(
     )
 
 
-def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) -> ReceiptResult:
+def _classify_redelivery(
+    db: AppConnection, arrival: NewReceipt, existing: _ExistingReceipt
+) -> ReceiptResult:
     """Compare a redelivered event with the stored event that has the same id.
 
     Returns:
@@ -710,32 +737,34 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
         A ``StoredReceipt`` if they match and the event,
         which could not be handled before, has now been enqueued.
     """
-    form, fingerprint = _fingerprint_in(db, arrival, known.form)
+    form, fingerprint = _fingerprint_in(db, arrival, existing.form)
     # A marker has only a prefix of the fingerprint.
-    is_same = form == known.form and fingerprint.startswith(known.digest)
-    if not is_same and known.form != arrival.fingerprint.form:  # the volatile fields have changed
-        is_same = not _find_differences(db.conn, arrival, known)
+    is_same = form == existing.form and fingerprint.startswith(existing.digest)
+    if (
+        not is_same and existing.form != arrival.fingerprint.form
+    ):  # the volatile fields have changed
+        is_same = not _find_differences(db.conn, arrival, existing)
     # A provider's list may show an event in another API version than its webhook does.
-    if is_same or LISTED in (arrival.verified.method, known.auth_method):
-        if _handle_resent(db, arrival, known):
+    if is_same or LISTED in (arrival.verified.method, existing.auth_method):
+        if _handle_resent(db, arrival, existing):
             if not is_same:  # the handlers receive this payload
                 version = arrival.event.schema_version
                 db.conn.execute(
                     update(receipts)
-                    .where(receipts.c.receipt_id == known.receipt_id)
+                    .where(receipts.c.receipt_id == existing.receipt_id)
                     .values(schema_version=version, auth_method=LISTED)
                 )
-            return StoredReceipt(known.receipt_id, "accepted")
-        return DuplicateReceipt(known.receipt_id, known.disposition)
-    if markers.find(db.conn, compacted.conflict_digest(known.identity, fingerprint)):
-        return ConflictingReceipt(known.receipt_id, is_new=False)
-    is_erased = _is_erased(db.conn, known.receipt_id)
+            return StoredReceipt(existing.receipt_id, "accepted")
+        return DuplicateReceipt(existing.receipt_id, existing.disposition)
+    if markers.find(db.conn, compacted.conflict_digest(existing.identity, fingerprint)):
+        return ConflictingReceipt(existing.receipt_id, is_new=False)
+    is_erased = _is_erased(db.conn, existing.receipt_id)
     body = None if is_erased else arrival.event.data
-    recorded = db.conn.execute(
+    conflict_row = db.conn.execute(
         insert_into(db.conn, receipt_conflicts)
         .values(
             conflict_id=(conflict_id := db.new_id()),
-            receipt_id=known.receipt_id,
+            receipt_id=existing.receipt_id,
             fingerprint_form=form,
             fingerprint=fingerprint,
             body=bind_to_row(receipt_conflicts.c.body, conflict_id, body),
@@ -746,18 +775,18 @@ def _classify_redelivery(db: AppConnection, arrival: NewReceipt, known: _Known) 
         .on_conflict_do_nothing(index_elements=["receipt_id", "fingerprint"])
         .returning(receipt_conflicts.c.conflict_id)
     ).first()
-    if recorded is not None:
-        fields = [] if is_erased else _find_differences(db.conn, arrival, known)
+    if conflict_row is not None:
+        fields = [] if is_erased else _find_differences(db.conn, arrival, existing)
         # A decision or an approval about an earlier payload must not apply to this one.
-        replaced = incidents.close_subjects(
-            db, [known.receipt_id], only=_CONFLICT, note="another payload has arrived"
+        closed_incidents = incidents.close_subjects(
+            db, [existing.receipt_id], only=_CONFLICT, note="another payload has arrived"
         )
-        incident = _conflict_incident(arrival, known, fields)
+        incident = _conflict_incident(arrival, existing, fields)
         if is_erased:  # a group of its own, because it offers other actions
             cause = incidents.cause_digest(_CONFLICT, "erased", arrival.verified.source)
             incident = replace(incident, severity="warning", cause=cause)
-        incidents.open_incident(db, replace(incident, is_known=bool(replaced)))
-    return ConflictingReceipt(known.receipt_id, is_new=recorded is not None)
+        incidents.open_incident(db, replace(incident, is_known=bool(closed_incidents)))
+    return ConflictingReceipt(existing.receipt_id, is_new=conflict_row is not None)
 
 
 def _is_erased(conn: Connection, receipt_id: UUID) -> bool:
@@ -796,40 +825,46 @@ def _classify_deleted(
     if row["erased_level"] > 1:
         row |= ERASED_NAMES
     _RESTORE.run_returning(db, [row])
-    return _classify_redelivery(db, arrival, _known(db.conn, [identity])[identity])
+    return _classify_redelivery(db, arrival, _read_existing(db.conn, [identity])[identity])
 
 
 def _fingerprint_in(db: AppConnection, arrival: NewReceipt, form: str) -> tuple[str, bytes]:
     """Return a payload's scheme and keyed hash, under the scheme ``form`` if that is possible."""
-    found = arrival.fingerprint
-    if found.form != form:
-        found = arrival.fingerprint_under(form) or found
-    return found.form, db.context.content_digest(found.digest)
+    fingerprint = arrival.fingerprint
+    if fingerprint.form != form:
+        fingerprint = arrival.fingerprint_under(form) or fingerprint
+    return fingerprint.form, db.context.content_digest(fingerprint.digest)
 
 
-def _find_differences(conn: Connection, arrival: NewReceipt, known: _Known) -> list[str]:
-    first = conn.scalar(select(receipts.c.body).where(receipts.c.receipt_id == known.receipt_id))
-    return find_differences(if_readable(first) or b"", arrival.event.data, arrival.excluded_paths)
+def _find_differences(
+    conn: Connection, arrival: NewReceipt, existing: _ExistingReceipt
+) -> list[str]:
+    stored_body = conn.scalar(
+        select(receipts.c.body).where(receipts.c.receipt_id == existing.receipt_id)
+    )
+    return find_differences(
+        if_readable(stored_body) or b"", arrival.event.data, arrival.excluded_paths
+    )
 
 
 def _conflict_incident(
-    arrival: NewReceipt, known: _Known, fields: Sequence[str]
+    arrival: NewReceipt, existing: _ExistingReceipt, fields: Sequence[str]
 ) -> incidents.NewIncident:
     """Describe a conflict. Those of one source share a cause if the same fields differ."""
     source = arrival.verified.source
     causes = [to_storable(field) for field in fields if field]
     description = f"{source} repeated an event with other content"
     # During an API upgrade the provider sends every event in two versions.
-    if is_upgrade := arrival.event.schema_version != known.schema_version:
-        causes = sorted(map(str, (arrival.event.schema_version, known.schema_version)))
+    if is_upgrade := arrival.event.schema_version != existing.schema_version:
+        causes = sorted(map(str, (arrival.event.schema_version, existing.schema_version)))
         description = f"{source} sends events in versions {' and '.join(causes)}"
     elif causes:
-        shown = ", ".join(causes[:_FIELDS_SHOWN]) + " and more" * (len(causes) > _FIELDS_SHOWN)
-        description += f" in: {shown}. If that is harmless, use the source's option volatile"
+        field_list = ", ".join(causes[:_FIELDS_SHOWN]) + " and more" * (len(causes) > _FIELDS_SHOWN)
+        description += f" in: {field_list}. If that is harmless, use the source's option volatile"
     return incidents.NewIncident(
         kind=_CONFLICT,
         subject_kind=RECEIPT,
-        subject_id=str(known.receipt_id),
+        subject_id=str(existing.receipt_id),
         severity="warning" if is_upgrade else "critical",
         owner=arrival.owner,
         description=description,
@@ -860,12 +895,12 @@ def _reason(disposition: Disposition) -> str | None:
 # --- Feed cursors
 
 
-def load(conn: Connection, name: str) -> str | None:
+def load_cursor(conn: Connection, name: str) -> str | None:
     """Return how far an event feed has been read, or ``None`` if no position was saved."""
     return key_values.read(conn, FEED_CURSOR + name)
 
 
-def lock(db: AppConnection, name: str) -> str:
+def lock_cursor(db: AppConnection, name: str) -> str:
     """Lock an event feed's read position until the transaction ends, and return it.
 
     The position of a new feed is empty.
@@ -879,7 +914,7 @@ def lock(db: AppConnection, name: str) -> str:
     return str(db.conn.execute(statement).scalar_one())
 
 
-def save(db: AppConnection, name: str, position: str) -> None:
+def save_cursor(db: AppConnection, name: str, position: str) -> None:
     """Store how far an event feed has been read.
 
     Call this in the transaction that stores the events up to that position.

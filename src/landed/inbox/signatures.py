@@ -121,7 +121,7 @@ def check_hmac_secret(secret: bytes, where: str) -> None:
 Authentication = StandardScheme | HmacScheme
 
 
-class Sender(Protocol):
+class SignatureVerifier(Protocol):
     """The interface for checking a webhook's signature, implemented by ``landed.providers``."""
 
     def verify(
@@ -161,24 +161,26 @@ def verify(
         check_ed25519: Verifies ``v1a`` tokens. Without it, they are skipped.
     """
     if isinstance(authentication, StandardScheme):
-        found = _standard(authentication, headers, body, now_us, check_ed25519)
+        match = _match_standard(authentication, headers, body, now_us, check_ed25519)
     else:
-        found = _provider_hmac(authentication, headers, body, now_us)
-    if isinstance(found, RejectedDelivery):
-        return found
-    return conclude(authentication, source, found, now_us, is_stale_approved=is_stale_approved)
+        match = _match_provider_hmac(authentication, headers, body, now_us)
+    if isinstance(match, RejectedDelivery):
+        return match
+    return check_signed_time(
+        authentication, source, match, now_us, is_stale_approved=is_stale_approved
+    )
 
 
-def conclude(
+def check_signed_time(
     authentication: Authentication,
     source: str,
-    found: _Found,
+    match: _Match,
     now_us: int,
     *,
     is_stale_approved: bool,
 ) -> Verified | RejectedDelivery:
-    """Check the time of a valid signature. ``found`` has its key, its time and its method."""
-    key, signed_us, method = found
+    """Check the time of a valid signature. ``match`` has its key, its time and its method."""
+    key, signed_us, method = match
     result = "verified"
     if signed_us is not None and abs(now_us - signed_us) > authentication.tolerance_s * _SECOND_US:
         if not is_stale_approved:
@@ -214,16 +216,16 @@ def sign(scheme: Authentication, body: bytes, *, id: str, now_s: int) -> dict[st
     return {scheme.header: token}
 
 
-_Found = tuple[SigningKey, int | None, str]
+_Match = tuple[SigningKey, int | None, str]
 
 
-def _standard(
+def _match_standard(
     scheme: StandardScheme,
     headers: Mapping[str, Sequence[str]],
     body: bytes,
     now_us: int,
     check_ed25519: Ed25519Check | None,
-) -> _Found | RejectedDelivery:
+) -> _Match | RejectedDelivery:
     id_name, time_name, signature_name = map(str.lower, scheme.headers)
     lines = [headers.get(name, ()) for name in (id_name, time_name, signature_name)]
     if any(len(line) != 1 or not line[0] for line in lines):
@@ -233,28 +235,41 @@ def _standard(
             detail=f"{id_name}, {time_name} and {signature_name} must each occur exactly once",
         )
     (message_id,), (time_text,), (signature,) = lines
-    signed_us = _seconds(time_text)
+    signed_us = _parse_seconds_us(time_text)
     if signed_us is None:
         return RejectedDelivery(
             status=400, reason="bad_syntax", detail=f"{time_name} is not a valid timestamp"
         )
     signed = f"{message_id}.{time_text}.".encode() + body
-    keys = _usable(scheme.keys, now_us)
+    keys = _valid_keys(scheme.keys, now_us)
     tokens = [token.partition(",") for token in signature.split(" ", TOKENS_MAX)[:TOKENS_MAX]]
-    values = [(version, _base64(text)) for version, _, text in tokens]
+    values = [(version, _decode_base64(text)) for version, _, text in tokens]
     secrets = [(key, key.standard_secret) for key in keys if key.secret]
-    found = _matching(secrets, signed, [value for version, value in values if version == "v1"])
-    if found is None and check_ed25519 is not None:
-        given = [value for version, value in values if version == "v1a" and value is not None]
-        halves = [(key, key.standard_public) for key in keys if key.public]
-        pairs = [(key, half, value) for value in given if len(value) == 64 for key, half in halves]
-        found = _matching_public(pairs, signed, check_ed25519)
-    return unauthenticated() if found is None else (found, signed_us, "standard-webhooks")
+    matching_key = _find_hmac_key(
+        secrets, signed, [value for version, value in values if version == "v1"]
+    )
+    if matching_key is None and check_ed25519 is not None:
+        ed25519_signatures = [
+            value for version, value in values if version == "v1a" and value is not None
+        ]
+        public_keys = [(key, key.standard_public) for key in keys if key.public]
+        pairs = [
+            (key, public, value)
+            for value in ed25519_signatures
+            if len(value) == 64
+            for key, public in public_keys
+        ]
+        matching_key = _find_public_key(pairs, signed, check_ed25519)
+    return (
+        unauthenticated()
+        if matching_key is None
+        else (matching_key, signed_us, "standard-webhooks")
+    )
 
 
-def _provider_hmac(
+def _match_provider_hmac(
     scheme: HmacScheme, headers: Mapping[str, Sequence[str]], body: bytes, now_us: int
-) -> _Found | RejectedDelivery:
+) -> _Match | RejectedDelivery:
     lines = headers.get(scheme.header.lower(), ())
     if not lines:
         return unauthenticated()
@@ -265,32 +280,37 @@ def _provider_hmac(
     ][: scheme.tokens_max + 1]
     signed_us: int | None = None
     signed = scheme.intro + body
-    times = _times(scheme, headers, tokens)
+    times = _read_timestamps(scheme, headers, tokens)
     if times is not None:
-        if len(times) != 1 or (signed_us := _seconds(times[0]) or timestamp_us(times[0])) is None:
+        if (
+            len(times) != 1
+            or (signed_us := _parse_seconds_us(times[0]) or timestamp_us(times[0])) is None
+        ):
             return RejectedDelivery(
                 status=400,
                 reason="bad_syntax",
                 detail=f"{scheme.header} needs exactly one valid timestamp",
             )
         signed = scheme.intro + times[0].encode() + scheme.joiner + body
-    decode = _hex if scheme.encoding == "hex" else _base64
+    decode = _decode_hex if scheme.encoding == "hex" else _decode_base64
     values = [
         decode(token.removeprefix(prefix))
         for token in tokens
         for prefix in scheme.prefixes
         if token.startswith(prefix)
     ]
-    keys = _usable(scheme.keys, now_us)
+    keys = _valid_keys(scheme.keys, now_us)
     if scheme.public_key is None:
-        found = _matching([(key, key.secret) for key in keys], signed, values, scheme.algorithm)
+        matching_key = _find_hmac_key(
+            [(key, key.secret) for key in keys], signed, values, scheme.algorithm
+        )
     else:
         pairs = [(key, key.secret, value) for value in values if value for key in keys]
-        found = _matching_public(pairs, signed, scheme.public_key.verify)
-    return unauthenticated() if found is None else (found, signed_us, "hmac")
+        matching_key = _find_public_key(pairs, signed, scheme.public_key.verify)
+    return unauthenticated() if matching_key is None else (matching_key, signed_us, "hmac")
 
 
-def _times(
+def _read_timestamps(
     scheme: HmacScheme, headers: Mapping[str, Sequence[str]], tokens: Sequence[str]
 ) -> Sequence[str] | None:
     """Return the timestamps in a webhook's headers, or ``None`` if the sender signs none."""
@@ -302,26 +322,26 @@ def _times(
     return [token.removeprefix(prefix) for token in tokens if token.startswith(prefix)]
 
 
-def _usable(keys: Sequence[SigningKey], now_us: int) -> list[SigningKey]:
+def _valid_keys(keys: Sequence[SigningKey], now_us: int) -> list[SigningKey]:
     return [key for key in keys if key.is_valid_at(now_us)]
 
 
-def _matching(
+def _find_hmac_key(
     secrets: Sequence[tuple[SigningKey, bytes]],
     signed: bytes,
     values: Sequence[bytes | None],
     algorithm: str = "sha256",
 ) -> SigningKey | None:
     """Return the signing key whose HMAC of ``signed`` equals one of ``values``, or ``None``."""
-    given = [value for value in values if value is not None]
-    for key, secret in secrets if given else ():
-        right = hmac.digest(secret, signed, algorithm)
-        if any(hmac.compare_digest(right, value) for value in given):
+    candidates = [value for value in values if value is not None]
+    for key, secret in secrets if candidates else ():
+        expected = hmac.digest(secret, signed, algorithm)
+        if any(hmac.compare_digest(expected, value) for value in candidates):
             return key
     return None
 
 
-def _matching_public(
+def _find_public_key(
     pairs: Sequence[tuple[SigningKey, bytes, bytes]], signed: bytes, check: Ed25519Check
 ) -> SigningKey | None:
     """Return the public key that verifies one of the signatures, or ``None``."""
@@ -338,21 +358,21 @@ def unauthenticated() -> RejectedDelivery:
     )
 
 
-def _seconds(text: str) -> int | None:
+def _parse_seconds_us(text: str) -> int | None:
     """Convert a string of whole seconds to microseconds. Return ``None`` if it is invalid."""
     if not (text.isascii() and text.isdigit() and len(text) <= 12):
         return None
     return int(text) * _SECOND_US
 
 
-def _base64(text: str) -> bytes | None:
+def _decode_base64(text: str) -> bytes | None:
     try:
         return base64.b64decode(text, validate=True)
     except (binascii.Error, ValueError):
         return None
 
 
-def _hex(text: str) -> bytes | None:
+def _decode_hex(text: str) -> bytes | None:
     try:
         return bytes.fromhex(text) if len(text) in (40, 64, 128) else None
     except ValueError:

@@ -39,7 +39,7 @@ from landed.inbox.asgi import (
     respond_to_challenge,
     with_query,
 )
-from landed.inbox.catch_up import Schedule
+from landed.inbox.catch_up import CatchUpSchedule
 from landed.inbox.classification import (
     TEST_IGNORED,
     DecodeOutageError,
@@ -83,11 +83,11 @@ def check_of(payload: Any) -> SchemaCheck:
     """
     validate = getattr(payload, "model_validate", None)
     if validate is not None:
-        return _pydantic(validate)
+        return _pydantic_check(validate)
     try:
         msgspec.json.schema(payload)
     except TypeError:
-        return _pydantic(_type_adapter(payload).validate_python)
+        return _pydantic_check(_type_adapter(payload).validate_python)
 
     def _convert(document: Json) -> object:
         try:
@@ -110,7 +110,7 @@ def _type_adapter(payload: Any) -> Any:
         ) from None
 
 
-def _pydantic(validate: Any) -> SchemaCheck:
+def _pydantic_check(validate: Any) -> SchemaCheck:
     def _convert(document: Json) -> object:
         try:
             return validate(document)
@@ -129,7 +129,7 @@ OrderBy = str | Callable[[ReceivedEvent[Any]], object]
 _UNWANTED: Final = object()
 """The ``data`` of an event that does not fit the model of a handler whose ``when`` rejects it."""
 _FIELD: Final = re.compile(r"\{([^{}]+)\}")
-_PLAIN: Final = (dict, list, str, bytes, int, float)
+_PLAIN_TYPES: Final = (dict, list, str, bytes, int, float)
 
 
 class RequestHeaders(Protocol):
@@ -155,7 +155,7 @@ class WebhookResponse:
 
 
 @dataclass(frozen=True, slots=True)
-class _Handler:
+class _HandlerRegistration:
     """One function's registration for one event type and schema version."""
 
     function: FunctionSpec
@@ -170,11 +170,11 @@ class _Handler:
         return f"{source}.{function}/{self.type}{suffix}"
 
     def call(self, session: object, argument: object) -> Any:
-        wanted = filter_items(argument, self._is_wanted)
-        returned = None if wanted is None else self.function.call(session, wanted)
+        events = filter_items(argument, self._is_wanted)
+        result = None if events is None else self.function.call(session, events)
         if self.function.is_async:
-            return self._check_async(returned)
-        self._check(returned)
+            return self._check_async(result)
+        self._check(result)
         return None
 
     def _is_wanted(self, event: ReceivedEvent[Any]) -> object:
@@ -187,15 +187,15 @@ class _Handler:
         check_finished(result)  # a coroutine is true, whatever it would return
         return result
 
-    async def _check_async(self, returned: object) -> None:
-        self._check(await await_result(returned))
+    async def _check_async(self, result: object) -> None:
+        self._check(await await_result(result))
 
-    def _check(self, returned: object) -> None:
+    def _check(self, result: object) -> None:
         """Reject a result, because a view that became a handler may report its failure that way."""
-        check_finished(returned)
-        if returned is not None:
+        check_finished(result)
+        if result is not None:
             raise MisuseError(
-                f"{self.function.name} returned a {type(returned).__name__}, which no sender receives, "
+                f"{self.function.name} returned a {type(result).__name__}, which no sender receives, "
                 "so it may or may not have succeeded. Return None if the event is handled, and raise "
                 "an exception to have it retried."
             )
@@ -273,7 +273,7 @@ class Source:
         self.name = name = provider.name
         self._intake = intake
         self._module = calling_module()
-        self._handlers: list[_Handler] = []
+        self._handlers: list[_HandlerRegistration] = []
         self._has_logged_mode = False
         self._ignore = frozenset(check_strings(name, "ignore", ignore))
         self._has_default_order = order_by is ...
@@ -303,7 +303,9 @@ class Source:
             )
         self._volatile = tuple(dict.fromkeys((*provider.volatile_paths, *paths)))
         self._catch_up = (
-            None if catch_up_every is None else Schedule(provider, catch_up_every, intake.runtime)
+            None
+            if catch_up_every is None
+            else CatchUpSchedule(provider, catch_up_every, intake.runtime)
         )
 
     def on(
@@ -351,9 +353,11 @@ class Source:
                 )
         if when is not None:
             check_sync_function(self.name, "when", when)
-        former = check_strings(self.name, "aliases", aliases)
-        accepted = (None,) if versions is None else check_strings(self.name, "versions", versions)
-        if not accepted:
+        former_names = check_strings(self.name, "aliases", aliases)
+        accepted_versions = (
+            (None,) if versions is None else check_strings(self.name, "versions", versions)
+        )
+        if not accepted_versions:
             raise ConfigurationError(
                 f"{self.name}: versions= is empty. Omit it to accept all schema versions of the "
                 "event."
@@ -369,9 +373,9 @@ class Source:
                 )
             check = _model_check(spec, self._check_of)
             self._handlers += [
-                _Handler(spec, type, version, check, when, former)
+                _HandlerRegistration(spec, type, version, check, when, former_names)
                 for type in types
-                for version in accepted
+                for version in accepted_versions
             ]
             return function
 
@@ -402,15 +406,15 @@ class Source:
         try:
             receiver = (await self._intake.app()).receiver
         except StorageError as e:
-            return _response(self._intake.report_outage(e))
+            return _to_webhook_response(self._intake.report_outage(e))
         if db is not None:
             return await db.run_sync(
-                lambda sync: self.receive_sync(headers, body, sync, query=query)
+                lambda sync_session: self.receive_sync(headers, body, sync_session, query=query)
             )
-        lines = _header_lines(headers, body, query)
-        return _response(
-            respond_to_challenge(receiver, self.name, lines, body)
-            or respond(receiver, self.name, await receiver.receive(self.name, lines, body))
+        header_lines = _header_lines(headers, body, query)
+        return _to_webhook_response(
+            respond_to_challenge(receiver, self.name, header_lines, body)
+            or respond(receiver, self.name, await receiver.receive(self.name, header_lines, body))
         )
 
     def receive_sync(
@@ -430,7 +434,7 @@ class Source:
                 "receive_sync() takes a Session. With an AsyncSession, await receive()."
             )
         lines = _header_lines(headers, body, query)
-        return _response(self._receive_sync(lines, body, db))
+        return _to_webhook_response(self._receive_sync(lines, body, db))
 
     def respond_sync(
         self, method: str, headers: RequestHeaders, query: str, read: Callable[[int], bytes]
@@ -444,8 +448,8 @@ class Source:
         try:
             app = self._intake.app_sync()
         except StorageError as e:
-            return _response(self._intake.report_outage(e))
-        return _response(
+            return _to_webhook_response(self._intake.report_outage(e))
+        return _to_webhook_response(
             app.respond_sync(self.name, method, headers.items(), query, read, self._receive_sync)
         )
 
@@ -544,10 +548,12 @@ class Source:
         runtime = self._intake.runtime
         mode = provider.read_mode() or (None if runtime.is_dev or runtime.is_in_harness else "live")
         document = provider.document(event.data)
-        marked = provider.mode_of(document, event.headers) if isinstance(document, dict) else None
-        if mode is None or marked in (None, mode):
+        event_mode = (
+            provider.mode_of(document, event.headers) if isinstance(document, dict) else None
+        )
+        if mode is None or event_mode in (None, mode):
             return None
-        if marked == "live":  # no provider sends one to a test endpoint, so the mode is wrong
+        if event_mode == "live":  # no provider sends one to a test endpoint, so the mode is wrong
             why = f"It is a live event, but the mode is test. Set {provider.describe_mode('live')}."
             return QuarantinedEvent(QuarantineReason.POLICY_HOLD, why)
         if not self._has_logged_mode:
@@ -569,31 +575,38 @@ class Source:
             raise UnsupportedVersionError
         for handler in handlers:
             if handler.check is not None:
-                self._decode_for(handler, self._unstored(event))
+                self._decode_for(handler, self._to_received_event(event))
 
-    def _decode_stored(self, handler: _Handler, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
+    def _decode_stored(
+        self, handler: _HandlerRegistration, event: ReceivedEvent[Any]
+    ) -> ReceivedEvent[Any]:
         try:
             return self._decode_for(handler, event)
         except DecodeOutageError as e:  # the handler's call raises it, and is retried as usual
             return replace(event, data=e)
 
-    def _decode_for(self, handler: _Handler, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
+    def _decode_for(
+        self, handler: _HandlerRegistration, event: ReceivedEvent[Any]
+    ) -> ReceivedEvent[Any]:
         """Convert an event to a handler's model. It need not fit if the handler's ``when`` rejects it."""
         try:
             return self._decode(handler.check, event)
         except Invalid:
             with suppress(Exception):  # a `when` that needs the model cannot excuse the event
-                plain = self._decode(None, event)
-                if not handler.matches(plain):
-                    return replace(plain, data=_UNWANTED)
+                unconverted = self._decode(None, event)
+                if not handler.matches(unconverted):
+                    return replace(unconverted, data=_UNWANTED)
             raise
 
     def _decode(self, check: SchemaCheck | None, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         try:
             body = self._document(event)
-            found = self.provider.object_of(body)
+            event_object = self.provider.object_of(body)
             return replace(
-                event, body=body, object=found, data=found if check is None else check(found)
+                event,
+                body=body,
+                object=event_object,
+                data=event_object if check is None else check(event_object),
             )
         except Invalid:
             raise
@@ -601,7 +614,7 @@ class Source:
             raise Invalid(prepare_error(e)) from None
 
     def _order_key(self, event: DeliveredEvent) -> str | None:
-        key = self._order_by and self._order_by(self._decode(None, self._unstored(event)))
+        key = self._order_by and self._order_by(self._decode(None, self._to_received_event(event)))
         if key is None and self.provider.sends_notices and event.event_source == NOTICES:
             # Two handlers that fetch one object at once could commit the older state last.
             key = event.id.rpartition("/")[0]
@@ -621,18 +634,18 @@ class Source:
 
     def _tenant_of(self, event: DeliveredEvent) -> str:
         assert self._tenant is not None, "declared only with tenant"
-        whole = self._decode(None, self._unstored(event))
-        signed = self.provider.without_unsigned(whole)
+        full_event = self._decode(None, self._to_received_event(event))
+        signed_event = self.provider.without_unsigned(full_event)
         try:
-            return parse_tenant(self._tenant(signed))
+            return parse_tenant(self._tenant(signed_event))
         except (LookupError, Invalid) as e:
-            if signed is whole:
+            if signed_event is full_event:
                 raise
             raise Invalid(
                 f"{prepare_error(e)} (tenant= sees only what the provider signs)"
             ) from None
 
-    def _unstored(self, event: DeliveredEvent) -> ReceivedEvent[Any]:
+    def _to_received_event(self, event: DeliveredEvent) -> ReceivedEvent[Any]:
         """Build a ``ReceivedEvent`` for an event that has not been stored yet."""
         headers, query = split_query(event.headers)
         return ReceivedEvent(
@@ -658,9 +671,9 @@ def _retry_period_s(provider: Provider) -> float | None:
     return parse_duration(provider.name, "retry_period", provider.retry_period).total_seconds()
 
 
-def _max_age_s(provider: Provider, given: object) -> float:
+def _max_age_s(provider: Provider, value: object) -> float:
     # A number that was meant as days would reject every retried delivery.
-    max_age = parse_duration(provider.name, "max_event_age", given, minimum=timedelta(hours=1))
+    max_age = parse_duration(provider.name, "max_event_age", value, minimum=timedelta(hours=1))
     if not provider.time_member:
         raise ConfigurationError(
             f"{provider.name}: the provider signs no event time, so max_event_age cannot be applied. Remove it."
@@ -668,11 +681,11 @@ def _max_age_s(provider: Provider, given: object) -> float:
     return max_age.total_seconds()
 
 
-def check_sync_function(source: str, option: str, given: object) -> None:
+def check_sync_function(source: str, option: str, value: object) -> None:
     """Raise ``ConfigurationError`` unless an option's value is a synchronous function."""
-    if not callable(given) or inspect.iscoroutinefunction(given):
+    if not callable(value) or inspect.iscoroutinefunction(value):
         raise ConfigurationError(
-            f"{source}: {option}={given!r} must be a synchronous function, such as lambda event: event.object[…]."
+            f"{source}: {option}={value!r} must be a synchronous function, such as lambda event: event.object[…]."
         )
 
 
@@ -724,7 +737,9 @@ def value_at(document: Any, path: str) -> object:
     for name in path.split("."):
         if document is None:
             return None
-        if not isinstance(document, _PLAIN) and hasattr(document, name):  # from an inbox's decode=
+        if not isinstance(document, _PLAIN_TYPES) and hasattr(
+            document, name
+        ):  # from an inbox's decode=
             document = {name: getattr(document, name)}
         if not isinstance(document, dict) or name not in document:
             raise Invalid(
@@ -733,7 +748,9 @@ def value_at(document: Any, path: str) -> object:
                 "the others."
             )
         document = document[name]
-    if isinstance(document, dict | list) or not isinstance(document, (*_PLAIN, UUID, NoneType)):
+    if isinstance(document, dict | list) or not isinstance(
+        document, (*_PLAIN_TYPES, UUID, NoneType)
+    ):
         raise Invalid(
             f"The field {path!r} is not a string or a number, so it cannot be used as a key."
         )
@@ -751,7 +768,7 @@ def _header_lines(headers: RequestHeaders, body: object, query: str | bytes) -> 
     return with_query(lines, query)
 
 
-def _response(response: HttpResponse) -> WebhookResponse:
+def _to_webhook_response(response: HttpResponse) -> WebhookResponse:
     status, headers, body = response
     return WebhookResponse(status, {name.decode(): value.decode() for name, value in headers}, body)
 
@@ -763,7 +780,7 @@ class Intake:
         self.runtime = runtime
         self.sources: dict[str, Source] = {}
         self._app: WebhookApp | None = None
-        self._logged: set[tuple[str, str]] = set()
+        self._logged_rejections: set[tuple[str, str]] = set()
         self._lock = Lock()
 
     def add(self, source: Source) -> None:
@@ -839,8 +856,8 @@ class Intake:
         if name == "intake.rejected":
             labels = fields["source"], fields["reason"]
             self.runtime.counters.add(REJECTION, *labels)
-            if labels not in self._logged:  # once, because any stranger can cause it
-                self._logged.add(labels)
+            if labels not in self._logged_rejections:  # once, because any stranger can cause it
+                self._logged_rejections.add(labels)
                 logging.getLogger("landed").warning(
                     "A webhook to %s was rejected: %s. Further ones are only counted, in "
                     "landed_rejected_deliveries_total.",

@@ -32,7 +32,7 @@ from landed.worker.transaction.derived_ids import DerivedIds
 from landed.worker.transaction.sessions import LIVE, Cause
 
 
-class StoredEvent(Struct, frozen=True):
+class ReceiptRow(Struct, frozen=True):
     """A received event as read from the database: its metadata, raw body and headers."""
 
     receipt_id: UUID
@@ -54,7 +54,7 @@ class StoredEvent(Struct, frozen=True):
     headers: str | None
 
 
-def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, StoredEvent]:
+def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, ReceiptRow]:
     """Load stored events with their payloads in one query, and return them by row id."""
     if not receipt_ids:
         return {}
@@ -62,21 +62,21 @@ def stored_rows(conn: Connection, receipt_ids: Sequence[UUID]) -> Mapping[UUID, 
     return {row[0]: _stored_event(row) for row in rows}
 
 
-def _stored_event(values: Sequence[Any]) -> StoredEvent:
+def _stored_event(values: Sequence[Any]) -> ReceiptRow:
     id, *rest, body, headers = values
-    return StoredEvent(*(id, *rest, check_row(receipts.c.body, id, body), headers))
+    return ReceiptRow(*(id, *rest, check_row(receipts.c.body, id, body), headers))
 
 
-_PICK_COLUMNS: Final = itemgetter(*map(receipts.c.keys().index, StoredEvent.__struct_fields__))
+_PICK_COLUMNS: Final = itemgetter(*map(receipts.c.keys().index, ReceiptRow.__struct_fields__))
 _STORED: Final = Prepared(
-    lambda shape: select(*receipts.c[StoredEvent.__struct_fields__]).where(
-        shape.among(receipts.c.receipt_id, "ids")
+    lambda parts: select(*receipts.c[ReceiptRow.__struct_fields__]).where(
+        parts.among(receipts.c.receipt_id, "ids")
     )
 )
 
 
 def event_of(
-    row: StoredEvent, registry: Registry, handler: Handler, origin: str
+    row: ReceiptRow, registry: Registry, handler: Handler, origin: str
 ) -> ReceivedEvent[Any]:
     """Build the event that a handler receives, and convert its payload to the handler's model.
 
@@ -119,7 +119,7 @@ def event_of(
         ) from None
 
 
-def _late_tenant(row: StoredEvent, source_config: SourceConfig) -> str | None:
+def _late_tenant(row: ReceiptRow, source_config: SourceConfig) -> str | None:
     """Compute the tenant of an event that was stored without one, such as by an earlier release."""
     if source_config.tenant is None:
         return None
@@ -142,22 +142,26 @@ def _late_tenant(row: StoredEvent, source_config: SourceConfig) -> str | None:
         ) from None
 
 
-def _sent_us(event: StoredEvent) -> int | None:
+def _sent_us(event: ReceiptRow) -> int | None:
     """Return a time of the event that a redelivery does not change, if it has one."""
     # A webhook is signed again for each delivery.
     times = event.occurred_at, event.signed_at if event.auth_method == "broker" else None
-    return min((at for at in times if at is not None), default=None)
+    return min((time_us for time_us in times if time_us is not None), default=None)
 
 
-def _earliest_delivery_us(event: StoredEvent, recoveries: Sequence[Recovery]) -> int:
+def _earliest_delivery_us(event: ReceiptRow, recoveries: Sequence[Recovery]) -> int:
     """Return the earliest time at which an event could have arrived before."""
     times = [event.received_at, event.signed_at or event.received_at]
     if (sent_us := _sent_us(event)) is not None:
         return min(sent_us, *times)
     if event.origin != LIVE:
         return 0
-    lost = [one.lost_from for one in recoveries if event.received_at < (one.ended_at or math.inf)]
-    return min(*times, *lost)
+    lost_from_times = [
+        recovery.lost_from
+        for recovery in recoveries
+        if event.received_at < (recovery.ended_at or math.inf)
+    ]
+    return min(*times, *lost_from_times)
 
 
 def load_events(
@@ -168,14 +172,16 @@ def load_events(
     Returns a function ``build(task, handler)``. That function returns a ``HandlerCall``, which describes
     how to run the handler with the task's event.
     """
-    events: Mapping[UUID, StoredEvent]
+    events: Mapping[UUID, ReceiptRow]
     recoveries: Sequence[Recovery] = ()  # a claim has its event only if there are none
     if all(claim.subject for claim in claims):
-        found = (_stored_event(_PICK_COLUMNS(one.subject or ())) for one in claims)
-        events = {event.receipt_id: event for event in found}
+        claimed_events = (_stored_event(_PICK_COLUMNS(claim.subject or ())) for claim in claims)
+        events = {event.receipt_id: event for event in claimed_events}
     else:
         assert db is not None, "a claim without its event is loaded with a connection"
-        events = stored_rows(db.conn, [one.row.cause_id for one in claims if one.row.cause_id])
+        events = stored_rows(
+            db.conn, [claim.row.cause_id for claim in claims if claim.row.cause_id]
+        )
         if any(_sent_us(event) is None for event in events.values()):
             recoveries = read_recoveries(db.conn)
 

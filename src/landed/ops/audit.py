@@ -162,7 +162,7 @@ def release_quarantine(
         )
         return {"decision": "open"}, {
             "decision": "released",
-            "handlings": [str(handling) for handling in released.handlings],
+            "handlings": [str(task_id) for task_id in released.task_ids],
         }
 
     return perform(db, action, "quarantine.release", f"receipt/{receipt_id}", work)

@@ -78,7 +78,7 @@ class CloudEvents(StandardWebhooks):
                 "The CloudEvent is in binary mode, where the signature does not cover its "
                 "attributes. To accept it, use CloudEvents(binary=True)."
             )
-        found = cloudevents.read(headers, body)
+        found = cloudevents.parse_cloudevents(headers, body)
         if isinstance(found, RejectedDelivery):
             raise ValueError(found.detail)  # noqa: TRY004
         document: dict[str, Any] = {
@@ -87,7 +87,7 @@ class CloudEvents(StandardWebhooks):
             if name.startswith("ce-")
         }
         content_type = document["datacontenttype"] = found[0].content_type
-        if body and cloudevents.is_json(content_type or "application/json"):
+        if body and cloudevents.is_json_type(content_type or "application/json"):
             document["data"] = json.loads(body)
         elif body:
             document["data_base64"] = base64.b64encode(body).decode()
@@ -97,7 +97,7 @@ class CloudEvents(StandardWebhooks):
         return members(body)
 
     def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:  # noqa: ARG002
-        found = cloudevents.read({"content-type": [cloudevents.STRUCTURED]}, data)
+        found = cloudevents.parse_cloudevents({"content-type": [cloudevents.STRUCTURED]}, data)
         if isinstance(found, RejectedDelivery):
             raise ValueError(found.detail)  # noqa: TRY004
         (event,) = found

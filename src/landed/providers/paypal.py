@@ -24,7 +24,7 @@ from landed.db.engines import call_blocking
 from landed.effects.network.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
 from landed.inbox.provider import Headers, Provider, line, parameter, signing_time_s
-from landed.inbox.signatures import Authentication, HmacScheme, conclude, unauthenticated
+from landed.inbox.signatures import Authentication, HmacScheme, check_signed_time, unauthenticated
 
 _HEADERS: Final = tuple(
     f"paypal-{name}"
@@ -193,7 +193,7 @@ class PayPal(Provider):
                     message = _message(id, time, webhook, checksum)
                     certificate.key.verify(signature, message, *_algorithm())
                     found = webhook, signed_us, "certificate"
-                    return conclude(
+                    return check_signed_time(
                         scheme, self.name, found, now_us, is_stale_approved=is_stale_approved
                     )
             return unauthenticated()

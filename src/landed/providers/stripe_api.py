@@ -121,7 +121,7 @@ class StripeApi(Api):
 class StripeEvents:
     """An account's events (docs.stripe.com/api/events/list), for the source ``name``."""
 
-    kept_s = 30 * 86_400.0
+    history_s = 30 * 86_400.0
 
     def __init__(self, name: str, key: str | None) -> None:
         self._name = name

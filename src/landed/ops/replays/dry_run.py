@@ -21,7 +21,7 @@ from landed.db.tables import effect_causes
 from landed.db.tables import effects as effect_rows
 from landed.inbox.events import RejectedDelivery
 from landed.inbox.receipts import NewReceipt, StoredReceipt, identity_of
-from landed.inbox.tasks import StoredEvent, event_of, stored_rows
+from landed.inbox.tasks import ReceiptRow, event_of, stored_rows
 from landed.ops.audit import Action, perform
 from landed.ops.replays.backfill import Backfill, Line, store
 from landed.ops.replays.retained import Replay, choose_handlers, load_single, result_of
@@ -116,7 +116,7 @@ class DryRun:
         """
         action = Action(action_id=uuid4(), actor=actor, reason="dry run")
 
-        def audit(db: AppConnection) -> tuple[StoredEvent, list[str]]:
+        def audit(db: AppConnection) -> tuple[ReceiptRow, list[str]]:
             event, handlers = load_single(db.conn, self._registry, receipt_id)
             perform(db, action, "event.preview", f"receipt/{receipt_id}", lambda: ({}, {}))
             return event, [handler.name for handler in handlers]
@@ -148,7 +148,7 @@ class DryRun:
         self,
         db: AppConnection,
         call: _CallHandler,
-        row: StoredEvent,
+        row: ReceiptRow,
         handlers: Iterable[str],
         kind: str,
     ) -> None:

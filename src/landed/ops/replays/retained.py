@@ -23,12 +23,12 @@ from landed.inbox.quarantine import PARSED, reclassify, stored_event
 from landed.inbox.receipts import (
     accept_ignored,
     first_attempt_positions,
-    handling,
+    handler_task,
     position_for,
     take_positions,
 )
 from landed.inbox.registry import routes_of, sources_of
-from landed.inbox.tasks import StoredEvent, stored_rows
+from landed.inbox.tasks import ReceiptRow, stored_rows
 from landed.ops.audit import Action, Details, perform
 from landed.ops.replays.runs import REPLAY, Approval, Report, origin_of, record_end, record_start
 from landed.worker.definitions.registry import Handler, Registry
@@ -111,7 +111,7 @@ def received_at(receipt_id: UUID) -> datetime:
     return datetime.fromtimestamp(seconds, UTC).replace(microsecond=ms * 1000)
 
 
-def lock_event(conn: Connection, receipt_id: UUID) -> StoredEvent | None:
+def lock_event(conn: Connection, receipt_id: UUID) -> ReceiptRow | None:
     """Return a stored event, which retention then cannot delete. ``None`` means that it has."""
     query = select(receipts.c.receipt_id).where(receipts.c.receipt_id == receipt_id)
     conn.execute(query.with_for_update(key_share=True))
@@ -119,7 +119,7 @@ def lock_event(conn: Connection, receipt_id: UUID) -> StoredEvent | None:
 
 
 def choose_handlers(
-    conn: Connection, registry: Registry, event: StoredEvent | None, only: str | None
+    conn: Connection, registry: Registry, event: ReceiptRow | None, only: str | None
 ) -> Sequence[Handler]:
     """Return an event's handlers, except those that an operator has discarded for it.
 
@@ -138,7 +138,7 @@ def choose_handlers(
     ]
 
 
-def result_of(event: StoredEvent | None, handlers: Sequence[Handler]) -> str:
+def result_of(event: ReceiptRow | None, handlers: Sequence[Handler]) -> str:
     """Return the name in ``COUNTS`` of what a replay does with an event."""
     if event is None:
         return "deleted"
@@ -149,7 +149,7 @@ def result_of(event: StoredEvent | None, handlers: Sequence[Handler]) -> str:
 
 def load_single(
     conn: Connection, registry: Registry, receipt_id: UUID
-) -> tuple[StoredEvent, Sequence[Handler]]:
+) -> tuple[ReceiptRow, Sequence[Handler]]:
     """Return an event that an operator has named, with all its handlers, also discarded ones.
 
     Raises:
@@ -239,7 +239,7 @@ def _enqueue(
             handler.name: position_for(handler.name, arrival, position) for handler in handlers
         }
     new = [
-        handling(
+        handler_task(
             receipt_id,
             handler.name,
             event_type=row["type"],

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from landed.inbox.classification import fingerprint_event
-from landed.inbox.events import BATCH, STRUCTURED, RejectedDelivery, read
+from landed.inbox.events import BATCH, STRUCTURED, RejectedDelivery, parse_cloudevents
 
 ATTRIBUTES = {"id": "e1", "source": "/shop", "type": "invoice.finalized", "specversion": "1.0"}
 
@@ -19,12 +19,12 @@ def binary(body=b'{"a":1}', content_type="application/json", **changes):
     headers = {f"ce-{name}": [value] for name, value in {**ATTRIBUTES, **changes}.items()}
     if content_type is not None:
         headers["content-type"] = [content_type]
-    return read(headers, body)
+    return parse_cloudevents(headers, body)
 
 
 def structured(document, content_type=STRUCTURED):
     body = document if isinstance(document, bytes) else json.dumps(document).encode()
-    return read({"content-type": [content_type]}, body)
+    return parse_cloudevents({"content-type": [content_type]}, body)
 
 
 def rejected(result):
@@ -74,7 +74,7 @@ def test_a_cloudevent_with_invalid_attributes_is_rejected_in_every_content_mode(
 
 def test_the_cloudevents_parser_rejects_a_plain_json_request_without_cloudevents_headers():
     headers = {"content-type": ["application/json"]}
-    assert rejected(read(headers, b"123"))
+    assert rejected(parse_cloudevents(headers, b"123"))
 
 
 def test_a_cloudevent_with_duplicate_keys_in_its_data_keeps_the_whole_body_as_data():
@@ -149,6 +149,6 @@ def test_a_cloudevent_with_malformed_json_or_invalid_unicode_is_rejected_with_40
     reason, body, kind
 ):
     whole = body if kind == STRUCTURED else b"[" + body + b"]"
-    found = read({"content-type": [kind]}, whole)
+    found = parse_cloudevents({"content-type": [kind]}, whole)
     assert isinstance(found, RejectedDelivery)
     assert (found.status, found.reason) == (400, reason)
