@@ -246,12 +246,14 @@ class Inbox(Source):
                 'lacks. Pass a function of the event. The Kafka key is event.headers[":key"].'
             )
         super().declare(registry)
-        config = sources_of(registry)[self.name] = replace(
-            sources_of(registry)[self.name],
+        sources = sources_of(registry)
+        config = replace(
+            sources[self.name],
             parse=self._parse_again,
             order_by=self._key_of,
             id_template=self._id if isinstance(self._id, str) else "",
         )
+        sources[self.name] = config
         to_receipts = partial(self._to_receipts, registry, config)
         registry.inbox_queues.add(inbox_queue(self.name))
         registry.loop_factories.append(
@@ -416,7 +418,8 @@ class Inbox(Source):
             error = f"decode= failed: {prepare_error(e)}"
             if not any(map(_is_outage, iter_causes(e))):
                 raise Invalid(error) from None
-            _DECODE_OUTAGES.get([]).append(outage := DecodeOutageError(error))
+            outage = DecodeOutageError(error)
+            _DECODE_OUTAGES.get([]).append(outage)
             raise outage from None
 
     def _document(self, event: ReceivedEvent[Any]) -> Any:
@@ -466,9 +469,8 @@ class Inbox(Source):
 
     def _validate(self, event: DeliveredEvent) -> None:
         super()._validate(event)
-        self._decode(
-            None, self._to_received_event(event)
-        )  # malformed JSON is quarantined without a model too
+        # Malformed JSON is quarantined even if no handler has a model.
+        self._decode(None, self._to_received_event(event))
 
     def _decode(self, check: SchemaCheck | None, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         is_json = is_json_type(event.headers.get("content-type") or "application/json")
@@ -499,7 +501,10 @@ def _is_tombstone(message: Message) -> bool:
 
 def _stored_message(body: bytes, stored_headers: Mapping[str, str]) -> Message:
     headers = dict(stored_headers)
-    id, type, key, position = (headers.pop(name, None) for name in (_ID, _TYPE, _KEY, _POSITION))
+    id = headers.pop(_ID, None)
+    type = headers.pop(_TYPE, None)
+    key = headers.pop(_KEY, None)
+    position = headers.pop(_POSITION, None)
     return Message(body, headers, id, type, key, position)
 
 

@@ -34,7 +34,7 @@ from landed.worker.store import incidents, subscriptions
 
 FAILED: Final = "catch_up_failed"
 SETTLE_S: Final = 300
-"""A schedule leaves newer events to their webhooks. This also covers a clock's or the list's lag."""
+"""Events newer than this are left to their webhooks. It also covers clock skew and the list's lag."""
 _WEBHOOKS_CHECKED: Final = 20
 _RETRY_S: Final = 300
 _INCIDENT_AFTER_S: Final = 3600
@@ -57,11 +57,8 @@ def read_pages(
     subscribed_types = database.read_sync(
         lambda db: subscriptions.handlers_by_type(db.conn, source)
     )
-    types = list(
-        dict.fromkeys(
-            (*config.types, *(name.partition("@")[0] for name in sorted(subscribed_types)))
-        )
-    )
+    stored_types = [name.partition("@")[0] for name in sorted(subscribed_types)]
+    types = list(dict.fromkeys((*config.types, *stored_types)))
     if not types or not interval:
         return
     for body in database.read_sync(lambda db: _read_webhooks(db.conn, source)):
@@ -72,15 +69,15 @@ def read_pages(
     read_webhook_version = cache(
         lambda: database.read_sync(lambda db: _read_webhook_version(db.conn, source))
     )
-    for page in events.parse_cloudevents(interval.start, interval.stop, types):
-        arrivals = [
-            verifier.admit_event(event, config, verified, delivery)
-            for body in page
-            for event in config.parse({}, body)
-            if event.type in types or event.parse_error
-        ]
-        admitted = [arrival for arrival in arrivals if type(arrival) is NewReceipt]
-        routed = admitted and database.read_sync(partial(_route, admitted))
+    for page in events.read(interval.start, interval.stop, types):
+        arrivals: list[NewReceipt] = []
+        for body in page:
+            for event in config.parse({}, body):
+                if event.type in types or event.parse_error:
+                    arrival = verifier.admit_event(event, config, verified, delivery)
+                    if isinstance(arrival, NewReceipt):
+                        arrivals.append(arrival)
+        routed = database.read_sync(partial(_route, arrivals)) if arrivals else []
         yield [_quarantine_if_other_version(arrival, read_webhook_version()) for arrival in routed]
 
 
@@ -105,7 +102,7 @@ def _read_webhook_version(conn: Connection, source: str) -> str | None:
 
 
 def _quarantine_if_other_version(arrival: NewReceipt, webhook_version: str | None) -> NewReceipt:
-    """Quarantine an event in another version than the webhooks, unless its handlers name that version."""
+    """Quarantine an event whose version differs from the webhooks', unless its handlers name it."""
     event = arrival.event
     if webhook_version in (None, event.schema_version) or not isinstance(
         arrival.disposition, AcceptedEvent
@@ -183,8 +180,11 @@ class CatchUpLoop:
 
     async def run_once(self) -> int:
         """Store the next page of events. Return 1 while there are more, and otherwise 0."""
-        pages, self._pages = self._pages, None  # after an error, start again from the stored state
-        if pages is None and (pages := await self._begin()) is None:
+        pages = self._pages
+        self._pages = None  # after an error, start again from the stored state
+        if pages is None:
+            pages = await self._begin()
+        if pages is None:
             return 0
         try:
             page = await asyncio.to_thread(next, pages, None)
@@ -210,7 +210,8 @@ class CatchUpLoop:
         self._check_at_s = now_s + min(schedule.every_s, 60)
         if state is None:
             return None
-        self._state, self._until_s = state, max(state.done_s, now_s - SETTLE_S)
+        self._state = state
+        self._until_s = max(state.done_s, now_s - SETTLE_S)
         if state.done_s < now_s - schedule.events.history_s:
             _LOG.error("%s last ran before the oldest listed event. Some may be lost.", self.name)
         schedule.events.load(ENVIRON)
@@ -226,9 +227,8 @@ class CatchUpLoop:
             db.conn, self.name, _CatchUpState(now_s, now_s).encode()
         )
         state = _CatchUpState(*map(int, stored_text.split()))
-        if (
-            now_s < state.due_s <= now_s + 2 * self._schedule.every_s
-        ):  # else the interval was shortened
+        # A due time further ahead means that the interval was shortened, so it is not waited for.
+        if now_s < state.due_s <= now_s + 2 * self._schedule.every_s:
             return None
         return self._compare_and_set(
             db, state, state._replace(due_s=now_s + self._schedule.every_s)
@@ -255,18 +255,19 @@ class CatchUpLoop:
             return None
         if page is None:
             incidents.close_subjects(db, [self.name], note="The event list was read.", only=FAILED)
-        elif missed := sum(type(result) is StoredReceipt for result in store_receipts(db, page)):
-            _LOG.warning("%s found %d events whose webhooks had not arrived.", self.name, missed)
+        else:
+            missed = sum(type(result) is StoredReceipt for result in store_receipts(db, page))
+            if missed:
+                message = "%s found %d events whose webhooks had not arrived."
+                _LOG.warning(message, self.name, missed)
         return state
 
     def _record_failure(self, error: str, db: AppConnection) -> None:
         now_s = db.context.wall_us() // 1_000_000
         due_s = now_s + min(self._schedule.every_s, _RETRY_S)
         state = _CatchUpState(self._state.done_s, due_s, self._state.failing_s or now_s)
-        if (
-            self._compare_and_set(db, self._state, state)
-            and now_s - state.failing_s >= _INCIDENT_AFTER_S
-        ):
+        is_stored = self._compare_and_set(db, self._state, state) is not None
+        if is_stored and now_s - state.failing_s >= _INCIDENT_AFTER_S:
             incident = incidents.NewIncident(
                 kind=FAILED,
                 subject_kind="source",

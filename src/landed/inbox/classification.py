@@ -154,8 +154,10 @@ def classify(event: DeliveredEvent, source_config: SourceConfig) -> Disposition:
     """
     if event.parse_error is not None:
         return QuarantinedEvent(QuarantineReason.UNPARSEABLE, event.parse_error)
-    if source_config.check_mode and (mode_disposition := source_config.check_mode(event)):
-        return mode_disposition
+    if source_config.check_mode:
+        mode_disposition = source_config.check_mode(event)
+        if mode_disposition:
+            return mode_disposition
     if event.type not in source_config.types or event.type in source_config.ignore:
         if is_ignored(event.type, source_config.ignore):
             return TYPE_IGNORED
@@ -245,9 +247,8 @@ def find_differences(first: bytes, second: bytes, excluded_paths: Paths) -> list
             differences.add(path)
 
     try:
-        first_document, second_document = (
-            _remove_paths(parse_json(data), excluded_paths) for data in (first, second)
-        )
+        first_document = _remove_paths(parse_json(first), excluded_paths)
+        second_document = _remove_paths(parse_json(second), excluded_paths)
     except NotExactError:
         return [""]
     compare(first_document, second_document, "")
@@ -264,10 +265,9 @@ def _remove_paths(document: Json, paths: Paths) -> Json:
     if not paths or not isinstance(document, dict):
         return document
     removed_names = {path[0] for path in paths if len(path) == 1}
-    return {
-        name: _remove_paths(
-            value, tuple(path[1:] for path in paths if len(path) > 1 and path[0] == name)
-        )
-        for name, value in document.items()
-        if name not in removed_names
-    }
+    result = {}
+    for name, value in document.items():
+        if name not in removed_names:
+            subpaths = tuple(path[1:] for path in paths if len(path) > 1 and path[0] == name)
+            result[name] = _remove_paths(value, subpaths)
+    return result

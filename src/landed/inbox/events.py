@@ -101,7 +101,8 @@ def split_query(stored: Mapping[str, str]) -> tuple[dict[str, str], dict[str, st
     In ``stored``, the request's query string is kept as an extra header.
     """
     headers = dict(stored)
-    return headers, dict(parse_qsl(headers.pop(QUERY, ""), keep_blank_values=True))
+    query = headers.pop(QUERY, "")
+    return headers, dict(parse_qsl(query, keep_blank_values=True))
 
 
 # --- The CloudEvents 1.0 HTTP binding: binary, structured and batch mode
@@ -146,10 +147,10 @@ def parse_cloudevents(
     headers: Mapping[str, Sequence[str]], body: bytes, *, depth_max: int = DEPTH_MAX
 ) -> tuple[DeliveredEvent, ...] | RejectedDelivery:
     """Parse an HTTP request into CloudEvents. Return a rejection if the request is malformed."""
-    kind = media_type_of(headers)
-    if kind == BATCH:
+    media_type = media_type_of(headers)
+    if media_type == BATCH:
         return _parse_batch(body, depth_max)
-    if kind == STRUCTURED:
+    if media_type == STRUCTURED:
         event = _parse_structured_body(body, depth_max)
         return event if isinstance(event, RejectedDelivery) else (event,)
     if "ce-specversion" in headers:

@@ -166,9 +166,8 @@ class Provider:
         url = unwrap_setting(url)
         self._passed_secrets = (secret,) if isinstance(secret, str) else secret
         self.url = url or ""
-        self._subjects = (
-            (subject,) if isinstance(subject, str) else tuple(subject)
-        ) or self.subjects
+        subjects = (subject,) if isinstance(subject, str) else tuple(subject)
+        self._subjects = subjects or self.subjects
         if constant_subjects := [text for text in self._subjects if not _PLACEHOLDER.search(text)]:
             raise ConfigurationError(
                 f"{self.name}: subject={constant_subjects[0]!r} names no field of the event. Put the field in "
@@ -238,7 +237,9 @@ class Provider:
 
         :meta private:
         """
-        mode = self._mode or (self.has_modes and ENVIRON.get(f"{self._variable}_MODE")) or None
+        mode: str | None = self._mode or None
+        if mode is None and self.has_modes:
+            mode = ENVIRON.get(f"{self._variable}_MODE") or None
         if mode not in (None, "live", "test"):
             raise ConfigurationError(
                 f"{self.name}: the mode {mode!r} is invalid. Set {self.describe_mode('live')}, or test."
@@ -394,9 +395,8 @@ class Provider:
             if all(texts):
                 remaining_texts = iter(texts)
                 subject = _PLACEHOLDER.sub(lambda _: next(remaining_texts), template)  # noqa: B023  # called at once
-                return (
-                    subject if len(subject) <= SUBJECT_CHARS_MAX and is_storable(subject) else None
-                )
+                is_usable = len(subject) <= SUBJECT_CHARS_MAX and is_storable(subject)
+                return subject if is_usable else None
         return None
 
     def sign(
@@ -561,7 +561,8 @@ def members(body: bytes) -> tuple[bytes, ...]:
     array_text = body.decode()
     items: list[bytes] = []
     offset = array_text.index("[") + 1
-    if (count := len(json.loads(array_text))) > MEMBERS_MAX:
+    count = len(json.loads(array_text))
+    if count > MEMBERS_MAX:
         raise ValueError(f"The batch has {count} events, and the limit is {MEMBERS_MAX}.")
     for _ in range(count):
         offset = _GAP.match(array_text, offset).end()  # type: ignore[union-attr]  # it always matches
@@ -583,7 +584,7 @@ def _text_at(document: Any, path: str) -> str:
 
 SUBJECT_CHARS_MAX: Final = 200
 MEMBERS_MAX: Final = 10_000
-"""Each item becomes a row, and two bytes are enough for an item."""
+"""The most events in a batch. An item of only two bytes becomes a row, so the size limit is not enough."""
 _PLACEHOLDER: Final = re.compile(r"\{([^{}]+)\}")
 _NAME: Final = re.compile(r"[A-Za-z0-9_-]{1,64}")
 _SECONDS: Final = re.compile(r"[0-9]{1,11}")
@@ -610,7 +611,9 @@ def digest(signed: bytes) -> str:
 
 def parameter(headers: Headers, name: str) -> str:
     """Return the first value of a parameter in the request's query string, undecoded, or ``""``."""
-    return f"&{_first_header(headers, QUERY)}".partition(f"&{name}=")[2].partition("&")[0]
+    query = f"&{_first_header(headers, QUERY)}"
+    _, _, rest = query.partition(f"&{name}=")
+    return rest.partition("&")[0]
 
 
 def line(headers: Headers, name: str) -> str:

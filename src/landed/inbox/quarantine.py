@@ -48,7 +48,7 @@ class ReleaseResult(NamedTuple):
     """
 
     receipt_id: UUID
-    handlings: tuple[UUID, ...]
+    task_ids: tuple[UUID, ...]
 
 
 def find(conn: Connection, receipt_id: UUID) -> RowMapping | None:
@@ -112,7 +112,8 @@ def release(
     if not close_quarantine(db, receipt_id, to="released", by=by, why=why):
         raise _not_open_error(db.conn, receipt_id, "release")
     if was_unparseable or arrivals[0].tenant != row["tenant"]:  # its identity is known only now
-        if (position := held_position(db.conn, receipt_id, source_config.name)) is not None:
+        position = held_position(db.conn, receipt_id, source_config.name)
+        if position is not None:
             arrivals[0] = replace(arrivals[0], position=position)
         store_receipts(db, arrivals)
         _finish(db, receipt_id, disposition="released", reason=PARSED)

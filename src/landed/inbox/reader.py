@@ -202,7 +202,9 @@ class ReaderLoop:
                 try:
                     may_read = await self._lease_database.transact(heartbeat, is_atomic=False)
                 except StorageError:
-                    may_read = read_task is not None  # a held batch is not given back
+                    may_read = (
+                        read_task is not None
+                    )  # keep reading, so that a batch is not returned to the broker
                 if may_read and read_task is None:
                     read_task = asyncio.create_task(self._read_forever(reader))
                 elif not may_read:
@@ -239,7 +241,7 @@ class ReaderLoop:
                 if messages:
                     await self._store(messages)
                     self._stored_count += len(messages)
-                # With a lag, the reader may still be starting. Or the messages belong to another worker.
+                # Despite a lag, a batch is empty if the reader is starting or another worker has the messages.
                 empty_batches = 0 if messages else empty_batches + 1
                 is_idle = empty_batches >= (_EMPTY_BATCHES_MAX if batch.lag else 1)
                 self._report(broker_status.BrokerStatus(lag=batch.lag), is_idle=is_idle)

@@ -142,7 +142,9 @@ def new_receipt(
             disposition = IgnoredEvent(to_storable(why))
         case AcceptedEvent():
             pass
-    order_key = object_id = routing_error = None
+    order_key = None
+    object_id = None
+    routing_error = None
     if event.parse_error is None:
         option = "tenant"
         try:
@@ -162,8 +164,10 @@ def new_receipt(
             return fingerprint_raw(event.data)
         current_paths = source_config.excluded_paths
         schemes = {**(forms or {}), form_name(()): (), form_name(current_paths): current_paths}
-        fingerprint = fingerprint_event(event, schemes[form]) if form in schemes else None
-        return fingerprint if fingerprint is not None and fingerprint.form == form else None
+        if form not in schemes:
+            return None
+        fingerprint = fingerprint_event(event, schemes[form])
+        return fingerprint if fingerprint.form == form else None
 
     return NewReceipt(
         event=event,
@@ -272,7 +276,9 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     new_receipts = [
         (id, arrival) for id, arrival in zip(ids, arrivals, strict=True) if id in inserted
     ]
-    repeated_digests = [digests[i] for i in range(len(ids)) if ids[i] not in inserted]
+    repeated_digests = [
+        digest for id, digest in zip(ids, digests, strict=True) if id not in inserted
+    ]
     existing_by_digest = _read_existing(db.conn, repeated_digests)
     markers_by_digest = markers.find_all(
         db.conn, [digest for digest in repeated_digests if digest not in existing_by_digest]
@@ -281,10 +287,10 @@ def store_receipts(db: AppConnection, arrivals: Sequence[NewReceipt]) -> list[Re
     _store_quarantined(db, new_receipts, positions)
     enqueue(db, new_receipts, positions | first_attempt_positions(db, new_receipts))
     results: list[ReceiptResult] = []
-    for index, arrival in enumerate(arrivals):
-        if ids[index] in inserted:
-            results.append(StoredReceipt(ids[index], _disposition_name(arrival.disposition)))
-        elif (digest := digests[index]) in existing_by_digest:
+    for arrival, id, digest in zip(arrivals, ids, digests, strict=True):
+        if id in inserted:
+            results.append(StoredReceipt(id, _disposition_name(arrival.disposition)))
+        elif digest in existing_by_digest:
             results.append(_classify_redelivery(db, arrival, existing_by_digest[digest]))
         else:
             results.append(_classify_deleted(db, arrival, digest, markers_by_digest[digest]))
@@ -479,24 +485,19 @@ def take_positions(db: AppConnection, stored: _ReceiptsWithIds) -> dict[UUID, Or
     events wait for it. Ignored events and event types without a handler are not numbered, so they
     block nothing.
     """
-    keys = {
-        receipt_id: (
-            order_domain(arrival.verified.source),
-            db.context.identity_digest(
-                "order key", to_storable(scoped_order_key(arrival.order_key, arrival.tenant))
-            ).hex(),
-        )
-        for receipt_id, arrival in stored
-        if arrival.order_key is not None
-        and not isinstance(arrival.disposition, IgnoredEvent)
-        and _reason(arrival.disposition) != QuarantineReason.UNSUPPORTED_TYPE
-    }
-    positions = {
-        id: arrival.position
-        for id, arrival in stored
-        if id in keys and arrival.position is not None
-    }
-    keys = {id: key for id, key in keys.items() if id not in positions}
+    positions: dict[UUID, OrderPosition] = {}
+    keys: dict[UUID, tuple[str, str]] = {}
+    for receipt_id, arrival in stored:
+        if arrival.order_key is None or isinstance(arrival.disposition, IgnoredEvent):
+            continue
+        if _reason(arrival.disposition) == QuarantineReason.UNSUPPORTED_TYPE:
+            continue
+        if arrival.position is not None:
+            positions[receipt_id] = arrival.position
+            continue
+        order_key = to_storable(scoped_order_key(arrival.order_key, arrival.tenant))
+        digest = db.context.identity_digest("order key", order_key).hex()
+        keys[receipt_id] = (order_domain(arrival.verified.source), digest)
     numbers = tasks.next_seqs(db, Counter(keys.values()))
     for receipt_id, key in keys.items():
         positions[receipt_id] = OrderPosition(*key, numbers[key])
@@ -578,23 +579,22 @@ def enqueue(
     db: AppConnection, stored: _ReceiptsWithIds, positions: Mapping[UUID, OrderPosition]
 ) -> list[UUID]:
     """Create one task per handler for each accepted event, and return the task ids."""
-    return tasks.add(
-        db,
-        [
-            handler_task(
-                id,
+    new_tasks = []
+    for receipt_id, arrival in stored:
+        if not isinstance(arrival.disposition, AcceptedEvent):
+            continue
+        for handler in arrival.handlers:
+            task = handler_task(
+                receipt_id,
                 handler,
                 event_type=arrival.event.type,
                 origin=arrival.origin,
-                position=position_for(handler, arrival, positions.get(id)),
+                position=position_for(handler, arrival, positions.get(receipt_id)),
                 tenant=arrival.tenant,
                 traceparent=arrival.traceparent,
             )
-            for id, arrival in stored
-            if isinstance(arrival.disposition, AcceptedEvent)
-            for handler in arrival.handlers
-        ],
-    )
+            new_tasks.append(task)
+    return tasks.add(db, new_tasks)
 
 
 def close_quarantine(db: AppConnection, receipt_id: UUID, *, to: str, by: str, why: str) -> bool:
@@ -625,9 +625,8 @@ def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -
     )
     position = held_position(db.conn, receipt_id, arrival.verified.source)
     stored = [(receipt_id, arrival)]
-    return enqueue(
-        db, stored, take_positions(db, stored) if position is None else {receipt_id: position}
-    )
+    positions = take_positions(db, stored) if position is None else {receipt_id: position}
+    return enqueue(db, stored, positions)
 
 
 def held_position(conn: Connection, receipt_id: UUID, source: str) -> OrderPosition | None:
@@ -734,8 +733,8 @@ def _classify_redelivery(
     Returns:
         A ``DuplicateReceipt`` if the payloads match. A ``ConflictingReceipt`` if they differ; the
         new payload is then stored for review, unless the event was erased.
-        A ``StoredReceipt`` if they match and the event,
-        which could not be handled before, has now been enqueued.
+        A ``StoredReceipt`` if they match and the event, which could not be handled before, has
+        now been enqueued.
     """
     form, fingerprint = _fingerprint_in(db, arrival, existing.form)
     # A marker has only a prefix of the fingerprint.
@@ -760,10 +759,11 @@ def _classify_redelivery(
         return ConflictingReceipt(existing.receipt_id, is_new=False)
     is_erased = _is_erased(db.conn, existing.receipt_id)
     body = None if is_erased else arrival.event.data
+    conflict_id = db.new_id()
     conflict_row = db.conn.execute(
         insert_into(db.conn, receipt_conflicts)
         .values(
-            conflict_id=(conflict_id := db.new_id()),
+            conflict_id=conflict_id,
             receipt_id=existing.receipt_id,
             fingerprint_form=form,
             fingerprint=fingerprint,
@@ -807,7 +807,8 @@ def _classify_deleted(
     disposition = "ignored" if is_unhandled else marker.state
     form, fingerprint = _fingerprint_in(db, arrival, stored_form)
     is_same = form == stored_form and fingerprint.startswith(marker.fingerprint)
-    is_same |= arrival.verified.method == LISTED
+    if arrival.verified.method == LISTED:  # a provider's list may use another API version
+        is_same = True
     if is_same and not (is_unhandled and isinstance(arrival.disposition, AcceptedEvent)):
         return DuplicateReceipt(UUID(bytes=marker.digest), disposition)
     if not is_same and markers.find(db.conn, compacted.conflict_digest(identity, fingerprint)):
@@ -855,11 +856,14 @@ def _conflict_incident(
     causes = [to_storable(field) for field in fields if field]
     description = f"{source} repeated an event with other content"
     # During an API upgrade the provider sends every event in two versions.
-    if is_upgrade := arrival.event.schema_version != existing.schema_version:
+    is_upgrade = arrival.event.schema_version != existing.schema_version
+    if is_upgrade:
         causes = sorted(map(str, (arrival.event.schema_version, existing.schema_version)))
         description = f"{source} sends events in versions {' and '.join(causes)}"
     elif causes:
-        field_list = ", ".join(causes[:_FIELDS_SHOWN]) + " and more" * (len(causes) > _FIELDS_SHOWN)
+        field_list = ", ".join(causes[:_FIELDS_SHOWN])
+        if len(causes) > _FIELDS_SHOWN:
+            field_list += " and more"
         description += f" in: {field_list}. If that is harmless, use the source's option volatile"
     return incidents.NewIncident(
         kind=_CONFLICT,

@@ -282,10 +282,9 @@ def _match_provider_hmac(
     signed = scheme.intro + body
     times = _read_timestamps(scheme, headers, tokens)
     if times is not None:
-        if (
-            len(times) != 1
-            or (signed_us := _parse_seconds_us(times[0]) or timestamp_us(times[0])) is None
-        ):
+        if len(times) == 1:
+            signed_us = _parse_seconds_us(times[0]) or timestamp_us(times[0])
+        if signed_us is None:
             return RejectedDelivery(
                 status=400,
                 reason="bad_syntax",
@@ -334,7 +333,9 @@ def _find_hmac_key(
 ) -> SigningKey | None:
     """Return the signing key whose HMAC of ``signed`` equals one of ``values``, or ``None``."""
     candidates = [value for value in values if value is not None]
-    for key, secret in secrets if candidates else ():
+    if not candidates:
+        return None
+    for key, secret in secrets:
         expected = hmac.digest(secret, signed, algorithm)
         if any(hmac.compare_digest(expected, value) for value in candidates):
             return key

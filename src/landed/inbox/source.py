@@ -270,7 +270,8 @@ class Source:
                 f"Pass an instance, not the class: landed.webhooks({provider.__name__}())."
             )
         self.provider = provider
-        self.name = name = provider.name
+        name = provider.name
+        self.name = name
         self._intake = intake
         self._module = calling_module()
         self._handlers: list[_HandlerRegistration] = []
@@ -412,10 +413,11 @@ class Source:
                 lambda sync_session: self.receive_sync(headers, body, sync_session, query=query)
             )
         header_lines = _header_lines(headers, body, query)
-        return _to_webhook_response(
-            respond_to_challenge(receiver, self.name, header_lines, body)
-            or respond(receiver, self.name, await receiver.receive(self.name, header_lines, body))
-        )
+        challenge = respond_to_challenge(receiver, self.name, header_lines, body)
+        if challenge is not None:
+            return _to_webhook_response(challenge)
+        response = await receiver.receive(self.name, header_lines, body)
+        return _to_webhook_response(respond(receiver, self.name, response))
 
     def receive_sync(
         self,
@@ -546,7 +548,9 @@ class Source:
     def _check_mode(self, event: DeliveredEvent) -> Disposition | None:
         provider = self.provider
         runtime = self._intake.runtime
-        mode = provider.read_mode() or (None if runtime.is_dev or runtime.is_in_harness else "live")
+        mode = provider.read_mode()
+        if mode is None and not (runtime.is_dev or runtime.is_in_harness):
+            mode = "live"
         document = provider.document(event.data)
         event_mode = (
             provider.mode_of(document, event.headers) if isinstance(document, dict) else None
@@ -628,7 +632,7 @@ class Source:
     def _object_id(self, event: DeliveredEvent) -> str | None:
         try:
             object_id = self.provider.object_of(self.provider.document(event.data))["id"]
-        except Exception:  # noqa: BLE001  # nobody asked for this order, so it never quarantines an event
+        except Exception:  # noqa: BLE001  # the default order must never quarantine an event
             return None
         return str(object_id) if type(object_id) in (str, int) and object_id != "" else None
 

@@ -145,7 +145,8 @@ def _late_tenant(row: ReceiptRow, source_config: SourceConfig) -> str | None:
 def _sent_us(event: ReceiptRow) -> int | None:
     """Return a time of the event that a redelivery does not change, if it has one."""
     # A webhook is signed again for each delivery.
-    times = event.occurred_at, event.signed_at if event.auth_method == "broker" else None
+    broker_time_us = event.signed_at if event.auth_method == "broker" else None
+    times = (event.occurred_at, broker_time_us)
     return min((time_us for time_us in times if time_us is not None), default=None)
 
 
@@ -188,6 +189,9 @@ def load_events(
     def build(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
         assert row.cause_id is not None, "a handler's task refers to its receipt"
         event = event_of(events[row.cause_id], registry, handler, row.origin)
+        subject = f"{event.id or event.receipt_id}"
+        if event.subject:
+            subject += f" ({event.subject})"
         return HandlerCall(
             argument=event,
             event=event,
@@ -204,8 +208,7 @@ def load_events(
                     is_replay=row.origin.startswith("replay:"),
                 ),
             ),
-            subject=f"{event.id or event.receipt_id}"
-            + (f" ({event.subject})" if event.subject else ""),
+            subject=subject,
             key=str(event.id or event.receipt_id),
             span={"event": event.id, "key": event.subject, "receipt": row.cause_id},
             owner=sources_of(registry)[event.source].owner,
