@@ -131,7 +131,7 @@ def volatile_is_compared(swap: Swap) -> None:
 
 @_rule("Every change notice is handled", "a repeat is a duplicate", _ENDS)
 def notice_is_a_duplicate(swap: Swap) -> None:
-    swap.edit(provider.notice, "secrets.token_hex(12)", "0")
+    swap.edit(provider.to_notice, "secrets.token_hex(12)", "0")
 
 
 @_rule("The notices about one object are handled in order", "they have no key", "order_is_kept")
@@ -338,7 +338,7 @@ def delivered_without_proof(swap: Swap) -> None:
     "healthy_work_is_not_delayed",
 )
 def one_message_at_a_time(swap: Swap) -> None:
-    swap.edit(Publisher.capacity, "held >= self._settings.concurrency", "held")
+    swap.edit(Publisher.capacity, "in_progress >= self._settings.concurrency", "in_progress")
 
 
 @_rule(

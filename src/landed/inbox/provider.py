@@ -130,7 +130,7 @@ class Provider:
     volatile_paths: ClassVar[Paths] = ()
     """Members that differ between deliveries of one event. The fingerprint omits them."""
     sends_notices = False
-    """Whether some events are change notices (see ``notice``)."""
+    """Whether some events are change notices (see ``to_notice``)."""
     secret_parameter: ClassVar[str] = ""
     """A parameter of the query string that authenticates a delivery, and so is not stored."""
     has_modes: ClassVar[bool] = False
@@ -168,7 +168,9 @@ class Provider:
         self.url = url or ""
         subjects = (subject,) if isinstance(subject, str) else tuple(subject)
         self._subjects = subjects or self.subjects
-        if constant_subjects := [text for text in self._subjects if not _PLACEHOLDER.search(text)]:
+        if constant_subjects := [
+            template for template in self._subjects if not _PLACEHOLDER.search(template)
+        ]:
             raise ConfigurationError(
                 f"{self.name}: subject={constant_subjects[0]!r} names no field of the event. Put the field in "
                 "braces, as in "
@@ -225,7 +227,7 @@ class Provider:
             )
         for secret in signing_secrets:
             check_secret(secret.strip().encode(), f"{self.name}: the webhook secret")
-        self._authentication = self._scheme(
+        self._authentication = self._create_scheme(
             tuple(
                 SigningKey(id=f"{self.name}-{number}", secret=secret.strip().encode())
                 for number, secret in enumerate(signing_secrets, 1)
@@ -294,7 +296,7 @@ class Provider:
             self.authentication,
             source=self.name,
             headers=headers,
-            body=self._signed(body),
+            body=self._signed_bytes(body),
             now_us=to_unix_us(check_aware("now", now)),
             is_stale_approved=is_stale_approved,
             check_ed25519=self._check_ed25519,
@@ -312,7 +314,7 @@ class Provider:
         events: list[ProviderEvent] = []
         for part in parts:
             try:
-                events += self._events(headers, part)
+                events += self._parse_events(headers, part)
             except Exception as e:  # noqa: BLE001  # includes the application's own read function
                 events.append(unparseable(part, e))
         return tuple(events)
@@ -428,7 +430,7 @@ class Provider:
         Unlike ``sign``, this takes the whole JSON body as ``document``, not only ``event.object``.
         If ``body`` is given, those exact bytes are signed instead.
         """
-        headers, generated_body = self._delivery(type, document, id)
+        headers, generated_body = self._build_test_delivery(type, document, id)
         body = generated_body if body is None else body
         return headers | self.signature(body, id, now=now), body
 
@@ -440,15 +442,15 @@ class Provider:
         For tests.
         """
         return signatures.sign(
-            self.authentication, self._signed(body), id=id, now_s=signing_time_s(now)
+            self.authentication, self._signed_bytes(body), id=id, now_s=signing_time_s(now)
         )
 
     # --- Hooks for subclasses
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         raise NotImplementedError
 
-    def _signed(self, body: bytes) -> bytes:
+    def _signed_bytes(self, body: bytes) -> bytes:
         """Return the part of a webhook body that the provider signs, by default the whole body."""
         return body
 
@@ -457,9 +459,9 @@ class Provider:
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         """Return the bytes of each event in a webhook body, which may contain several."""
-        return (body,) if self.id_headers else members(body)
+        return (body,) if self.id_headers else split_json_array(body)
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
+    def _parse_events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
         """Parse a webhook body, or one item of a batched body, into events."""
         document = self.document(data)
         event = self._identify(headers, data, document)
@@ -481,16 +483,24 @@ class Provider:
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         """Return a webhook event's id and type, read from the headers or else from the body."""
         if not self.id_headers:
-            return self._event(data, document)
+            return self._identify_from_body(data, document)
         present_names = [name for name in self.id_headers if name in headers] or self.id_headers
-        return ProviderEvent(line(headers, present_names[0]), line(headers, self.type_header))
+        return ProviderEvent(
+            single_header(headers, present_names[0]), single_header(headers, self.type_header)
+        )
 
-    def _event(self, data: bytes, document: Any) -> ProviderEvent:
+    def _identify_from_body(self, data: bytes, document: Any) -> ProviderEvent:
         """Read the id and type from an event's body."""
-        id = text(document[self.id_member]) if self.id_member else digest(self._signed(data))
-        return ProviderEvent(id, text(document[self.type_member]))
+        id = (
+            require_text(document[self.id_member])
+            if self.id_member
+            else id_from_bytes(self._signed_bytes(data))
+        )
+        return ProviderEvent(id, require_text(document[self.type_member]))
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         """Build an unsigned webhook request for a test, and return its headers and body."""
         if self.id_headers:
             return {self.id_headers[0]: id, self.type_header: type}, json.dumps(document).encode()
@@ -514,14 +524,16 @@ def unparseable(data: bytes, error: Exception | str) -> ProviderEvent:
     if isinstance(error, KeyError):
         error = f"The field or header {error} is missing."
     why = prepare_error(error)
-    return ProviderEvent(digest(data), "", event_source="unparseable", data=data, error=why[:500])
+    return ProviderEvent(
+        id_from_bytes(data), "", event_source="unparseable", data=data, error=why[:500]
+    )
 
 
 NOTICES: Final = "change notices"
 """The ``event_source`` of a change notice."""
 
 
-def notice(event: ProviderEvent) -> ProviderEvent:
+def to_notice(event: ProviderEvent) -> ProviderEvent:
     """Return a change notice, which says only that the object ``event.id`` has changed.
 
     A repeat cannot be told from the next change, so each delivery gets an id of its own.
@@ -550,7 +562,7 @@ def _first_header(headers: Headers, name: str) -> str:
     return next(iter(headers.get(name, ())), "")
 
 
-def members(body: bytes) -> tuple[bytes, ...]:
+def split_json_array(body: bytes) -> tuple[bytes, ...]:
     """Split a JSON array into the exact bytes of its items. Return any other body as the only item.
 
     Raises:
@@ -592,7 +604,7 @@ _GAP: Final = re.compile(r"[\s,]*")
 _DECODER: Final = json.JSONDecoder()
 
 
-def form(body: bytes) -> dict[str, str]:
+def parse_form(body: bytes) -> dict[str, str]:
     """Parse a URL-encoded form.
 
     Raises:
@@ -601,7 +613,7 @@ def form(body: bytes) -> dict[str, str]:
     return dict(parse_qsl(body.decode(), keep_blank_values=True, strict_parsing=True))
 
 
-def digest(signed: bytes) -> str:
+def id_from_bytes(signed: bytes) -> str:
     """Return the hex SHA-256 hash of the signed bytes, as the id of an event that has none.
 
     Events with the same signed bytes therefore count as duplicates.
@@ -609,23 +621,23 @@ def digest(signed: bytes) -> str:
     return hashlib.sha256(signed).hexdigest()
 
 
-def parameter(headers: Headers, name: str) -> str:
+def query_parameter(headers: Headers, name: str) -> str:
     """Return the first value of a parameter in the request's query string, undecoded, or ``""``."""
     query = f"&{_first_header(headers, QUERY)}"
     _, _, rest = query.partition(f"&{name}=")
     return rest.partition("&")[0]
 
 
-def line(headers: Headers, name: str) -> str:
+def single_header(headers: Headers, name: str) -> str:
     """Return the value of the header ``name``.
 
     Raise an error if it is missing, empty or repeated.
     """
     (value,) = headers[name]
-    return text(value)
+    return require_text(value)
 
 
-def text(value: object) -> str:
+def require_text(value: object) -> str:
     """Return an event's id or type as a string.
 
     Raise ``ValueError`` if it is empty or not a string or integer.

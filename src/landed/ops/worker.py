@@ -30,7 +30,7 @@ from landed.inbox.tasks import load_events
 from landed.ops.data.retention import policy_of
 from landed.ops.housekeeping import Housekeeper
 from landed.ops.monitoring.stats import HEARTBEAT_S, Heartbeat, count_attempts
-from landed.outbox.publisher import publishers
+from landed.outbox.publisher import create_publishers
 from landed.worker.definitions.registry import Registry
 from landed.worker.dispatch.context import WorkerContext
 from landed.worker.dispatch.dispatcher import Dispatcher, QueueRunner
@@ -127,7 +127,7 @@ def create_loops(
             rng=worker_context.rng,
             settings=None if slots is None else HandlingSettings(concurrency=slots),
         ),
-        *publishers(
+        *create_publishers(
             for_tasks.database,
             registry,
             owner=worker_context.worker,

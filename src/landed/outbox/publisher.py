@@ -36,8 +36,7 @@ from landed.worker.definitions.registry import Registry
 from landed.worker.definitions.signatures import FunctionLimits
 from landed.worker.dispatch.dispatcher import LEASE_S, QueueRunner
 from landed.worker.execution.failures import format_traceback
-from landed.worker.store import broker_status, failed_attempts, incidents, pauses, tasks
-from landed.worker.store import claims as task_queue
+from landed.worker.store import broker_status, claims, failed_attempts, incidents, pauses, tasks
 from landed.worker.store.incidents import wait_for_key
 
 _LOG = logging.getLogger("landed")
@@ -71,8 +70,8 @@ class PublishingSettings:
     backoff_max_us: int = 3_600_000_000
 
 
-class _Sent(NamedTuple):
-    claim: task_queue.Claim
+class _SendAttempt(NamedTuple):
+    claim: claims.Claim
     row: tasks.TaskRow
     result: SendResult
     seconds: float | None = None
@@ -80,7 +79,7 @@ class _Sent(NamedTuple):
     failure: failed_attempts.FailedAttempt | None = None
 
 
-class Publisher(QueueRunner[task_queue.Claim]):
+class Publisher(QueueRunner[claims.Claim]):
     """The worker loop that delivers stored messages to one outbox destination, or delivers alerts."""
 
     def __init__(
@@ -117,8 +116,8 @@ class Publisher(QueueRunner[task_queue.Claim]):
         self._crashes_max = max(defaults.tries_max, self._settings.tries_max)
         self._is_skipping = is_skipping
         self._slots = asyncio.Semaphore(self._settings.concurrency)
-        self._unrecorded: list[_Sent] = []
-        self._recording = asyncio.Lock()
+        self._unrecorded: list[_SendAttempt] = []
+        self._record_lock = asyncio.Lock()
         self._paused_until_ms = 0.0
         self._outage: NotDelivered | None = None
         self._is_stopping = False
@@ -127,49 +126,49 @@ class Publisher(QueueRunner[task_queue.Claim]):
         """Record whether the worker is shutting down. While it is, no further message is sent."""
         self._is_stopping = is_stopping
 
-    def capacity(self) -> task_queue.ClaimRequest | None:
+    def capacity(self) -> claims.ClaimRequest | None:
         """Return the limit on how many messages to take from the queue now.
 
         Return ``None`` while all slots are in use, or if the destination asked for a pause.
         """
-        held = self.held.total()
-        if held >= self._settings.concurrency or self.paused_for_s() is not None:
+        in_progress = self.held.total()
+        if in_progress >= self._settings.concurrency or self.paused_for_s() is not None:
             return None
-        free = self._settings.batch - held
-        return task_queue.ClaimRequest(limit=free, default_limit=free)
+        free = self._settings.batch - in_progress
+        return claims.ClaimRequest(limit=free, default_limit=free)
 
     def paused_for_s(self) -> float | None:
         """Return the seconds until sending resumes, after the destination asked Landed to wait."""
         wait_s = (self._paused_until_ms - self.database.monotonic_ms()) / 1000
         return wait_s if wait_s > 0 else None
 
-    async def load(self, claims: Sequence[task_queue.Claim]) -> Sequence[task_queue.Claim]:
+    async def load(self, batch: Sequence[claims.Claim]) -> Sequence[claims.Claim]:
         """Return those of the claimed messages that can be sent, and postpone the others."""
-        if any(isinstance(one.row.body, UnreadablePayload) for one in claims):
-            return await self.database.transact(lambda db: self._sort_out(db, claims))
-        return claims
+        if any(isinstance(claim.row.body, UnreadablePayload) for claim in batch):
+            return await self.database.transact(lambda db: self._postpone_unreadable(db, batch))
+        return batch
 
-    def claims_of(self, item: task_queue.Claim) -> Sequence[task_queue.Claim]:
+    def claims_of(self, item: claims.Claim) -> Sequence[claims.Claim]:
         """Return the lease that reserves a message for this worker, as a sequence of one."""
         return [item]
 
-    async def work(self, item: task_queue.Claim) -> None:
+    async def work(self, item: claims.Claim) -> None:
         """Send one message, and store whether it was delivered."""
         async with self._slots:
             is_throttled = self._outage is None and self.paused_for_s() is not None
             if is_throttled or self._is_stopping or self.is_paused(item.function):
                 await self.release([item])
                 return
-            claim: task_queue.Claim | None = item
+            claim: claims.Claim | None = item
             if item.expired_leases:
                 claim = await self.database.transact(lambda db: self._count_crash(db, item))
             if claim is None:
                 return
-            sent = await self._send(claim, claim.row)
-        self._unrecorded.append(sent)
+            attempt = await self._send(claim, claim.row)
+        self._unrecorded.append(attempt)
         # Results that arrive during one transaction are stored together by the next.
-        async with self._recording:
-            if any(one is sent for one in self._unrecorded):
+        async with self._record_lock:
+            if any(other is attempt for other in self._unrecorded):
                 group = self._unrecorded
                 self._unrecorded = []
                 await self._record(group)
@@ -178,28 +177,28 @@ class Publisher(QueueRunner[task_queue.Claim]):
         """Close the connections to the outbox's destination."""
         await self._sink.close()
 
-    def _sort_out(
-        self, db: AppConnection, claims: Sequence[task_queue.Claim]
-    ) -> list[task_queue.Claim]:
+    def _postpone_unreadable(
+        self, db: AppConnection, batch: Sequence[claims.Claim]
+    ) -> list[claims.Claim]:
         sendable = []
-        for claim in claims:
+        for claim in batch:
             if isinstance(claim.row.body, UnreadablePayload):
                 wait_for_key(db, claim, claim.row.body.why)
             else:
                 sendable.append(claim)
         return sendable
 
-    def _count_crash(self, db: AppConnection, claim: task_queue.Claim) -> task_queue.Claim | None:
+    def _count_crash(self, db: AppConnection, claim: claims.Claim) -> claims.Claim | None:
         """Count the attempt of a worker that died. Return ``None`` if that has parked the message."""
-        (claim,) = task_queue.count_expired_leases(db, [claim])
+        (claim,) = claims.count_expired_leases(db, [claim])
         if claim.row.attempts < self._crashes_max:
             return claim
-        self._park(db, claim.row, task_queue.WORKER_DIED)
+        self._park(db, claim.row, claims.WORKER_DIED)
         return None
 
-    async def _send(self, claim: task_queue.Claim, row: tasks.TaskRow) -> _Sent:
+    async def _send(self, claim: claims.Claim, row: tasks.TaskRow) -> _SendAttempt:
         if self._outage is not None and self.database.monotonic_ms() < self._paused_until_ms:
-            return _Sent(claim, row, self._outage)
+            return _SendAttempt(claim, row, self._outage)
         self._on_event("crash_point", {"point": "before_message_send"})
         self._check_dedup_window(claim, row)
         started_ms = self.database.monotonic_ms()
@@ -223,7 +222,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             until_ms = ended_ms + to_seconds(result.retry_after) * 1000
             self._paused_until_ms = max(self._paused_until_ms, until_ms)
         self._on_event("crash_point", {"point": "after_message_send"})
-        return _Sent(claim, row, result, (ended_ms - started_ms) / 1000, failure)
+        return _SendAttempt(claim, row, result, (ended_ms - started_ms) / 1000, failure)
 
     async def _attempt(self, row: tasks.TaskRow) -> tuple[SendResult, str | None]:
         """Return the sink's result, and the traceback if it raised."""
@@ -232,7 +231,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
         with continue_trace(row.traceparent, "landed.publish", **attributes) as update_span:
             try:
                 async with asyncio.timeout(self._settings.timeout_s):
-                    result = await self._sink.send(self._outgoing(row))
+                    result = await self._sink.send(self._to_message(row))
             except Exception as e:  # noqa: BLE001  # an error proves nothing
                 result, trace = NotDelivered(prepare_error(e)), format_traceback(e)
             if not isinstance(result, Delivered):  # a sink may quote an exception
@@ -240,7 +239,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             update_span(outcome=kind_of(result), error=getattr(result, "error", None))
             return result, trace
 
-    def _outgoing(self, row: tasks.TaskRow) -> OutgoingMessage:
+    def _to_message(self, row: tasks.TaskRow) -> OutgoingMessage:
         return OutgoingMessage(
             message_id=row.key,
             type=row.type,
@@ -252,7 +251,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             tenant=row.tenant,
         )
 
-    def _check_dedup_window(self, claim: task_queue.Claim, row: tasks.TaskRow) -> None:
+    def _check_dedup_window(self, claim: claims.Claim, row: tasks.TaskRow) -> None:
         """Log a message that is resent after the destination's deduplication window has passed."""
         window_s = getattr(self._sink, "dedup_window_s", None)
         if claim.claims <= 1 or window_s is None:
@@ -263,43 +262,54 @@ class Publisher(QueueRunner[task_queue.Claim]):
 
     # --- Storing results
 
-    async def _record(self, sent: Sequence[_Sent]) -> None:
+    async def _record(self, attempts: Sequence[_SendAttempt]) -> None:
         try:
-            await self.database.transact(lambda db: self._write(db, sent), by_key=True)
+            await self.database.transact(lambda db: self._store_results(db, attempts), by_key=True)
         except StorageError as e:
-            self.abandon((one.claim for one in sent), e)  # the messages are sent again
+            self.abandon((attempt.claim for attempt in attempts), e)  # the messages are sent again
             self._on_event("publish.unrecorded", {"queue": self.queue, "why": str(e)})
-        for one in sent:
+        for attempt in attempts:
             self._on_event(
                 "publish.attempted",
                 {
                     "queue": self.queue,
-                    "outcome": kind_of(one.result),
-                    "attempts": one.row.attempts,
-                    "seconds": one.seconds,
+                    "outcome": kind_of(attempt.result),
+                    "attempts": attempt.row.attempts,
+                    "seconds": attempt.seconds,
                 },
             )
 
-    def _write(self, db: AppConnection, sent: Sequence[_Sent]) -> None:
-        delivered = {
+    def _store_results(self, db: AppConnection, attempts: Sequence[_SendAttempt]) -> None:
+        proofs = {
             row.task_id: json.dumps(result.proof)
-            for _, row, result, *_ in sent
+            for _, row, result, *_ in attempts
             if isinstance(result, Delivered)
         }
-        tasks.mark_delivered(db, delivered)
-        failed = {one.row.task_id for one in sent if one.row.last_error is not None}
-        incidents.close_subjects(db, sorted(failed & delivered.keys()))
-        failures = [one.result for one in sent if isinstance(one.result, NotDelivered)]
-        outage = next((one.error for one in failures if one.kind == "unavailable"), None)
+        tasks.mark_delivered(db, proofs)
+        retried_ids = {
+            attempt.row.task_id for attempt in attempts if attempt.row.last_error is not None
+        }
+        incidents.close_subjects(db, sorted(retried_ids & proofs.keys()))
+        failures = [
+            attempt.result for attempt in attempts if isinstance(attempt.result, NotDelivered)
+        ]
+        outage = next(
+            (
+                not_delivered.error
+                for not_delivered in failures
+                if not_delivered.kind == "unavailable"
+            ),
+            None,
+        )
         has_recovered = any(
             row.last_error is not None and kind_of(result) in ("delivered", "undeliverable")
-            for _, row, result, *_ in sent
+            for _, row, result, *_ in attempts
         )
         if has_recovered or outage is not None:
             broker_status.record(
-                db, self.queue, broker_status.BrokerStatus(error=None if delivered else outage)
+                db, self.queue, broker_status.BrokerStatus(error=None if proofs else outage)
             )
-        for claim, row, result, _, failure in sent:
+        for claim, row, result, _, failure in attempts:
             if failure is not None:
                 failed_attempts.record(db, row.task_id, failure)
             if isinstance(result, Delivered):
@@ -312,31 +322,31 @@ class Publisher(QueueRunner[task_queue.Claim]):
                         continue
                     is_queued = tasks.record_failure(db.conn, row.task_id, error)
                     wait_s = None if result.retry_after is None else to_seconds(result.retry_after)
-                    task_queue.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
+                    claims.requeue(db, claim, delay_us=self._delay_us(row.attempts, wait_s))
                     if is_queued and row.attempts + 1 >= self._settings.report_after:
                         cause = incidents.cause_digest("publisher_failing", self.queue)
-                        self._report(db, row, "publisher_failing", error, cause)
+                        self._open_incident(db, row, "publisher_failing", error, cause)
                 case "unavailable":
                     tasks.record_failure(db.conn, row.task_id, error, attempts=0)
                     pause_us = int(self._settings.outage_pause_s * 1_000_000)
-                    task_queue.requeue(db, claim, delay_us=pause_us)
+                    claims.requeue(db, claim, delay_us=pause_us)
                 case "undeliverable":
                     self._park(db, row, error)
                 case "gone":
                     tasks.record_failure(db.conn, row.task_id, error, attempts=0)
-                    task_queue.requeue(db, claim, delay_us=0)
-                    self._stop(db, error)
+                    claims.requeue(db, claim, delay_us=0)
+                    self._pause_destination(db, error)
                 case _:
                     assert_never(result.kind)
 
     def _delay_us(self, tries: int, wait_s: float | None) -> int:
         settings = self._settings
-        delay = self._limits.retry_delay_us(tries, self._rng)
-        if delay is None:
-            delay = jittered_delay_us(
+        delay_us = self._limits.retry_delay_us(tries, self._rng)
+        if delay_us is None:
+            delay_us = jittered_delay_us(
                 settings.backoff_us, tries, settings.backoff_max_us, self._rng
             )
-        return delay if wait_s is None else max(delay, int(wait_s * 1_000_000))
+        return delay_us if wait_s is None else max(delay_us, int(wait_s * 1_000_000))
 
     def _park(self, db: AppConnection, row: tasks.TaskRow, error: str) -> None:
         """Stop retrying a message, and open an incident.
@@ -345,9 +355,9 @@ class Publisher(QueueRunner[task_queue.Claim]):
         """
         if tasks.park(db, row.task_id, error=error, is_skipping=self._is_skipping):
             kind = "publisher_skipped" if self._is_skipping else "publisher_parked"
-            self._report(db, row, kind, error)
+            self._open_incident(db, row, kind, error)
 
-    def _report(
+    def _open_incident(
         self, db: AppConnection, row: tasks.TaskRow, kind: str, error: str, cause: str = ""
     ) -> None:
         if row.kind == "alert":
@@ -364,7 +374,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
             ),
         )
 
-    def _stop(self, db: AppConnection, error: str) -> None:
+    def _pause_destination(self, db: AppConnection, error: str) -> None:
         # The error may quote a payload, and only the incident's description is encrypted.
         if not pauses.pause(db, self.queue, by="publish", why="the destination is gone"):
             return
@@ -380,7 +390,7 @@ class Publisher(QueueRunner[task_queue.Claim]):
         )
 
 
-def publishers(
+def create_publishers(
     database: Database,
     registry: Registry,
     *,
@@ -390,7 +400,7 @@ def publishers(
     settings: PublishingSettings | None = None,
 ) -> list[Publisher]:
     """Build the worker loops that send messages: one per outbox, and one for operator alerts."""
-    made = [
+    loops = [
         Publisher(
             database,
             queue=tasks.queue_of("message", destination.name),
@@ -405,7 +415,7 @@ def publishers(
         for destination in registry.destinations.values()
     ]
     sinks = cast("list[AsyncSink]", registry.alert_sinks) or [LogSink()]
-    made.append(
+    loops.append(
         Publisher(
             database,
             queue=incidents.ALERT_QUEUE,
@@ -416,4 +426,4 @@ def publishers(
             settings=settings,
         )
     )
-    return made
+    return loops

@@ -265,9 +265,15 @@ class HttpSink:
         clock: Clock | None = None,
         options: Mapping[str, Any] | None = None,
     ) -> None:
-        if unknown := set(options or ()) - {"verify", "proxy", "trust_env", "transport", "http"}:
+        if unknown_options := set(options or ()) - {
+            "verify",
+            "proxy",
+            "trust_env",
+            "transport",
+            "http",
+        }:
             raise InvalidOptionError(
-                f"An HTTP outbox has no option {min(unknown)}. Its options= are verify, proxy, "
+                f"An HTTP outbox has no option {min(unknown_options)}. Its options= are verify, proxy, "
                 "trust_env, transport and http."
             )
         if urlsplit(url).scheme not in ("http", "https"):
@@ -298,7 +304,7 @@ class HttpSink:
         other status.
         """
         body = message.cloudevent()
-        headers = self._headers(message.message_id, body)
+        headers = self._build_headers(message.message_id, body)
         request = self._client.build_request("POST", self._url, content=body, headers=headers)
         # After a pause, another worker may already have delivered later messages of the same key.
         until_ms = self._clock.monotonic_ms() + self._timeout_s * 1000
@@ -309,28 +315,28 @@ class HttpSink:
             return Delivered({"status": status})
         if status == 410:
             return NotDelivered("HTTP 410: the endpoint is gone", kind="gone")
-        wait = parse_retry_after(response.headers)
-        if wait is not None:
-            wait = min(wait, RETRY_AFTER_MAX_S)
+        wait_s = parse_retry_after(response.headers)
+        if wait_s is not None:
+            wait_s = min(wait_s, RETRY_AFTER_MAX_S)
         elif status in _THROTTLING:
-            wait = _THROTTLE_S
+            wait_s = _THROTTLE_S
         if 300 <= status < 400:
-            return NotDelivered(f"HTTP {status}; redirects are not followed", wait)
-        return NotDelivered(f"HTTP {status}", wait)
+            return NotDelivered(f"HTTP {status}; redirects are not followed", wait_s)
+        return NotDelivered(f"HTTP {status}", wait_s)
 
     async def close(self) -> None:
         """Close the HTTP connections to the webhook endpoint. A later ``send`` opens new ones."""
         await self._pools.aclose()
 
-    def _headers(self, message_id: str, body: bytes) -> dict[str, str]:
+    def _build_headers(self, message_id: str, body: bytes) -> dict[str, str]:
         now_ms = self._clock.wall_ms()
-        stamp = str(now_ms // 1000)
+        timestamp = str(now_ms // 1000)
         headers = {
             "content-type": CLOUDEVENT,
             "webhook-id": message_id,
-            "webhook-timestamp": stamp,
+            "webhook-timestamp": timestamp,
         }
-        signed = f"{message_id}.{stamp}.".encode() + body
+        signed = f"{message_id}.{timestamp}.".encode() + body
         signatures = [
             "v1,"
             + base64.b64encode(hmac.digest(key.standard_secret, signed, hashlib.sha256)).decode()
@@ -376,12 +382,12 @@ class AllSinks:
 
     def __init__(self, sinks: Sequence[AsyncSink]) -> None:
         self._sinks = tuple(sinks)
-        self._taken: OrderedDict[tuple[str, int], dict[str, Json] | None] = OrderedDict()
+        self._proofs: OrderedDict[tuple[str, int], dict[str, Json] | None] = OrderedDict()
 
     async def send(self, message: OutgoingMessage) -> SendResult:
         """Send a message to every destination that has not accepted it in an earlier attempt."""
         results = await asyncio.gather(
-            *(self._one(message, index, sink) for index, sink in enumerate(self._sinks))
+            *(self._send_to(message, index, sink) for index, sink in enumerate(self._sinks))
         )
         proofs: list[Json] = []
         for result in results:
@@ -390,7 +396,7 @@ class AllSinks:
                 return result if result.kind == "failed" else NotDelivered(result.error)
             proofs.append(result.proof)
         for index in range(len(self._sinks)):
-            self._taken.pop((message.message_id, index), None)
+            self._proofs.pop((message.message_id, index), None)
         return Delivered({"sinks": proofs})
 
     async def close(self) -> None:
@@ -398,16 +404,16 @@ class AllSinks:
         for sink in self._sinks:
             await sink.close()
 
-    async def _one(self, message: OutgoingMessage, index: int, sink: AsyncSink) -> SendResult:
-        taken_by = (message.message_id, index)
-        if taken_by in self._taken:
-            return Delivered(self._taken[taken_by])
+    async def _send_to(self, message: OutgoingMessage, index: int, sink: AsyncSink) -> SendResult:
+        delivery = (message.message_id, index)
+        if delivery in self._proofs:
+            return Delivered(self._proofs[delivery])
         try:
             result = await sink.send(message)
         except Exception as e:  # noqa: BLE001  # must not affect the other sinks
             return NotDelivered(prepare_error(e))
         if isinstance(result, Delivered):
-            self._taken[taken_by] = result.proof
-            while len(self._taken) > _REMEMBERED_MAX:
-                self._taken.popitem(last=False)
+            self._proofs[delivery] = result.proof
+            while len(self._proofs) > _REMEMBERED_MAX:
+                self._proofs.popitem(last=False)
         return result

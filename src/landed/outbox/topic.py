@@ -190,9 +190,9 @@ class Topic:
         reject_iterator(name, args[0])
         pending: list[tasks.NewTask] = []
         writes: list[Callable[[Tx], UUID]] = []
-        for index, given in enumerate(args[0]):
+        for index, item in enumerate(args[0]):
             subject = f"{name}, message {index}"
-            arguments = _name_arguments(subject, given)
+            arguments = _name_arguments(subject, item)
             with arguments.pop("cause", nullcontext()):
                 message = self._encode(subject, db, **arguments)
                 writes.append(with_item_cause(partial(self._store, message, pending)))
@@ -369,13 +369,13 @@ class _CurrentSink:
             await self._topic.sink.close()
 
 
-def _name_arguments(subject: str, given: Any) -> dict[str, Any]:
+def _name_arguments(subject: str, item: Any) -> dict[str, Any]:
     """Return one message of ``publish_many`` as a new dict."""
     names = ("type", "data", "key")
-    if type(given) is tuple and len(given) <= len(names):
-        arguments = dict(zip(names, given, strict=False))
-    elif type(given) is dict:
-        arguments = dict(given)
+    if type(item) is tuple and len(item) <= len(names):
+        arguments = dict(zip(names, item, strict=False))
+    elif type(item) is dict:
+        arguments = dict(item)
     else:
         raise TypeError(f"{subject}: pass a tuple such as (type, data, key), or a dict.")
     if not {"type", "data"} <= arguments.keys() <= {*names, "cause"}:
@@ -403,10 +403,10 @@ def _dump_model(value: Any) -> Any:
     name = type(value).__name__
     if not is_model(value):
         raise TypeError(f"A value of type {name} is not supported")
-    dumped, is_restored = dump_model(value)
+    document, is_restored = dump_model(value)
     if not is_restored:
         raise TypeError(
             f"A handler that takes {name} would not get these values back, as with a serialization_alias "
             'that differs from the alias. To publish them anyway, pass data.model_dump(mode="json", by_alias=True)'
         )
-    return dumped
+    return document

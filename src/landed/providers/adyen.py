@@ -15,7 +15,7 @@ from landed._internal.errors import ConfigurationError
 from landed._internal.signing_keys import SigningKey
 from landed._internal.times import to_datetime_or_none
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
-from landed.inbox.provider import Headers, Provider, ProviderEvent, digest, text
+from landed.inbox.provider import Headers, Provider, ProviderEvent, id_from_bytes, require_text
 from landed.inbox.signatures import Authentication, HmacScheme, check_hmac_secret, unauthenticated
 from landed.worker.definitions.registry import ReceivedEvent
 
@@ -45,17 +45,26 @@ class _Item(msgspec.Struct, rename="camel"):
     original_reference: str | None = None
     merchant_reference: str | None = None
 
-    def signed(self) -> bytes:
+    def signed_bytes(self) -> bytes:
         """Return the bytes that Adyen signs (webhooks/verify-hmac-signatures).
 
         Raises:
             ValueError: The fields could be split in another way. Colons are not escaped.
         """
-        before = self.psp_reference, self.original_reference or "", self.merchant_account_code
-        after = str(self.amount.value), self.amount.currency, self.event_code, self.success
-        if any(":" in field for field in (*before, *after)):
+        leading_fields = (
+            self.psp_reference,
+            self.original_reference or "",
+            self.merchant_account_code,
+        )
+        trailing_fields = (
+            str(self.amount.value),
+            self.amount.currency,
+            self.event_code,
+            self.success,
+        )
+        if any(":" in field for field in (*leading_fields, *trailing_fields)):
             raise ValueError("Only merchantReference may contain a colon.")
-        return ":".join((*before, self.merchant_reference or "", *after)).encode()
+        return ":".join((*leading_fields, self.merchant_reference or "", *trailing_fields)).encode()
 
 
 class _Member(msgspec.Struct):
@@ -103,7 +112,7 @@ class Adyen(Provider):
             try:
                 item = _parse_item(body)
                 headers = {_HEADER: [item.additional_data.hmac_signature]}
-                body = item.signed()
+                body = item.signed_bytes()
             except (ValueError, RecursionError):
                 return unauthenticated()
         return super().verify(headers, body, now, is_stale_approved=is_stale_approved)
@@ -143,11 +152,11 @@ class Adyen(Provider):
         }
         signature = item["additionalData"] = {**item.get("additionalData", {}), "hmacSignature": ""}
         document = {"live": "false", _ITEMS: [{_ITEM: item}]}
-        signed = _parse_item(json.dumps(document).encode()).signed()
-        signature["hmacSignature"] = self.signature(signed)[_HEADER]
+        signed_bytes = _parse_item(json.dumps(document).encode()).signed_bytes()
+        signature["hmacSignature"] = self.signature(signed_bytes)[_HEADER]
         return {}, json.dumps(document).encode()
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         for key in keys:
             check_hmac_secret(key.secret, f"The webhook secret {key.id}")
         return HmacScheme(
@@ -167,25 +176,27 @@ class Adyen(Provider):
                 "webhook's settings in the Customer Area."
             ) from None
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:  # noqa: ARG002
+    def _parse_events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:  # noqa: ARG002
         document = self.document(data)
         if _ITEMS in document:
             item = self.object_of(document)
-            code = text(item["eventCode"])
+            code = require_text(item["eventCode"])
             time = item.get("eventDate")
             # Adyen's duplicates share the code and the reference. Another `success` is news.
-            id = f"{code}:{text(item['pspReference'])}:{item['success']}"
+            id = f"{code}:{require_text(item['pspReference'])}:{item['success']}"
             event = ProviderEvent(id, code, f"{self.name}/{item['merchantAccountCode']}")
         else:
             time = document.get("timestamp") or document.get("createdAt")
-            event = ProviderEvent(digest(data), text(document["type"]))
+            event = ProviderEvent(id_from_bytes(data), require_text(document["type"]))
         subject = self.subject_of(document)
         occurred_at = to_datetime_or_none(timestamp_us(str(time)))
         return [replace(event, data=data, subject=subject, occurred_at=occurred_at)]
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         if _ITEMS in document:
             is_resent = id.startswith(f"{type}:")  # otherwise it is to be a new event
             item = self.object_of(document) | ({} if is_resent else {"pspReference": id})
             return self.sign(type, item, "")
-        return super()._delivery(type, document, id)
+        return super()._build_test_delivery(type, document, id)

@@ -51,9 +51,9 @@ class Braintree(Provider):
         pairs = signatures.split("&", _PAIRS_MAX)
         # There is one `public key|signature` for each of the user's API keys.
         headers = {_SIGNATURE: [pair.partition("|")[2] for pair in pairs]}
-        found = super().verify(headers, payload, now, is_stale_approved=is_stale_approved)
-        if isinstance(found, Verified):
-            return found
+        result = super().verify(headers, payload, now, is_stale_approved=is_stale_approved)
+        if isinstance(result, Verified):
+            return result
         return super().verify(headers, payload + b"\n", now, is_stale_approved=is_stale_approved)
 
     def sign_document(
@@ -66,7 +66,7 @@ class Braintree(Provider):
         now: datetime | None = None,
     ) -> tuple[dict[str, str], bytes]:
         """Build a signed delivery for a test. ``body`` is the XML, or the JSON that was stored."""
-        body = self._delivery(type, document, id)[1] if body is None else body
+        body = self._build_test_delivery(type, document, id)[1] if body is None else body
         with suppress(ValueError, RecursionError):
             body = ET.tostring(_to_element("notification", json.loads(body)), "utf-8")
         payload = base64.encodebytes(body)
@@ -74,7 +74,7 @@ class Braintree(Provider):
         fields = {_SIGNATURE: f"public_key|{signature}", _PAYLOAD: payload}
         return {"content-type": "application/x-www-form-urlencoded"}, urlencode(fields).encode()
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         for key in keys:
             check_hmac_secret(key.secret, f"The webhook secret {key.id}")
         return HmacScheme(
@@ -122,7 +122,7 @@ def _from_element(element: ET.Element) -> Any:
         values: dict[str, list[Any]] = {}
         for child in element:
             values.setdefault(child.tag.replace("-", "_"), []).append(_from_element(child))
-        return {name: found[0] if len(found) == 1 else found for name, found in values.items()}
+        return {name: items[0] if len(items) == 1 else items for name, items in values.items()}
     if element.get("nil") == "true":
         return None
     if kind == "boolean":

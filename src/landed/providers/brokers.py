@@ -48,7 +48,7 @@ def create_reader(label: str, options: Mapping[str, Any] | None, url: str) -> Re
     Raises:
         ConfigurationError: The URL or an option is invalid, or the client is not installed.
     """
-    address = Address.parse(label, url, options)
+    address = BrokerAddress.parse(label, url, options)
     reader: Reader = _import_adapter(address).create_reader(address)
     return reader
 
@@ -61,12 +61,12 @@ def create_sink(
     Raises:
         ConfigurationError: The URL or an option is invalid, or the client is not installed.
     """
-    address = Address.parse(label, url, options)
+    address = BrokerAddress.parse(label, url, options)
     sink: AsyncSink = _import_adapter(address).create_sink(address, timeout_s)
     return sink
 
 
-def _import_adapter(address: Address) -> Any:
+def _import_adapter(address: BrokerAddress) -> Any:
     try:
         return import_module(f"landed.providers.{_ADAPTERS[address.scheme]}")
     except ModuleNotFoundError as e:
@@ -74,7 +74,7 @@ def _import_adapter(address: Address) -> Any:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Address:
+class BrokerAddress:
     """A parsed message broker URL, together with the options for the broker's client.
 
     The URL has the form ``scheme://user:password@host,host/name?query``.
@@ -92,8 +92,8 @@ class Address:
     options: Mapping[str, Any] = field(repr=False)
 
     @classmethod
-    def parse(cls, label: str, url: str, options: Mapping[str, Any] | None) -> Address:
-        """Parse a Kafka, RabbitMQ or NATS URL into an ``Address``.
+    def parse(cls, label: str, url: str, options: Mapping[str, Any] | None) -> BrokerAddress:
+        """Parse a Kafka, RabbitMQ or NATS URL into an ``BrokerAddress``.
 
         Raises:
             ConfigurationError: The scheme is not supported, or the host or destination is missing.
@@ -143,7 +143,7 @@ class Address:
             raise self.error(f"start={start} is invalid. Use ?start=earliest or ?start=latest.")
         return start
 
-    def start_missing(self, group: str) -> ConfigurationError:
+    def start_missing_error(self, group: str) -> ConfigurationError:
         """Return the error for a new consumer group whose topic already has messages."""
         return ConfigurationError(
             f"{self.name} already has messages, and the consumer group {group} is new. To continue where "
@@ -173,20 +173,20 @@ class Address:
         default context is created, with the CA certificate from the URL's ``cafile`` parameter if
         given.
         """
-        given: ssl.SSLContext | None = self.options.get(option)
+        context: ssl.SSLContext | None = self.options.get(option)
         cafile = self.query.get("cafile")
         if not self.scheme.endswith(("+tls", "amqps")):
-            if given is not None or cafile is not None:
-                secure = "amqps" if self.scheme == "amqp" else f"{self.scheme}+tls"
-                raise self.error(f"TLS is configured, so the URL must start with {secure}://.")
+            if context is not None or cafile is not None:
+                tls_scheme = "amqps" if self.scheme == "amqp" else f"{self.scheme}+tls"
+                raise self.error(f"TLS is configured, so the URL must start with {tls_scheme}://.")
             return None
-        if given is not None and cafile is not None:
+        if context is not None and cafile is not None:
             raise self.error(
                 f"The TLS certificate is configured twice: "
                 f"use either ?cafile= or the option {option!r}."
             )
         try:
-            return given or ssl.create_default_context(cafile=cafile)
+            return context or ssl.create_default_context(cafile=cafile)
         except OSError as e:
             raise self.error(
                 f"cafile={cafile} cannot be loaded: {e}. Pass the path of a CA certificate in "
@@ -208,7 +208,9 @@ async def close_quietly(closing: Awaitable[object]) -> None:
     """
     # In a task of its own, because a client may ignore the cancellation or raise one of its own.
     task = asyncio.ensure_future(closing)
-    task.add_done_callback(lambda done: done.cancelled() or done.exception())
+    task.add_done_callback(
+        lambda finished_task: finished_task.cancelled() or finished_task.exception()
+    )
     try:
         await asyncio.wait([task], timeout=_CLOSE_S)
     finally:

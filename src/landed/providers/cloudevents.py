@@ -8,12 +8,18 @@ from collections.abc import Sequence
 from typing import Any
 
 from landed._internal.times import to_datetime_or_none
-from landed.inbox import events as cloudevents
-from landed.inbox.events import RejectedDelivery
+from landed.inbox.events import (
+    STRUCTURED,
+    RejectedDelivery,
+    header_value,
+    is_binary,
+    is_json_type,
+    parse_cloudevents,
+)
 from landed.inbox.provider import (
     Headers,
     ProviderEvent,
-    members,
+    split_json_array,
     unparseable,
 )
 from landed.providers.standard_webhooks import StandardWebhooks
@@ -61,14 +67,14 @@ class CloudEvents(StandardWebhooks):
         The body may be one JSON event, a JSON array of events, or the data of one event whose
         attributes are in ``ce-*`` headers.
         """
-        if not cloudevents.is_binary(headers):
+        if not is_binary(headers):
             return super().read(headers, body)
         try:
-            return super().read(headers, self._structured(headers, body))
+            return super().read(headers, self._to_structured(headers, body))
         except (ValueError, RecursionError) as e:
             return (unparseable(body, e),)
 
-    def _structured(self, headers: Headers, body: bytes) -> bytes:
+    def _to_structured(self, headers: Headers, body: bytes) -> bytes:
         """Convert a CloudEvent with its attributes in ``ce-*`` headers to one JSON document.
 
         Handlers then receive the same format whichever way the event was sent.
@@ -78,29 +84,29 @@ class CloudEvents(StandardWebhooks):
                 "The CloudEvent is in binary mode, where the signature does not cover its "
                 "attributes. To accept it, use CloudEvents(binary=True)."
             )
-        found = cloudevents.parse_cloudevents(headers, body)
-        if isinstance(found, RejectedDelivery):
-            raise ValueError(found.detail)  # noqa: TRY004
+        events = parse_cloudevents(headers, body)
+        if isinstance(events, RejectedDelivery):
+            raise ValueError(events.detail)  # noqa: TRY004
         document: dict[str, Any] = {
-            name.removeprefix("ce-"): cloudevents.header_value(lines[0])
+            name.removeprefix("ce-"): header_value(lines[0])
             for name, lines in headers.items()
             if name.startswith("ce-")
         }
-        content_type = document["datacontenttype"] = found[0].content_type
-        if body and cloudevents.is_json_type(content_type or "application/json"):
+        content_type = document["datacontenttype"] = events[0].content_type
+        if body and is_json_type(content_type or "application/json"):
             document["data"] = json.loads(body)
         elif body:
             document["data_base64"] = base64.b64encode(body).decode()
         return json.dumps(document, sort_keys=True).encode()
 
     def _split(self, body: bytes) -> tuple[bytes, ...]:
-        return members(body)
+        return split_json_array(body)
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:  # noqa: ARG002
-        found = cloudevents.parse_cloudevents({"content-type": [cloudevents.STRUCTURED]}, data)
-        if isinstance(found, RejectedDelivery):
-            raise ValueError(found.detail)  # noqa: TRY004
-        (event,) = found
+    def _parse_events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:  # noqa: ARG002
+        events = parse_cloudevents({"content-type": [STRUCTURED]}, data)
+        if isinstance(events, RejectedDelivery):
+            raise ValueError(events.detail)  # noqa: TRY004
+        (event,) = events
         subject = self.subject_of(self.document(data)) if self._subjects else None
         return [
             ProviderEvent(
@@ -115,6 +121,8 @@ class CloudEvents(StandardWebhooks):
             )
         ]
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         event = {"specversion": "1.0", "source": "/", **document, "id": id, "type": type}
-        return {"content-type": cloudevents.STRUCTURED}, json.dumps(event).encode()
+        return {"content-type": STRUCTURED}, json.dumps(event).encode()

@@ -8,7 +8,7 @@ from typing import Any
 from landed._internal.signing_keys import SigningKey
 from landed.inbox.provider import (
     Provider,
-    form,
+    parse_form,
 )
 from landed.inbox.signatures import Authentication, HmacScheme
 
@@ -40,9 +40,9 @@ class GitHub(Provider):
 
     def document(self, data: bytes) -> Any:
         """Parse a GitHub webhook's body: JSON, or a form with JSON in the field ``payload``."""
-        return json.loads(form(data)["payload"] if data.startswith(b"payload=") else data)
+        return json.loads(parse_form(data)["payload"] if data.startswith(b"payload=") else data)
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys, header="x-hub-signature-256", prefixes=("sha256=",), timestamp_prefix=None
         )

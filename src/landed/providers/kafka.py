@@ -20,7 +20,7 @@ from landed.providers.brokers import (
     IDLE_S,
     LAG_EVERY_S,
     REQUEST_S,
-    Address,
+    BrokerAddress,
     BrokerSink,
     close_quietly,
     to_text,
@@ -43,7 +43,7 @@ _MESSAGE_ERRORS: Final = (
 class KafkaReader:
     """Reads a topic as a member of a consumer group."""
 
-    def __init__(self, address: Address) -> None:
+    def __init__(self, address: BrokerAddress) -> None:
         address.check_query("group", "start", "cafile", "sasl_mechanism")
         if "auto_offset_reset" in address.options:
             raise address.error(
@@ -79,22 +79,32 @@ class KafkaReader:
             measured_at = -math.inf
             while True:
                 async with asyncio.timeout(_JOIN_S):
-                    found = await consumer.getmany(timeout_ms=IDLE_S * 1000, max_records=BATCH_SIZE)
+                    records_by_partition = await consumer.getmany(
+                        timeout_ms=IDLE_S * 1000, max_records=BATCH_SIZE
+                    )
                 if loop.time() - measured_at >= LAG_EVERY_S:
                     lag = None
                     # One partition without a leader must not stop the others.
-                    with suppress(errors.KafkaError, TimeoutError) if found else nullcontext():
+                    with (
+                        suppress(errors.KafkaError, TimeoutError)
+                        if records_by_partition
+                        else nullcontext()
+                    ):
                         lag = await self._measure_lag(consumer)
                     measured_at = loop.time()
                 yield MessageBatch(
-                    [_to_message(one) for each in found.values() for one in each], lag
+                    [_to_message(one) for each in records_by_partition.values() for one in each],
+                    lag,
                 )
-                if found:
+                if records_by_partition:
                     # After a rebalance, the partition's new owner receives these messages again.
                     with suppress(errors.CommitFailedError, errors.IllegalStateError):
                         async with asyncio.timeout(REQUEST_S):
                             await consumer.commit(
-                                {at: each[-1].offset + 1 for at, each in found.items()}
+                                {
+                                    at: each[-1].offset + 1
+                                    for at, each in records_by_partition.items()
+                                }
                             )
         finally:
             await _close(consumer)
@@ -114,18 +124,18 @@ class KafkaReader:
             async with asyncio.timeout(2 * REQUEST_S):
                 await consumer.start()
                 if self._topic not in await consumer.topics():
-                    raise self._topic_missing()
+                    raise self._topic_missing_error()
                 consumer.assign([first := TopicPartition(self._topic, 0)])
                 await consumer.end_offsets([first])  # loads the topic's partitions
                 partitions = self._list_partitions(consumer)
                 consumer.assign(partitions)
-                committed = await asyncio.gather(*map(consumer.committed, partitions))
-                if any(offset is not None for offset in committed):
+                committed_offsets = await asyncio.gather(*map(consumer.committed, partitions))
+                if any(offset is not None for offset in committed_offsets):
                     return
                 ends = await consumer.end_offsets(partitions)
                 is_empty = ends == await consumer.beginning_offsets(partitions)
                 if self._start is None and not is_empty:
-                    raise self._address.start_missing(group)
+                    raise self._address.start_missing_error(group)
                 # This fails while the group has a member. On an empty topic, there is nothing to skip.
                 with suppress(errors.CommitFailedError) if is_empty else nullcontext():
                     await consumer.commit(ends)
@@ -135,10 +145,10 @@ class KafkaReader:
     def _list_partitions(self, consumer: AIOKafkaConsumer) -> list[TopicPartition]:
         numbers = consumer.partitions_for_topic(self._topic)
         if not numbers:
-            raise self._topic_missing()
+            raise self._topic_missing_error()
         return [TopicPartition(self._topic, number) for number in numbers]
 
-    def _topic_missing(self) -> LookupError:
+    def _topic_missing_error(self) -> LookupError:
         return LookupError(
             f"The topic {self._topic} does not exist. Create it in Kafka, or correct the URL."
         )
@@ -152,10 +162,10 @@ class KafkaReader:
             partitions = self._list_partitions(consumer)
             starts = await consumer.beginning_offsets(partitions)
             ends = await consumer.end_offsets(partitions)
-            committed = await asyncio.gather(*map(consumer.committed, partitions))
+            committed_offsets = await asyncio.gather(*map(consumer.committed, partitions))
         return sum(
             max(0, ends[partition] - max(starts[partition], offset or 0))
-            for partition, offset in zip(partitions, committed, strict=True)
+            for partition, offset in zip(partitions, committed_offsets, strict=True)
         )
 
 
@@ -165,7 +175,7 @@ class KafkaSink(BrokerSink[AIOKafkaProducer]):
     Each send waits until all in-sync replicas of the partition have the message.
     """
 
-    def __init__(self, address: Address, timeout_s: float) -> None:
+    def __init__(self, address: BrokerAddress, timeout_s: float) -> None:
         super().__init__(timeout_s)
         address.check_query("cafile", "sasl_mechanism")
         address.check_options(AIOKafkaProducer, _RESERVED)
@@ -191,19 +201,19 @@ class KafkaSink(BrokerSink[AIOKafkaProducer]):
         key = message.message_id if message.order_key is None else message.order_key
         headers = [("content-type", CLOUDEVENT.encode())]
         try:
-            stored = await client.send_and_wait(
+            metadata = await client.send_and_wait(
                 self._topic, message.cloudevent(), key=key.encode(), headers=headers
             )
         except _MESSAGE_ERRORS as e:
             return NotDelivered(prepare_error(e), kind="undeliverable")
-        return Delivered({"position": f"{stored.topic}/{stored.partition}@{stored.offset}"})
+        return Delivered({"position": f"{metadata.topic}/{metadata.partition}@{metadata.offset}"})
 
 
 create_reader = KafkaReader
 create_sink = KafkaSink
 
 
-def _client_options(address: Address) -> dict[str, Any]:
+def _client_options(address: BrokerAddress) -> dict[str, Any]:
     if not re.fullmatch(r"[\w.-]+", address.name, re.ASCII):
         raise address.error(
             f"{address.name!r} is not a topic. Name one topic, without a list or a pattern."

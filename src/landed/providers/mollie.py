@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 
 from landed._internal.signing_keys import SigningKey
 from landed.inbox.events import RejectedDelivery, Verified
-from landed.inbox.provider import Headers, Provider, ProviderEvent, notice, parameter
+from landed.inbox.provider import Headers, Provider, ProviderEvent, query_parameter, to_notice
 from landed.inbox.signatures import Authentication, HmacScheme, unauthenticated
 
 _HEADER: Final = "x-mollie-signature"
@@ -55,7 +55,7 @@ class Mollie(Provider):
     ) -> Verified | RejectedDelivery:
         """Verify the signature, or the URL's token if the body is only an object's id."""
         if _HEADER not in headers and _NOTICE.fullmatch(body):
-            headers = {_HEADER: [parameter(headers, _TOKEN)]}
+            headers = {_HEADER: [query_parameter(headers, _TOKEN)]}
             body = _TOKEN_MESSAGE
         elif body == _TOKEN_MESSAGE:  # the token is this body's signature
             return unauthenticated()
@@ -65,19 +65,21 @@ class Mollie(Provider):
         """Parse the form of a classic webhook, or the JSON of an event."""
         return {"id": found[1].decode()} if (found := _NOTICE.fullmatch(data)) else json.loads(data)
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         # reference/webhooks-new
         return HmacScheme(
             keys=keys, header=_HEADER, prefixes=("sha256=", ""), timestamp_prefix=None
         )
 
-    def _event(self, data: bytes, document: Any) -> ProviderEvent:
+    def _identify_from_body(self, data: bytes, document: Any) -> ProviderEvent:
         if not _NOTICE.fullmatch(data):
-            return super()._event(data, document)
+            return super()._identify_from_body(data, document)
         id = document["id"]
-        return notice(ProviderEvent(id, _TYPES.get(id.partition("_")[0], "object")))
+        return to_notice(ProviderEvent(id, _TYPES.get(id.partition("_")[0], "object")))
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         if type in (*_TYPES.values(), "object"):
             return {}, urlencode({"id": self.object_of(document).get("id", f"tr_{id}")}).encode()
-        return super()._delivery(type, document, id)
+        return super()._build_test_delivery(type, document, id)

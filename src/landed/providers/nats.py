@@ -22,7 +22,7 @@ from landed.providers.brokers import (
     BATCH_SIZE,
     IDLE_S,
     REQUEST_S,
-    Address,
+    BrokerAddress,
     BrokerSink,
     close_quietly,
 )
@@ -46,7 +46,7 @@ class NatsReader:
 
     exclusive = True
 
-    def __init__(self, address: Address) -> None:
+    def __init__(self, address: BrokerAddress) -> None:
         address.check_query("group", "start", "cafile")
         self._address = address
         self._start = address.read_start()
@@ -56,7 +56,7 @@ class NatsReader:
             raise address.error(
                 f"group={self._group} is not a NATS consumer name. Use letters, digits, '-' and '_'."
             )
-        self._connect = _connector(address)
+        self._connect = _create_connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[MessageBatch, None]:
         """Yield batches of messages from the NATS subject.
@@ -67,39 +67,43 @@ class NatsReader:
         client = await self._connect()
         try:
             js = client.jetstream(timeout=REQUEST_S)
-            stream = self._checked(await self._open_consumer(js, durable)).stream_name
+            stream = self._check_consumer(await self._open_consumer(js, durable)).stream_name
             subscription = await js.pull_subscribe_bind(durable, stream)
-            held: dict[int, Msg] = {}
+            unacknowledged: dict[int, Msg] = {}
             size = BATCH_SIZE
             while True:
-                found = []
+                new_messages = []
                 with suppress(TimeoutError):
-                    found = await subscription.fetch(size, timeout=IDLE_S)
-                held |= {one.metadata.sequence.stream: one for one in found}
+                    new_messages = await subscription.fetch(size, timeout=IDLE_S)
+                unacknowledged |= {
+                    message.metadata.sequence.stream: message for message in new_messages
+                }
                 # If two inboxes create the same consumer at once, the later filter replaces the earlier.
-                state = self._checked(await js.consumer_info(stream, durable))
+                state = self._check_consumer(await js.consumer_info(stream, durable))
                 lag = state.num_pending or 0
-                missing = (state.num_ack_pending or 0) - len(held)
-                if missing > 0 and subscription.pending_msgs:
+                missing_count = (state.num_ack_pending or 0) - len(unacknowledged)
+                if missing_count > 0 and subscription.pending_msgs:
                     # On a busy event loop, a fetch times out with messages left in the client's buffer.
-                    size = min(missing, subscription.pending_msgs)
+                    size = min(missing_count, subscription.pending_msgs)
                     continue
-                if missing > 0:
-                    for one in held.values():
-                        await one.in_progress()
-                    yield MessageBatch([], lag + missing + len(held))
+                if missing_count > 0:
+                    for message in unacknowledged.values():
+                        await message.in_progress()
+                    yield MessageBatch([], lag + missing_count + len(unacknowledged))
                     # Redeliveries come first. Until they are due, each fetch adds a new message to memory.
-                    is_due = any(one.metadata.num_delivered > 1 for one in found)
+                    is_due = any(message.metadata.num_delivered > 1 for message in new_messages)
                     size = BATCH_SIZE if is_due else 1
-                    await asyncio.sleep(IDLE_S if found and not is_due else 0)
+                    await asyncio.sleep(IDLE_S if new_messages and not is_due else 0)
                     continue
-                batch = [held[seq] for seq in sorted(held)]
-                held = {}
+                batch = [unacknowledged[seq] for seq in sorted(unacknowledged)]
+                unacknowledged = {}
                 size = BATCH_SIZE
-                yield MessageBatch([_to_message(one) for one in batch], lag)
+                yield MessageBatch([_to_message(message) for message in batch], lag)
                 if batch:
-                    for one in () if state.config.ack_policy == api.AckPolicy.ALL else batch[:-1]:
-                        await one.ack()
+                    for message in (
+                        () if state.config.ack_policy == api.AckPolicy.ALL else batch[:-1]
+                    ):
+                        await message.ack()
                     await batch[-1].ack_sync(REQUEST_S)
         finally:
             await close_quietly(client.close())
@@ -120,7 +124,7 @@ class NatsReader:
             if self._start is None and not is_work_queue:
                 with suppress(NotFoundError):
                     await js.get_msg(stream, 1, self._subject, next=True)
-                    raise self._address.start_missing(durable) from None
+                    raise self._address.start_missing_error(durable) from None
             state = await js.add_consumer(
                 stream,
                 durable_name=durable,
@@ -133,7 +137,7 @@ class NatsReader:
             )
         return state
 
-    def _checked(self, state: api.ConsumerInfo) -> api.ConsumerInfo:
+    def _check_consumer(self, state: api.ConsumerInfo) -> api.ConsumerInfo:
         """Check that a JetStream consumer reads the inbox's subject and uses acknowledgements.
 
         Return the consumer's ``state`` unchanged, or raise ``LookupError``.
@@ -154,7 +158,7 @@ class NatsSink(BrokerSink[Client]):
     Each send waits until JetStream has stored the message.
     """
 
-    def __init__(self, address: Address, timeout_s: float) -> None:
+    def __init__(self, address: BrokerAddress, timeout_s: float) -> None:
         super().__init__(timeout_s)
         address.check_query("cafile")
         if {"*", ">"} & set(address.name.split(".")):
@@ -162,7 +166,7 @@ class NatsSink(BrokerSink[Client]):
                 f"Landed cannot publish to the pattern {address.name}. Name one subject."
             )
         self._subject = address.name
-        self._open = _connector(address)
+        self._open = _create_connector(address)
 
     async def _connect(self) -> Client:
         return await self._open()
@@ -183,12 +187,12 @@ class NatsSink(BrokerSink[Client]):
             )
         headers = {"Nats-Msg-Id": message.message_id, "Content-Type": CLOUDEVENT}
         try:
-            stored = await client.jetstream().publish(self._subject, body, REQUEST_S, None, headers)
+            ack = await client.jetstream().publish(self._subject, body, REQUEST_S, None, headers)
         except APIError as e:
             if e.err_code != _TOO_LARGE:
                 raise
             return NotDelivered(str(e), kind="undeliverable")
-        return Delivered({"position": f"{stored.stream}@{stored.seq}"})
+        return Delivered({"position": f"{ack.stream}@{ack.seq}"})
 
 
 create_reader = NatsReader
@@ -210,7 +214,7 @@ class _TlsClient(Client):
         return super()._connect_command()
 
 
-def _connector(address: Address) -> Callable[[], Awaitable[Client]]:
+def _create_connector(address: BrokerAddress) -> Callable[[], Awaitable[Client]]:
     address.check_options(Client.connect, _RESERVED)
     if not re.fullmatch(r"[^\s.]+(\.[^\s.]+)*", address.name):
         raise address.error(
@@ -226,10 +230,10 @@ def _connector(address: Address) -> Callable[[], Awaitable[Client]]:
 
     async def connect() -> Client:
         client = Client() if context is None else _TlsClient()
-        seen: list[Exception] = []
+        last_errors: list[Exception] = []
 
         async def remember(error: Exception) -> None:
-            seen[:] = [error]  # the default callback logs a traceback for every attempt
+            last_errors[:] = [error]  # the default callback logs a traceback for every attempt
 
         try:
             async with asyncio.timeout(REQUEST_S):
@@ -238,23 +242,23 @@ def _connector(address: Address) -> Callable[[], Awaitable[Client]]:
                 )
         except BaseException as e:
             await close_quietly(client.close())
-            if isinstance(e, errors.NoServersError) and seen:
-                raise seen[0] from e
+            if isinstance(e, errors.NoServersError) and last_errors:
+                raise last_errors[0] from e
             raise
         return client
 
     return connect
 
 
-def _to_message(delivered: Msg) -> Message:
-    headers = {name.lower(): value for name, value in (delivered.headers or {}).items()}
+def _to_message(message: Msg) -> Message:
+    headers = {name.lower(): value for name, value in (message.headers or {}).items()}
     headers |= {name: unquote(value) for name, value in headers.items() if name.startswith("ce-")}
-    stored = delivered.metadata
+    metadata = message.metadata
     return Message(
-        delivered.data,
+        message.data,
         headers,
         id=headers.get("nats-msg-id"),
-        type=delivered.subject,
-        position=f"{stored.stream}@{stored.sequence.stream}",
-        sent_at=stored.timestamp.astimezone(UTC),
+        type=message.subject,
+        position=f"{metadata.stream}@{metadata.sequence.stream}",
+        sent_at=metadata.timestamp.astimezone(UTC),
     )

@@ -41,7 +41,7 @@ class Paddle(Provider):
         """
         return "test" if str(document.get("event_id")).startswith("ntfsimevt_") else None
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
             header="paddle-signature",

@@ -23,7 +23,7 @@ from landed._internal.times import check_aware, to_unix_us
 from landed.db.engines import call_blocking
 from landed.effects.network.transport import ACCEPT_ENCODING, BufferingTransport, ConnectionPools
 from landed.inbox.events import RejectedDelivery, Verified, timestamp_us
-from landed.inbox.provider import Headers, Provider, line, parameter, signing_time_s
+from landed.inbox.provider import Headers, Provider, query_parameter, signing_time_s, single_header
 from landed.inbox.signatures import Authentication, HmacScheme, check_signed_time, unauthenticated
 
 _HEADERS: Final = tuple(
@@ -61,26 +61,28 @@ class Certificates:
             ConnectionPools("PayPal"), reuse=False, max_response_bytes=64 * 1024
         )
         self.clock = SystemClock()
-        self._cached: dict[str, _Certificate] = {}
+        self._certificates: dict[str, _Certificate] = {}
         self._lock = threading.Lock()
         self._paused_until_ms = 0.0
         self._is_failing = False
 
     def apply(self, url: str, check: Callable[[_Certificate], _Result]) -> _Result:
         """Return the result of ``check`` for the certificate at ``url``, or else a 401 or a 503."""
-        if (known := self._cached.get(url)) is not None:
-            return check(known)
+        if (certificate := self._certificates.get(url)) is not None:
+            return check(certificate)
         if not _CERTIFICATE_URL.fullmatch(url):
             return unauthenticated()
         is_paused = self.clock.monotonic_ms() < self._paused_until_ms
         if is_paused or not self._lock.acquire(blocking=False):
-            return _unavailable()
+            return _unavailable_rejection()
         try:
-            found = call_blocking(functools.partial(self._download, url))
-            if isinstance(found, RejectedDelivery):
-                result: _Result = found
-            elif isinstance(result := check(found), Verified):
-                self._cached = dict([*self._cached.items(), (url, found)][-_CACHED_MAX:])
+            download = call_blocking(functools.partial(self._download, url))
+            if isinstance(download, RejectedDelivery):
+                result: _Result = download
+            elif isinstance(result := check(download), Verified):
+                self._certificates = dict(
+                    [*self._certificates.items(), (url, download)][-_CACHED_MAX:]
+                )
                 return result
             self._paused_until_ms = self.clock.monotonic_ms() + _PAUSE_MS
             return result
@@ -96,18 +98,18 @@ class Certificates:
                 response = client.get(url, headers={"accept-encoding": ACCEPT_ENCODING})
             if response.status_code in (400, 404):
                 return unauthenticated()
-            found = x509.load_pem_x509_certificates(response.raise_for_status().content)[0]
+            certificate = x509.load_pem_x509_certificates(response.raise_for_status().content)[0]
         except (httpx.HTTPError, ValueError) as e:
             if not self._is_failing:  # once for each outage
                 _LOG.error("PayPal's certificate cannot be downloaded, so webhooks get 503: %r", e)
             self._is_failing = True
-            return _unavailable()
+            return _unavailable_rejection()
         self._is_failing = False
-        period = found.not_valid_before_utc, found.not_valid_after_utc
-        return _Certificate(found.public_key(), *(moment.timestamp() for moment in period))
+        period = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+        return _Certificate(certificate.public_key(), *(moment.timestamp() for moment in period))
 
 
-def _unavailable() -> RejectedDelivery:
+def _unavailable_rejection() -> RejectedDelivery:
     detail = "PayPal's certificate is not available right now. Retry later."
     return RejectedDelivery(status=503, reason="temporarily_unavailable", detail=detail)
 
@@ -135,7 +137,7 @@ def _token_of(webhook: SigningKey) -> str:
     return hmac.digest(webhook.secret, b"the token of a webhook URL", "sha256").hex()[:32]
 
 
-def _message(id: str, time: str, webhook: SigningKey, checksum: int) -> bytes:
+def _signed_message(id: str, time: str, webhook: SigningKey, checksum: int) -> bytes:
     """Return the bytes that PayPal signs (webhooks/rest)."""
     return f"{id}|{time}|{webhook.secret.decode()}|{checksum}".encode(errors="replace")
 
@@ -178,7 +180,7 @@ class PayPal(Provider):
         now_us = to_unix_us(check_aware("now", now))
         scheme = self.authentication
         try:
-            id, time, encoded, url = (line(headers, name) for name in _HEADERS)
+            id, time, encoded, url = (single_header(headers, name) for name in _HEADERS)
             signature = base64.b64decode(encoded, validate=True)
         except (KeyError, ValueError):
             return unauthenticated()
@@ -190,17 +192,17 @@ class PayPal(Provider):
             checksum = zlib.crc32(body)
             for webhook in scheme.keys if is_valid else ():
                 with suppress(InvalidSignature):
-                    message = _message(id, time, webhook, checksum)
+                    message = _signed_message(id, time, webhook, checksum)
                     certificate.key.verify(signature, message, *_algorithm())
-                    found = webhook, signed_us, "certificate"
+                    match = webhook, signed_us, "certificate"
                     return check_signed_time(
-                        scheme, self.name, found, now_us, is_stale_approved=is_stale_approved
+                        scheme, self.name, match, now_us, is_stale_approved=is_stale_approved
                     )
             return unauthenticated()
 
         if url == _TEST_URL and _test_key.cache_info().currsize:
             return check(_Certificate(_test_key().public_key()))
-        token = parameter(headers, _TOKEN).encode(errors="replace")
+        token = query_parameter(headers, _TOKEN).encode(errors="replace")
         has_token = any(hmac.compare_digest(token, _token_of(key).encode()) for key in scheme.keys)
         if has_token or is_stale_approved:  # an operator may import deliveries to an earlier URL
             return CERTIFICATES.apply(url, check)
@@ -219,11 +221,11 @@ class PayPal(Provider):
         """Sign a webhook body for a test, with a key that only this process accepts."""
         id = id or "test"
         time = datetime.fromtimestamp(signing_time_s(now), UTC).isoformat()
-        message = _message(id, time, self.authentication.keys[0], zlib.crc32(body))
+        message = _signed_message(id, time, self.authentication.keys[0], zlib.crc32(body))
         signature = base64.b64encode(_test_key().sign(message, *_algorithm())).decode()
         return dict(zip(_HEADERS, (id, time, signature, _TEST_URL), strict=True))
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         require_package("cryptography", "verify PayPal's webhooks")
         # PayPal retries for three days, and does not document whether it signs each retry again.
         return HmacScheme(keys=keys, header=_HEADERS[2], tolerance_s=4 * 86_400)

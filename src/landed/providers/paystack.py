@@ -22,7 +22,7 @@ class Paystack(Provider):
     object_path = ("data",)
     subjects = ("{reference}",)
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
             header="x-paystack-signature",

@@ -24,7 +24,7 @@ from landed.providers.brokers import (
     IDLE_S,
     LAG_EVERY_S,
     REQUEST_S,
-    Address,
+    BrokerAddress,
     BrokerSink,
     close_quietly,
     to_text,
@@ -44,10 +44,10 @@ class RabbitMqReader:
 
     exclusive = True
 
-    def __init__(self, address: Address) -> None:
+    def __init__(self, address: BrokerAddress) -> None:
         address.check_query("cafile", *_CLIENT_PARAMETERS)
         self._queue = address.name
-        self._connect = _connector(address)
+        self._connect = _create_connector(address)
 
     async def read(self, group: str) -> AsyncGenerator[MessageBatch, None]:
         """Yield batches of messages from the RabbitMQ queue.
@@ -55,7 +55,9 @@ class RabbitMqReader:
         A batch is acknowledged when the caller requests the next batch.
         """
         del group  # the queue is the group
-        arrived: asyncio.Queue[DeliveredMessage] = asyncio.Queue()  # bounded by the prefetch count
+        deliveries: asyncio.Queue[DeliveredMessage] = (
+            asyncio.Queue()
+        )  # bounded by the prefetch count
         loop = asyncio.get_running_loop()
         connection = await self._connect()
         try:
@@ -64,20 +66,22 @@ class RabbitMqReader:
             channel = cast("Channel", await (await connection.channel()).get_underlay_channel())
             await channel.basic_qos(prefetch_count=2 * BATCH_SIZE)
             await self._measure_lag(channel, consumers=0)
-            tag = (await channel.basic_consume(self._queue, arrived.put)).consumer_tag
+            tag = (await channel.basic_consume(self._queue, deliveries.put)).consumer_tag
             lag, measured_at = await self._measure_lag(channel, consumers=1), loop.time()
             while True:
                 batch = []
                 with suppress(TimeoutError):
                     async with asyncio.timeout(IDLE_S):
-                        batch.append(await arrived.get())
-                batch += [arrived.get_nowait() for _ in range(min(arrived.qsize(), BATCH_SIZE - 1))]
+                        batch.append(await deliveries.get())
+                batch += [
+                    deliveries.get_nowait() for _ in range(min(deliveries.qsize(), BATCH_SIZE - 1))
+                ]
                 if channel.is_closed or tag not in channel.consumers:
                     raise ConnectionError(
                         f"The broker closed the consumer of {self._queue}. Check that the queue "
                         "still exists."
                     )
-                yield MessageBatch([_to_message(one) for one in batch], lag)
+                yield MessageBatch([_to_message(delivery) for delivery in batch], lag)
                 if batch:
                     await channel.basic_ack(batch[-1].delivery_tag or 0, multiple=True)
                 if loop.time() - measured_at >= LAG_EVERY_S:
@@ -100,16 +104,16 @@ class RabbitMqReader:
         return state.message_count
 
 
-class _Connected(NamedTuple):
+class _PublishingClient(NamedTuple):
     connection: AbstractConnection
     channel: AbstractChannel
     exchange: AbstractExchange
 
 
-class RabbitMqSink(BrokerSink[_Connected]):
+class RabbitMqSink(BrokerSink[_PublishingClient]):
     """Publishes persistent messages to an existing exchange, with the event type as the routing key."""
 
-    def __init__(self, address: Address, timeout_s: float) -> None:
+    def __init__(self, address: BrokerAddress, timeout_s: float) -> None:
         super().__init__(timeout_s)
         address.check_query("unroutable", "cafile", *_CLIENT_PARAMETERS)
         unroutable = address.query.get("unroutable", "retry")
@@ -120,30 +124,32 @@ class RabbitMqSink(BrokerSink[_Connected]):
             )
         self._is_mandatory = unroutable == "retry"
         self._exchange = address.name
-        self._open = _connector(address)
+        self._open = _create_connector(address)
 
-    async def _connect(self) -> _Connected:
+    async def _connect(self) -> _PublishingClient:
         connection = await self._open()
         try:
             # Without on_return_raises, a message that reaches no queue counts as confirmed.
             channel = await connection.channel(publisher_confirms=True, on_return_raises=True)
-            return _Connected(connection, channel, await channel.get_exchange(self._exchange))
+            return _PublishingClient(
+                connection, channel, await channel.get_exchange(self._exchange)
+            )
         except BaseException:
             await close_quietly(connection.close())
             raise
 
-    async def _disconnect(self, client: _Connected) -> None:
+    async def _disconnect(self, client: _PublishingClient) -> None:
         await close_quietly(client.connection.close())
 
-    def _is_closed(self, client: _Connected) -> bool:
+    def _is_closed(self, client: _PublishingClient) -> bool:
         return client.channel.is_closed
 
-    async def _publish(self, client: _Connected, message: OutgoingMessage) -> SendResult:
+    async def _publish(self, client: _PublishingClient, message: OutgoingMessage) -> SendResult:
         if len(message.type.encode()) > _ROUTING_KEY_BYTES_MAX:
             return NotDelivered(
                 f"The type is longer than {_ROUTING_KEY_BYTES_MAX} bytes.", kind="undeliverable"
             )
-        outgoing = aio_pika.Message(
+        amqp_message = aio_pika.Message(
             message.cloudevent(),
             content_type=CLOUDEVENT,
             message_id=message.message_id,
@@ -151,7 +157,7 @@ class RabbitMqSink(BrokerSink[_Connected]):
             delivery_mode=aio_pika.DeliveryMode.PERSISTENT,
         )
         try:
-            await client.exchange.publish(outgoing, message.type, mandatory=self._is_mandatory)
+            await client.exchange.publish(amqp_message, message.type, mandatory=self._is_mandatory)
         except PublishError:
             return NotDelivered(
                 f"No queue is bound to {self._exchange} for {message.type}. Bind one, or add "
@@ -160,7 +166,7 @@ class RabbitMqSink(BrokerSink[_Connected]):
         except ChannelPreconditionFailed as e:
             # Every message in flight receives this error.
             limit = _SIZE_LIMIT.search(str(e))
-            if limit is None or len(outgoing.body) <= int(limit[1]):
+            if limit is None or len(amqp_message.body) <= int(limit[1]):
                 raise
             return NotDelivered(str(e), kind="undeliverable")
         return Delivered({"exchange": self._exchange})
@@ -170,7 +176,7 @@ create_reader = RabbitMqReader
 create_sink = RabbitMqSink
 
 
-def _connector(address: Address) -> Callable[[], Awaitable[AbstractConnection]]:
+def _create_connector(address: BrokerAddress) -> Callable[[], Awaitable[AbstractConnection]]:
     """Validate the URL and options, and return a function that opens a RabbitMQ connection.
 
     The connection does not reconnect automatically, because messages from a closed channel can no
@@ -182,22 +188,24 @@ def _connector(address: Address) -> Callable[[], Awaitable[AbstractConnection]]:
             "The URL has several hosts, but an AMQP URL has one host. Use the address of a load balancer."
         )
     parts = urlsplit(address.url)
-    query = urlencode({n: v for n, v in address.query.items() if n in _CLIENT_PARAMETERS})
+    query = urlencode(
+        {name: value for name, value in address.query.items() if name in _CLIENT_PARAMETERS}
+    )
     url = parts._replace(path=parts.path.rpartition("/")[0] or "/", query=query).geturl()
     options: dict[str, Any] = {"timeout": REQUEST_S, **address.options}
     options["ssl_context"] = address.tls_context("ssl_context")
     return partial(aio_pika.connect, url, **options)
 
 
-def _to_message(delivered: DeliveredMessage) -> Message:
-    properties = delivered.header.properties
-    given = {**(properties.headers or {})}
+def _to_message(delivery: DeliveredMessage) -> Message:
+    properties = delivery.header.properties
+    headers = {**(properties.headers or {})}
     if properties.content_type:
-        given["content-type"] = properties.content_type
+        headers["content-type"] = properties.content_type
     return Message(
-        delivered.body,
-        {name.lower(): to_text(value) for name, value in given.items() if value is not None},
+        delivery.body,
+        {name.lower(): to_text(value) for name, value in headers.items() if value is not None},
         id=properties.message_id,
-        type=properties.message_type or delivered.routing_key,
+        type=properties.message_type or delivery.routing_key,
         sent_at=properties.timestamp.replace(tzinfo=UTC) if properties.timestamp else None,
     )

@@ -26,7 +26,7 @@ class SendGrid(Provider):
     type_member = "event"
     time_member = "timestamp"
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         require_package("cryptography", "verify SendGrid's webhooks")
         for key in keys:
             _public_key(key.secret)
@@ -47,15 +47,17 @@ class SendGrid(Provider):
         from cryptography.hazmat.primitives import serialization  # noqa: PLC0415  # an extra
         from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
 
-        made = ec.generate_private_key(ec.SECP256R1()).private_bytes(
+        private_key = ec.generate_private_key(ec.SECP256R1()).private_bytes(
             serialization.Encoding.DER,
             serialization.PrivateFormat.PKCS8,
             serialization.NoEncryption(),
         )
-        return base64.b64encode(made).decode()
+        return base64.b64encode(private_key).decode()
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
-        headers, event = super()._delivery(type, document, id)
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
+        headers, event = super()._build_test_delivery(type, document, id)
         return headers, b"[" + event + b"]\r\n"
 
 
@@ -69,14 +71,14 @@ class _Ecdsa:
         from cryptography.hazmat.primitives import hashes  # noqa: PLC0415
         from cryptography.hazmat.primitives.asymmetric import ec  # noqa: PLC0415
 
-        private = _private_key(secret)
-        if private is None:
+        private_key = _private_key(secret)
+        if private_key is None:
             raise ConfigurationError(
                 "sendgrid: a verification key cannot sign deliveries. In a test, use "
                 "SendGrid().with_test_secret()."
             )
-        made: bytes = private.sign(message, ec.ECDSA(hashes.SHA256()))
-        return made
+        signature: bytes = private_key.sign(message, ec.ECDSA(hashes.SHA256()))
+        return signature
 
     def verify(self, public: bytes, signature: bytes, message: bytes) -> bool:
         from cryptography.exceptions import InvalidSignature  # noqa: PLC0415
@@ -102,9 +104,9 @@ def _private_key(key: bytes) -> Any:
 def _public_key(key: bytes) -> Any:
     from cryptography.hazmat.primitives import serialization  # noqa: PLC0415
 
-    private = _private_key(key)
-    if private is not None:
-        return private.public_key()
+    private_key = _private_key(key)
+    if private_key is not None:
+        return private_key.public_key()
     try:
         return serialization.load_der_public_key(base64.b64decode(key))
     except ValueError:

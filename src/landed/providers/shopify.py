@@ -51,7 +51,7 @@ class Shopify(Provider):
         event = super()._identify(headers, data, document)
         return replace(event, event_source=f"{self.name}/{event.type[:200]}")
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
             header="x-shopify-hmac-sha256",

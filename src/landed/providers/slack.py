@@ -10,9 +10,9 @@ from landed._internal.signing_keys import SigningKey
 from landed.inbox.provider import (
     Provider,
     ProviderEvent,
-    digest,
-    form,
-    text,
+    id_from_bytes,
+    parse_form,
+    require_text,
 )
 from landed.inbox.signatures import Authentication, HmacScheme
 
@@ -39,10 +39,10 @@ class Slack(Provider):
         try:
             return json.loads(data)
         except ValueError:
-            fields = form(data)
+            fields = parse_form(data)
         return json.loads(fields["payload"]) if "payload" in fields else fields
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
             header="x-slack-signature",
@@ -52,19 +52,24 @@ class Slack(Provider):
             joiner=b":",
         )
 
-    def _event(self, data: bytes, document: Any) -> ProviderEvent:
+    def _identify_from_body(self, data: bytes, document: Any) -> ProviderEvent:
         if "event_id" in document:
-            return ProviderEvent(text(document["event_id"]), text(document["event"]["type"]))
+            return ProviderEvent(
+                require_text(document["event_id"]), require_text(document["event"]["type"])
+            )
         # This includes Slack's own notices, such as app_rate_limited.
         return ProviderEvent(
-            digest(data), text(document["command" if "command" in document else "type"])
+            id_from_bytes(data),
+            require_text(document["command" if "command" in document else "type"]),
         )
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         if "command" in document:
             return {}, urlencode({**document, "test_id": id}).encode()
         if "event" not in document:
             return {}, urlencode({"payload": json.dumps({**document, "test_id": id})}).encode()
         event = {**document["event"], "type": type}
-        made = {"type": "event_callback", **document, "event_id": id, "event": event}
-        return {}, json.dumps(made).encode()
+        payload = {"type": "event_callback", **document, "event_id": id, "event": event}
+        return {}, json.dumps(payload).encode()

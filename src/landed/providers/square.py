@@ -25,7 +25,7 @@ class Square(Provider):
     subjects = ("{payment.reference_id}", "{payment.order_id}")
     signs_url = True
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
             header="x-square-hmacsha256-signature",

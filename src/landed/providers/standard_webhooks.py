@@ -14,13 +14,13 @@ from landed.inbox.provider import (
     Headers,
     Provider,
     ProviderEvent,
-    line,
-    text,
+    require_text,
+    single_header,
 )
 from landed.inbox.signatures import Authentication
 
 _TYPE_FIELDS: Final = ("type", "event_type", "eventType")
-_SIGNED = ("id", "timestamp", "signature")
+_SIGNATURE_HEADERS = ("id", "timestamp", "signature")
 
 
 class StandardWebhooks(Provider):
@@ -56,9 +56,11 @@ class StandardWebhooks(Provider):
         self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
     ) -> Verified | RejectedDelivery:
         """Verify a Standard Webhooks signature, sent in either ``webhook-*`` or ``svix-*`` headers."""
-        return super().verify(_standard(headers), body, now, is_stale_approved=is_stale_approved)
+        return super().verify(
+            _to_standard_headers(headers), body, now, is_stale_approved=is_stale_approved
+        )
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         # Anyone could forge an HMAC whose secret is a public key.
         keys = tuple(
             SigningKey(id=key.id, public=key.secret) if key.secret.startswith(b"whpk_") else key
@@ -78,20 +80,25 @@ class StandardWebhooks(Provider):
                 f"The body has no field {self._type_fields[0]!r}. Set type_field= to the "
                 "field that holds the event type."
             )
-        return ProviderEvent(line(_standard(headers), "webhook-id"), text(document[field]))
+        return ProviderEvent(
+            single_header(_to_standard_headers(headers), "webhook-id"),
+            require_text(document[field]),
+        )
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         return {}, json.dumps({**document, "id": id, self._type_fields[0]: type}).encode()
 
 
 Svix = StandardWebhooks
 
 
-def _standard(headers: Headers) -> Headers:
+def _to_standard_headers(headers: Headers) -> Headers:
     """Return the ``svix-*`` signature headers under their standard ``webhook-*`` names.
 
     Without a ``svix-id`` header, the headers are returned unchanged.
     """
     if "svix-id" not in headers:
         return headers
-    return {f"webhook-{name}": headers.get(f"svix-{name}", ()) for name in _SIGNED}
+    return {f"webhook-{name}": headers.get(f"svix-{name}", ()) for name in _SIGNATURE_HEADERS}

@@ -81,5 +81,5 @@ class Stripe(Provider):
         """
         return StripeApi(key, url=url, rate_limit=rate_limit, concurrency=concurrency, http=http)
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(keys=keys, header="stripe-signature")

@@ -170,8 +170,8 @@ class StripeEvents:
         has_newer = has_more
         while has_more and events:
             yield ()
-            older, has_more = self._request(query | {"starting_after": events[-1]["id"]})
-            events = older or events
+            older_events, has_more = self._request(query | {"starting_after": events[-1]["id"]})
+            events = older_events or events
         while True:
             yield [json.dumps(event, ensure_ascii=False).encode() for event in reversed(events)]
             if not (has_newer and events):

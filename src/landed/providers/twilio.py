@@ -16,9 +16,9 @@ from landed.inbox.provider import (
     Headers,
     Provider,
     ProviderEvent,
-    digest,
-    form,
-    text,
+    id_from_bytes,
+    parse_form,
+    require_text,
 )
 from landed.inbox.signatures import Authentication, HmacScheme
 from landed.worker.definitions.registry import ReceivedEvent
@@ -49,7 +49,7 @@ class Twilio(Provider):
 
     def document(self, data: bytes) -> Any:
         """Parse a Twilio webhook's body as form fields, or as JSON for Twilio Event Streams."""
-        return json.loads(data) if _is_json(data) else form(data)
+        return json.loads(data) if _is_json(data) else parse_form(data)
 
     def verify(
         self, headers: Headers, body: bytes, now: datetime, *, is_stale_approved: bool = False
@@ -59,13 +59,13 @@ class Twilio(Provider):
         The signed URL is the configured webhook URL plus the request's query string.
         """
         scheme = self.authentication
-        assert isinstance(scheme, HmacScheme), "created by _scheme"
+        assert isinstance(scheme, HmacScheme), "created by _create_scheme"
         url = urlsplit(self.url)._replace(query=self._query(headers))
         if not headers.get(scheme.header):
             body = b""  # the signature covers the parsed form, so parse it only if there is one
         # Elsewhere in the query, the parameter could be a part of a signed form field.
-        is_in_url = _is_json(body) and url.query.endswith(f"bodySHA256={digest(body)}")
-        signed = b"" if is_in_url else self._signed(body)
+        is_in_url = _is_json(body) and url.query.endswith(f"bodySHA256={id_from_bytes(body)}")
+        signed_bytes = b"" if is_in_url else self._signed_bytes(body)
         # Twilio signs the URL with its port for some products, and without it for others.
         host = url.netloc if url.port is None else url.netloc.rpartition(":")[0]
         port = url.port or (443 if url.scheme == "https" else 80)
@@ -75,13 +75,13 @@ class Twilio(Provider):
                 replace(scheme, intro=url._replace(netloc=netloc).geturl().encode()),
                 source=self.name,
                 headers=headers,
-                body=signed,
+                body=signed_bytes,
                 now_us=to_unix_us(check_aware("now", now)),
                 is_stale_approved=is_stale_approved,
             )
 
-        found = check(host)
-        return found if isinstance(found, Verified) else check(f"{host}:{port}")
+        result = check(host)
+        return result if isinstance(result, Verified) else check(f"{host}:{port}")
 
     def without_unsigned(self, event: ReceivedEvent[Any]) -> ReceivedEvent[Any]:
         """Keep the query string, which Twilio signs.
@@ -94,7 +94,7 @@ class Twilio(Provider):
         """Return the query string of the signed URL."""
         return next(iter(headers.get(QUERY, ())), urlsplit(self.url).query)
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
             header="x-twilio-signature",
@@ -105,9 +105,9 @@ class Twilio(Provider):
             encoding="base64",
         )
 
-    def _signed(self, body: bytes) -> bytes:
+    def _signed_bytes(self, body: bytes) -> bytes:
         if _is_json(body):
-            return f"{'&' if '?' in self.url else '?'}bodySHA256={digest(body)}".encode()
+            return f"{'&' if '?' in self.url else '?'}bodySHA256={id_from_bytes(body)}".encode()
         try:
             fields = _parse_unverified_form(body)
         except ValueError:
@@ -116,22 +116,26 @@ class Twilio(Provider):
 
     def _identify(self, headers: Headers, data: bytes, document: Any) -> ProviderEvent:
         if _is_json(data):
-            return ProviderEvent(text(document["id"]), text(document["type"]))
+            return ProviderEvent(require_text(document["id"]), require_text(document["type"]))
         if not document:
             raise ValueError(
                 "The Twilio webhook's body has no form fields, so its event cannot be identified."
             )
         # Hash the signed content, not the body, whose fields an attacker could reorder.
         query = self._query(headers)
-        id = digest((query and f"?{query}").encode() + self._signed(data))
+        id = id_from_bytes((query and f"?{query}").encode() + self._signed_bytes(data))
         for field, subject in _TWILIO_STATUS.items():
             if field in document:
                 return ProviderEvent(id, f"{subject}.{document[field]}")
         return ProviderEvent(id, document.get("EventType") or "other")
 
-    def _delivery(self, type: str, document: Any, id: str) -> tuple[dict[str, str], bytes]:
+    def _build_test_delivery(
+        self, type: str, document: Any, id: str
+    ) -> tuple[dict[str, str], bytes]:
         subject, _, status = type.partition(".")
-        field = next((field for field, of in _TWILIO_STATUS.items() if of == subject), "EventType")
+        field = next(
+            (field for field, prefix in _TWILIO_STATUS.items() if prefix == subject), "EventType"
+        )
         fields = {**document, field: status if field != "EventType" else type, "test_id": id}
         return {"content-type": "application/x-www-form-urlencoded"}, urlencode(fields).encode()
 

@@ -13,8 +13,8 @@ from landed.inbox.provider import (
     Headers,
     Provider,
     ProviderEvent,
-    notice,
-    text,
+    require_text,
+    to_notice,
     unparseable,
 )
 from landed.worker.definitions.registry import ReceivedEvent
@@ -68,7 +68,7 @@ class Webhook(Provider):
         is_stale_approved: bool = False,  # noqa: ARG002
     ) -> Verified | RejectedDelivery:
         """Authenticate a delivery with the application's ``verify`` function."""
-        if self._verify(_joined(headers), body) is True:
+        if self._verify(_join_headers(headers), body) is True:
             return Verified(source=self.name, key_id="own", method="own")
         return RejectedDelivery(
             status=401, reason="unauthenticated", detail="its verify function did not return True"
@@ -91,20 +91,20 @@ class Webhook(Provider):
     def _split(self, body: bytes) -> tuple[bytes, ...]:
         return (body,)
 
-    def _events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
-        found = self._read(_joined(headers), data)
-        if isinstance(found, ProviderEvent):
-            found = [found]
-        events = found if isinstance(found, list) else [ProviderEvent(*found)]
-        return [self._checked(event, data) for event in events]
+    def _parse_events(self, headers: Headers, data: bytes) -> Sequence[ProviderEvent]:
+        result = self._read(_join_headers(headers), data)
+        if isinstance(result, ProviderEvent):
+            result = [result]
+        events = result if isinstance(result, list) else [ProviderEvent(*result)]
+        return [self._check_event(event, data) for event in events]
 
-    def _checked(self, event: ProviderEvent, body: bytes) -> ProviderEvent:
+    def _check_event(self, event: ProviderEvent, body: bytes) -> ProviderEvent:
         try:
-            event = replace(event, id=text(event.id), type=text(event.type))
+            event = replace(event, id=require_text(event.id), type=require_text(event.type))
         except ValueError as e:
             return unparseable(event.data or body, e)
-        return notice(event) if self.sends_notices else event
+        return to_notice(event) if self.sends_notices else event
 
 
-def _joined(headers: Headers) -> dict[str, str]:
+def _join_headers(headers: Headers) -> dict[str, str]:
     return {name: ", ".join(lines) for name, lines in headers.items()}

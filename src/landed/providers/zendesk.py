@@ -22,7 +22,7 @@ class Zendesk(Provider):
     version_member = "zendesk_event_version"
     object_path = ("detail",)
 
-    def _scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
+    def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         return HmacScheme(
             keys=keys,
             header="x-zendesk-webhook-signature",
