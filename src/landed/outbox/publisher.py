@@ -102,7 +102,8 @@ class Publisher(QueueRunner[claims.Claim]):
         self.queue = queue
         self._sink = sink
         self._rng = rng
-        self._limits = limits = limits or FunctionLimits()
+        limits = limits or FunctionLimits()
+        self._limits = limits
         self.limits = self.create_limits({queue: limits.concurrency})
         concurrency = limits.concurrency or defaults.concurrency
         self._settings = replace(
@@ -215,7 +216,8 @@ class Publisher(QueueRunner[claims.Claim]):
             if self._outage is None:
                 _LOG.warning("%s is paused, and will be retried: %s", self.queue, result.error)
             until_ms = self.database.monotonic_ms() + self._settings.outage_pause_s * 1000
-            self._outage, self._paused_until_ms = result, max(self._paused_until_ms, until_ms)
+            self._outage = result
+            self._paused_until_ms = max(self._paused_until_ms, until_ms)
         elif result.kind == "gone":  # the next claim reads the stored pause
             self._set_paused(self._paused | {self.queue})
         elif result.kind == "failed" and result.retry_after is not None:
@@ -233,17 +235,19 @@ class Publisher(QueueRunner[claims.Claim]):
                 async with asyncio.timeout(self._settings.timeout_s):
                     result = await self._sink.send(self._to_message(row))
             except Exception as e:  # noqa: BLE001  # an error proves nothing
-                result, trace = NotDelivered(prepare_error(e)), format_traceback(e)
+                result = NotDelivered(prepare_error(e))
+                trace = format_traceback(e)
             if not isinstance(result, Delivered):  # a sink may quote an exception
                 result = replace(result, error=prepare_error(result.error))
             update_span(outcome=kind_of(result), error=getattr(result, "error", None))
             return result, trace
 
     def _to_message(self, row: tasks.TaskRow) -> OutgoingMessage:
+        stream = "alerts" if row.kind == "alert" else "events"
         return OutgoingMessage(
             message_id=row.key,
             type=row.type,
-            event_source=f"{self.database.context.name}/{'alerts' if row.kind == 'alert' else 'events'}",
+            event_source=f"{self.database.context.name}/{stream}",
             data=bytes(row.body or b"null"),
             created_at=to_datetime(row.created_at),
             order_key=row.order_key,

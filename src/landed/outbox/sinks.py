@@ -208,7 +208,7 @@ class CustomSink:
         if isinstance(result, Delivered):
             # An unusual value in the proof must not fail the transaction that records a whole batch.
             return Delivered(json.loads(json.dumps(result.proof, default=str)))
-        return replace(result, error=str(result.error))  # nor must an exception as the error
+        return replace(result, error=str(result.error))  # the sink may have passed an exception
 
     async def close(self) -> None:
         """Close the application's own ``Sink``, and shut down the thread pool that calls it."""
@@ -337,12 +337,11 @@ class HttpSink:
             "webhook-timestamp": timestamp,
         }
         signed = f"{message_id}.{timestamp}.".encode() + body
-        signatures = [
-            "v1,"
-            + base64.b64encode(hmac.digest(key.standard_secret, signed, hashlib.sha256)).decode()
-            for key in self._keys
-            if key.is_valid_at(now_ms * 1000)
-        ]
+        signatures = []
+        for key in self._keys:
+            if key.is_valid_at(now_ms * 1000):
+                digest = hmac.digest(key.standard_secret, signed, hashlib.sha256)
+                signatures.append("v1," + base64.b64encode(digest).decode())
         if self._keys and not signatures:
             raise ConfigurationError(
                 f"No signing key for {redacted(self._url)} is currently valid. Add a new key."

@@ -216,7 +216,8 @@ class Topic:
             raise TypeError(
                 f"{subject}: key must be a string, an integer or a UUID. Got {key.__class__.__name__}."
             )
-        if to_storable(text := f"{type}{key}") != text:
+        text = f"{type}{key}"
+        if to_storable(text) != text:
             raise TypeError(f"{subject}: type and key cannot contain a NUL or a lone surrogate.")
         try:
             body = canonical_json(_to_json(data))  # the caller may change data before the commit
@@ -263,12 +264,13 @@ class Topic:
             if pending is not None and (ids is None or tx.cause.origin == LIVE):
                 pending.append(task)
                 return True
-            _insert_pending(tx, pending or [])  # they come first
+            _insert_pending(tx, pending or [])  # earlier messages are stored first
             return tasks.add_once(db, task)
 
         def store() -> UUID:
             if ids is None or digest is None:
-                add(id := db.new_id())
+                id = db.new_id()
+                add(id)
                 return id
             label = f"message {message.type} to {self.name}"
             series = message.tenant or "", key or ""

@@ -150,7 +150,8 @@ class Adyen(Provider):
             **data,
             "eventCode": type,
         }
-        signature = item["additionalData"] = {**item.get("additionalData", {}), "hmacSignature": ""}
+        signature = {**item.get("additionalData", {}), "hmacSignature": ""}
+        item["additionalData"] = signature
         document = {"live": "false", _ITEMS: [{_ITEM: item}]}
         signed_bytes = _parse_item(json.dumps(document).encode()).signed_bytes()
         signature["hmacSignature"] = self.signature(signed_bytes)[_HEADER]
@@ -182,7 +183,7 @@ class Adyen(Provider):
             item = self.object_of(document)
             code = require_text(item["eventCode"])
             time = item.get("eventDate")
-            # Adyen's duplicates share the code and the reference. Another `success` is news.
+            # Adyen's duplicates share the code and the reference. A different `success` is a new event.
             id = f"{code}:{require_text(item['pspReference'])}:{item['success']}"
             event = ProviderEvent(id, code, f"{self.name}/{item['merchantAccountCode']}")
         else:

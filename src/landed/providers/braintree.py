@@ -104,7 +104,10 @@ def _parse_form(body: bytes) -> tuple[str, bytes]:
 
     A general parser would need far more time and memory for a stranger's megabyte of escapes.
     """
-    fields = dict(field.partition(b"=")[::2] for field in body.split(b"&", _FIELDS_MAX))
+    fields = {}
+    for field in body.split(b"&", _FIELDS_MAX):
+        name, _, value = field.partition(b"=")
+        fields[name] = value
     payload = fields.get(_PAYLOAD.encode(), b"")
     for character in b"+/=\n":
         for escape in (b"%%%02X" % character, b"%%%02x" % character):

@@ -92,7 +92,8 @@ class CloudEvents(StandardWebhooks):
             for name, lines in headers.items()
             if name.startswith("ce-")
         }
-        content_type = document["datacontenttype"] = events[0].content_type
+        content_type = events[0].content_type
+        document["datacontenttype"] = content_type
         if body and is_json_type(content_type or "application/json"):
             document["data"] = json.loads(body)
         elif body:

@@ -85,27 +85,27 @@ class KafkaReader:
                 if loop.time() - measured_at >= LAG_EVERY_S:
                     lag = None
                     # One partition without a leader must not stop the others.
+                    is_optional = bool(records_by_partition)
                     with (
-                        suppress(errors.KafkaError, TimeoutError)
-                        if records_by_partition
-                        else nullcontext()
+                        suppress(errors.KafkaError, TimeoutError) if is_optional else nullcontext()
                     ):
                         lag = await self._measure_lag(consumer)
                     measured_at = loop.time()
-                yield MessageBatch(
-                    [_to_message(one) for each in records_by_partition.values() for one in each],
-                    lag,
-                )
+                messages = [
+                    _to_message(record)
+                    for records in records_by_partition.values()
+                    for record in records
+                ]
+                yield MessageBatch(messages, lag)
                 if records_by_partition:
+                    offsets = {
+                        partition: records[-1].offset + 1
+                        for partition, records in records_by_partition.items()
+                    }
                     # After a rebalance, the partition's new owner receives these messages again.
                     with suppress(errors.CommitFailedError, errors.IllegalStateError):
                         async with asyncio.timeout(REQUEST_S):
-                            await consumer.commit(
-                                {
-                                    at: each[-1].offset + 1
-                                    for at, each in records_by_partition.items()
-                                }
-                            )
+                            await consumer.commit(offsets)
         finally:
             await _close(consumer)
 
@@ -125,8 +125,9 @@ class KafkaReader:
                 await consumer.start()
                 if self._topic not in await consumer.topics():
                     raise self._topic_missing_error()
-                consumer.assign([first := TopicPartition(self._topic, 0)])
-                await consumer.end_offsets([first])  # loads the topic's partitions
+                first_partition = TopicPartition(self._topic, 0)
+                consumer.assign([first_partition])
+                await consumer.end_offsets([first_partition])  # loads the topic's partitions
                 partitions = self._list_partitions(consumer)
                 consumer.assign(partitions)
                 committed_offsets = await asyncio.gather(*map(consumer.committed, partitions))
@@ -248,7 +249,8 @@ async def _abort(client: Any, *parts: Any) -> None:
     """
     for part in filter(None, parts):
         for value in vars(part).values():
-            for task in value if isinstance(value, set) else [value]:
+            candidates = value if isinstance(value, set) else [value]
+            for task in candidates:
                 if isinstance(task, asyncio.Task):
                     task.cancel()
     await client.close()

@@ -63,7 +63,9 @@ class Mollie(Provider):
 
     def document(self, data: bytes) -> Any:
         """Parse the form of a classic webhook, or the JSON of an event."""
-        return {"id": found[1].decode()} if (found := _NOTICE.fullmatch(data)) else json.loads(data)
+        if match := _NOTICE.fullmatch(data):
+            return {"id": match[1].decode()}
+        return json.loads(data)
 
     def _create_scheme(self, keys: tuple[SigningKey, ...]) -> Authentication:
         # reference/webhooks-new

@@ -100,10 +100,9 @@ class NatsReader:
                 size = BATCH_SIZE
                 yield MessageBatch([_to_message(message) for message in batch], lag)
                 if batch:
-                    for message in (
-                        () if state.config.ack_policy == api.AckPolicy.ALL else batch[:-1]
-                    ):
-                        await message.ack()
+                    if state.config.ack_policy != api.AckPolicy.ALL:
+                        for message in batch[:-1]:
+                            await message.ack()
                     await batch[-1].ack_sync(REQUEST_S)
         finally:
             await close_quietly(client.close())
@@ -225,7 +224,8 @@ def _create_connector(address: BrokerAddress) -> Callable[[], Awaitable[Client]]
         options |= {"user": address.user, "password": address.password}
     elif address.user is not None:
         options["token"] = address.user
-    options["tls"] = context = address.tls_context("tls")
+    context = address.tls_context("tls")
+    options["tls"] = context
     servers = [f"nats://{host}" for host in address.hosts]
 
     async def connect() -> Client:

@@ -79,11 +79,12 @@ class Certificates:
             download = call_blocking(functools.partial(self._download, url))
             if isinstance(download, RejectedDelivery):
                 result: _Result = download
-            elif isinstance(result := check(download), Verified):
-                self._certificates = dict(
-                    [*self._certificates.items(), (url, download)][-_CACHED_MAX:]
-                )
-                return result
+            else:
+                result = check(download)
+                if isinstance(result, Verified):
+                    entries = [*self._certificates.items(), (url, download)]
+                    self._certificates = dict(entries[-_CACHED_MAX:])
+                    return result
             self._paused_until_ms = self.clock.monotonic_ms() + _PAUSE_MS
             return result
         finally:
@@ -188,9 +189,10 @@ class PayPal(Provider):
             return unauthenticated()
 
         def check(certificate: _Certificate) -> _Result:
-            is_valid = certificate.from_s <= signed_us / 1_000_000 <= certificate.until_s
+            if not certificate.from_s <= signed_us / 1_000_000 <= certificate.until_s:
+                return unauthenticated()
             checksum = zlib.crc32(body)
-            for webhook in scheme.keys if is_valid else ():
+            for webhook in scheme.keys:
                 with suppress(InvalidSignature):
                     message = _signed_message(id, time, webhook, checksum)
                     certificate.key.verify(signature, message, *_algorithm())
@@ -211,7 +213,9 @@ class PayPal(Provider):
             _LOG.warning(
                 "%s rejected a delivery without the URL's token. Set the webhook's URL at PayPal to the "
                 'result of PayPal(name="%s").webhook_url("https://shop.example/landed/%s").',
-                *[self.name] * 3,
+                self.name,
+                self.name,
+                self.name,
             )
         return unauthenticated()
 

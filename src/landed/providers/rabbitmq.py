@@ -67,15 +67,15 @@ class RabbitMqReader:
             await channel.basic_qos(prefetch_count=2 * BATCH_SIZE)
             await self._measure_lag(channel, consumers=0)
             tag = (await channel.basic_consume(self._queue, deliveries.put)).consumer_tag
-            lag, measured_at = await self._measure_lag(channel, consumers=1), loop.time()
+            lag = await self._measure_lag(channel, consumers=1)
+            measured_at = loop.time()
             while True:
                 batch = []
                 with suppress(TimeoutError):
                     async with asyncio.timeout(IDLE_S):
                         batch.append(await deliveries.get())
-                batch += [
-                    deliveries.get_nowait() for _ in range(min(deliveries.qsize(), BATCH_SIZE - 1))
-                ]
+                ready_count = min(deliveries.qsize(), BATCH_SIZE - 1)
+                batch += [deliveries.get_nowait() for _ in range(ready_count)]
                 if channel.is_closed or tag not in channel.consumers:
                     raise ConnectionError(
                         f"The broker closed the consumer of {self._queue}. Check that the queue "
@@ -85,7 +85,8 @@ class RabbitMqReader:
                 if batch:
                     await channel.basic_ack(batch[-1].delivery_tag or 0, multiple=True)
                 if loop.time() - measured_at >= LAG_EVERY_S:
-                    lag, measured_at = await self._measure_lag(channel, consumers=1), loop.time()
+                    lag = await self._measure_lag(channel, consumers=1)
+                    measured_at = loop.time()
         finally:
             await close_quietly(connection.close())
 

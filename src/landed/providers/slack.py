@@ -58,10 +58,8 @@ class Slack(Provider):
                 require_text(document["event_id"]), require_text(document["event"]["type"])
             )
         # This includes Slack's own notices, such as app_rate_limited.
-        return ProviderEvent(
-            id_from_bytes(data),
-            require_text(document["command" if "command" in document else "type"]),
-        )
+        type_field = "command" if "command" in document else "type"
+        return ProviderEvent(id_from_bytes(data), require_text(document[type_field]))
 
     def _build_test_delivery(
         self, type: str, document: Any, id: str

@@ -55,7 +55,9 @@ class Stripe(Provider):
         :meta private:
         """
         is_live = document.get("livemode")
-        return None if is_live is None else "live" if is_live else "test"
+        if is_live is None:
+            return None
+        return "live" if is_live else "test"
 
     def create_event_list(self) -> EventList:
         """Return the account's list of events.

@@ -123,7 +123,8 @@ class Twilio(Provider):
             )
         # Hash the signed content, not the body, whose fields an attacker could reorder.
         query = self._query(headers)
-        id = id_from_bytes((query and f"?{query}").encode() + self._signed_bytes(data))
+        signed_query = f"?{query}" if query else ""
+        id = id_from_bytes(signed_query.encode() + self._signed_bytes(data))
         for field, subject in _TWILIO_STATUS.items():
             if field in document:
                 return ProviderEvent(id, f"{subject}.{document[field]}")
