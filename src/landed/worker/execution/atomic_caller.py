@@ -73,19 +73,19 @@ from landed.worker.transaction.sessions import (
 # --- Landed's statements in a handler's transaction
 
 _SETTINGS: Final = ("role", "search_path")
-_REMEMBER: Final = ", ".join(
+_SAVE_SETTINGS: Final = ", ".join(
     f"pg_catalog.set_config('landed.{name}', pg_catalog.current_setting('{name}'), true)"
     for name in _SETTINGS
 )
 # A RESET ALL forgets the remembered values. Both settings then stay as the function has left them.
-_READ: Final = f"SELECT {DURABLE}" + "".join(
+_READ_SETTINGS: Final = f"SELECT {DURABLE}" + "".join(
     f", pg_catalog.current_setting('{name}'), coalesce(nullif("
     f"pg_catalog.current_setting('landed.{name}'), ''), pg_catalog.current_setting('{name}'))"
     for name in _SETTINGS
 )
 """Makes the commit durable, and reads the current and the initial value of each setting."""
 # A transaction is recognized by its age, because a pooler hides the id of its process.
-_ITS_STATEMENT: Final = """
+_OWN_STATEMENT: Final = """
 SELECT 1 FROM pg_catalog.pg_stat_activity
 WHERE datname = pg_catalog.current_database() AND backend_xid IS NOT NULL AND state = 'active'
   AND abs(extract(epoch FROM pg_catalog.clock_timestamp() - xact_start) - CAST(:age_s AS float8)) < 2
@@ -95,7 +95,7 @@ _CUT_OFF: Final = text(
     f"{_ITS_STATEMENT} AND wait_event = 'ClientRead' AND query NOT ILIKE 'COPY %'"
     " AND state_change < pg_catalog.clock_timestamp() - interval '1 s'"
 )
-_WRITE: Final = text(
+_WRITE_SETTINGS: Final = text(
     "SELECT pg_catalog.set_config('role', :role, :is_local),"
     " pg_catalog.set_config('search_path', :search_path, :is_local)"
 )
@@ -129,10 +129,10 @@ class CallTransaction(ABC):
     def _build_settings(self, timeout_s: float) -> str:
         # In a test's transaction, timeouts would outlast the function.
         is_test = self._db.conn.in_nested_transaction()
-        ms = max(1, int(timeout_s * 1000))
+        timeout_ms = max(1, int(timeout_s * 1000))
         timeouts = () if is_test else ("statement_timeout", "idle_in_transaction_session_timeout")
         return f"SELECT {_REMEMBER}" + "".join(
-            f", pg_catalog.set_config('{name}', '{ms}', true)" for name in timeouts
+            f", pg_catalog.set_config('{name}', '{timeout_ms}', true)" for name in timeouts
         )
 
     def finish(self) -> None:
@@ -143,13 +143,13 @@ class CallTransaction(ABC):
         conn = self._db.conn
         current = initial = {}
         if is_postgres(conn.dialect):
-            row = conn.exec_driver_sql(_READ).one()
+            row = conn.exec_driver_sql(_READ_SETTINGS).one()
             current, initial = (dict(zip(_SETTINGS, row[at::2], strict=True)) for at in (1, 2))
         if current != initial:
-            conn.execute(_WRITE, {**initial, "is_local": False})
+            conn.execute(_WRITE_SETTINGS, {**initial, "is_local": False})
         self._complete()
         if current != initial:
-            conn.execute(_WRITE, {**current, "is_local": True})
+            conn.execute(_WRITE_SETTINGS, {**current, "is_local": True})
 
     def _complete(self) -> None:  # noqa: B027  # optional
         """Write what must follow the function, with Landed's own role."""
@@ -244,7 +244,7 @@ class HandlerTransaction(CallTransaction):
         """
         db = self._db
         token = self._batch[0].claim.token
-        ids = self._ids()
+        ids = self._task_ids()
         if not is_postgres(db.conn.dialect):
             return tasks.mark_done(db, ids[0], token)
         is_test = db.conn.in_nested_transaction()  # such a transaction never commits
@@ -255,8 +255,8 @@ class HandlerTransaction(CallTransaction):
             row = db.conn.execute(
                 _prepare_begin_batch(settings), {"tasks": ids, "token": token}
             ).one()
-            if marked := set(row[-1]):
-                self._batch[:] = [one for one in self._batch if one.row.task_id in marked]
+            if marked_ids := set(row[-1]):
+                self._batch[:] = [task for task in self._batch if task.row.task_id in marked_ids]
         self._ends_at_commit = bool(row[-1]) and not is_test
         return bool(row[-1])
 
@@ -264,20 +264,20 @@ class HandlerTransaction(CallTransaction):
         """Return the call for the marked tasks. A repeated one decodes its arguments again."""
         handler = self._batch[0].handler
         if handler.limits.batch is not None:
-            calls = [one.build_call() if is_repeated else one.call for one in self._batch]
-            return merge_calls(handler, calls, [one.row.traceparent for one in self._batch])
+            calls = [task.build_call() if is_repeated else task.call for task in self._batch]
+            return merge_calls(handler, calls, [task.row.traceparent for task in self._batch])
         if is_repeated:
             return replace(previous, argument=self._batch[0].build_call().argument)
         return previous
 
     def _complete(self) -> None:
         """Delete the tasks' rows unless a trigger does so at the commit, and close their incidents."""
-        is_finished = self._ends_at_commit or tasks.delete_finished(self._db.conn, self._ids())
+        is_finished = self._ends_at_commit or tasks.delete_finished(self._db.conn, self._task_ids())
         if is_finished and self._batch[0].row.last_error is not None:  # such a task runs alone
-            incidents.close_subjects(self._db, self._ids())
+            incidents.close_subjects(self._db, self._task_ids())
 
-    def _ids(self) -> list[UUID]:
-        return [one.row.task_id for one in self._batch]
+    def _task_ids(self) -> list[UUID]:
+        return [task.row.task_id for task in self._batch]
 
 
 # --- Async handlers
@@ -306,61 +306,65 @@ class _ReturnPacer:
 
 
 async def run_in_session(
-    task: Invocation, database: Database, *, on_event: EventCallback, pacer: _ReturnPacer
+    invocation: Invocation, database: Database, *, on_event: EventCallback, pacer: _ReturnPacer
 ) -> bool:
     """Run an async handler in a new session, and mark its task as done in the same transaction.
 
     Return ``False`` if the task has finished before or its lease is lost. For errors, see
     ``HandlerCaller.run``.
     """
-    handler: Any = task.handler.function
+    handler: Any = invocation.handler.function
     session: AsyncSession = handler.sessions()
     outer: OuterTransaction | None = None
 
-    def begin(sync: Session) -> tuple[OuterTransaction, CallTransaction, bool]:
+    def begin(sync_session: Session) -> tuple[OuterTransaction, CallTransaction, bool]:
         nonlocal outer
-        outer = OuterTransaction(sync)
-        return outer, *task.begin(database.context.on(outer.conn))
+        outer = OuterTransaction(sync_session)
+        return outer, *invocation.begin(database.context.on(outer.conn))
 
     def finish() -> None:
-        limit.reschedule(asyncio.get_running_loop().time() + deadline.seconds + _GRACE_S)
+        timeout.reschedule(asyncio.get_running_loop().time() + deadline.seconds + _GRACE_S)
         deadline.restart()
-        _finish(task, transaction, on_event)
+        _finish_transaction(invocation, transaction, on_event)
 
-    def run(sync: Session) -> None:
-        if is_new:
-            db = database.context.on(begun.conn)
-            call = task.call
-            tx = Tx(db, cause=call.cause, event=call.event, session=sync, finish=finish)
-            _call(task, partial(handler, session, tx))
+    def run(sync_session: Session) -> None:
+        if must_call:
+            db = database.context.on(outer_transaction.conn)
+            call = invocation.call
+            tx = Tx(db, cause=call.cause, event=call.event, session=sync_session, finish=finish)
+            _call_function(invocation, partial(handler, session, tx))
         else:
             finish()
-            begun.commit()
+            outer_transaction.commit()
 
     async def close() -> None:
         if outer is not None and is_postgres(outer.conn.dialect):
             await pacer.wait()
-        await _close(session, lambda: outer)
+        await _close_session(session, lambda: outer)
 
     with Deadline(handler.sessions.kw["bind"].sync_engine.engine) as deadline:
         try:
             async with asyncio.timeout(deadline.seconds + _GRACE_S):  # connecting has no deadline
-                begun, transaction, is_new = await session.run_sync(begin)
-            async with asyncio.timeout(task.timeout_s) as limit:
+                outer_transaction, transaction, must_call = await session.run_sync(begin)
+            async with asyncio.timeout(invocation.timeout_s) as timeout:
                 await session.run_sync(run)
         except DBAPIError as e:
-            failure = failure_of(e, is_committing=task.is_committing, deadline=deadline)
+            failure = failure_of(e, is_committing=invocation.is_committing, deadline=deadline)
             raise (as_retry(e) or failure) from e
         except OSError as e:  # asyncpg does not wrap a socket's errors
-            if task.has_started and not task.is_committing and isinstance(e, TimeoutError):
+            if (
+                invocation.has_started
+                and not invocation.is_committing
+                and isinstance(e, TimeoutError)
+            ):
                 raise
             raise StorageError(
-                f"the database failed: {e!r}", is_outcome_known=not task.is_committing
+                f"the database failed: {e!r}", is_outcome_known=not invocation.is_committing
             ) from e
         finally:
             # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
             await asyncio.shield(asyncio.ensure_future(close()))
-    return is_new
+    return must_call
 
 
 async def run_discarded(
@@ -375,34 +379,36 @@ async def run_discarded(
     session = sessions()
     outer: OuterTransaction | None = None
 
-    def start(sync: Session) -> None:
+    def start(sync_session: Session) -> None:
         nonlocal outer
-        outer = OuterTransaction(sync)
+        outer = OuterTransaction(sync_session)
         conn = outer.conn
         # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
         conn.execute(delete(task_rows).where(false()))
 
         def call(handler: AsyncHandler, tx: Tx, argument: Any) -> None:
-            own = handler.sessions()
+            handler_session = handler.sessions()
             try:
-                handler(own, tx, argument)
+                handler(handler_session, tx, argument)
             finally:
-                own.sync_session.close()
+                handler_session.sync_session.close()
 
         work(conn, call)
 
     try:
         await session.run_sync(start)
     finally:
-        await asyncio.shield(asyncio.ensure_future(_close(session, lambda: outer)))
+        await asyncio.shield(asyncio.ensure_future(_close_session(session, lambda: outer)))
 
 
-async def _close(session: AsyncSession, outer: Callable[[], OuterTransaction | None]) -> None:
+async def _close_session(
+    session: AsyncSession, get_outer: Callable[[], OuterTransaction | None]
+) -> None:
     try:
         await session.close()
     finally:
-        if (found := outer()) is not None:
-            await session.run_sync(lambda _: found.end())
+        if (transaction := get_outer()) is not None:
+            await session.run_sync(lambda _: transaction.end())
 
 
 # --- Synchronous handlers. Each gets a thread, which is abandoned on timeout
@@ -420,7 +426,7 @@ class HandlerCaller:
         self._on_event = on_event
         self._pacer = _ReturnPacer()
 
-    async def run(self, task: Invocation) -> bool:
+    async def run(self, invocation: Invocation) -> bool:
         """Run a task's handler, and commit its changes together with the task's completion.
 
         Return ``False`` if the task has finished before or its lease is lost.
@@ -432,13 +438,13 @@ class HandlerCaller:
             StorageError: The database failed. If it failed during the commit, the changes
                 may or may not be stored.
         """
-        probe_s = task.timeout_s - min(_PROBE_LEAD_S, task.timeout_s / 2)
-        timer = asyncio.get_running_loop().call_later(probe_s, self._probe, task)
+        probe_after_s = invocation.timeout_s - min(_PROBE_LEAD_S, invocation.timeout_s / 2)
+        timer = asyncio.get_running_loop().call_later(probe_after_s, self._start_probe, invocation)
         try:
-            has_run = await self._run(task)
+            has_run = await self._run_with_write_lock(invocation)
         except Exception as e:
             # The server disconnects an overdue function that is between two statements.
-            is_overdue = task.has_started and time.monotonic() > task.due_s
+            is_overdue = invocation.has_started and time.monotonic() > invocation.due_s
             if is_overdue and is_outage(e) and getattr(e, "is_outcome_known", True):
                 raise TimeoutError from e
             raise
@@ -447,58 +453,62 @@ class HandlerCaller:
         self._on_event("crash_point", {"point": "after_handler_commit"})
         return has_run
 
-    def _probe(self, task: Invocation) -> None:
-        if task.deadline is not None and self._database.is_postgres:
-            task.probe = asyncio.ensure_future(self._database.read(task.is_cut_off))
-            task.probe.add_done_callback(discard_outcome)
+    def _start_probe(self, invocation: Invocation) -> None:
+        if invocation.deadline is not None and self._database.is_postgres:
+            invocation.probe = asyncio.ensure_future(self._database.read(invocation.is_cut_off))
+            invocation.probe.add_done_callback(discard_outcome)
 
-    async def _run(self, task: Invocation) -> bool:
+    async def _run_with_write_lock(self, invocation: Invocation) -> bool:
         database = self._database
         async with database.write_lock:
-            if not isinstance(task.handler.function, AsyncHandler):
-                return await self._run_on_thread(task)
-            with task.around():
+            if not isinstance(invocation.handler.function, AsyncHandler):
+                return await self._run_on_thread(invocation)
+            with invocation.around():
                 return await run_in_session(
-                    task, database, on_event=self._on_event, pacer=self._pacer
+                    invocation, database, on_event=self._on_event, pacer=self._pacer
                 )
 
-    async def _run_on_thread(self, task: Invocation) -> bool:
+    async def _run_on_thread(self, invocation: Invocation) -> bool:
         cancellation = _Cancellation()
-        handle = partial(self._handle, task, cancellation)
-        name = f"handler {task.handler.name}"
+        handle = partial(self._call_in_transaction, invocation, cancellation)
+        name = f"handler {invocation.handler.name}"
         work = asyncio.ensure_future(
-            self._database.run_handler(handle, name=name, around=task.around)
+            self._database.run_handler(handle, name=name, around=invocation.around)
         )
         try:
-            async with asyncio.timeout(task.timeout_s + _GRACE_S):
+            async with asyncio.timeout(invocation.timeout_s + _GRACE_S):
                 return await asyncio.shield(work)
         except (TimeoutError, asyncio.CancelledError):
             work.add_done_callback(discard_outcome)
             await asyncio.to_thread(cancellation.cancel)
             raise
 
-    def _handle(self, task: Invocation, cancellation: _Cancellation, db: AppConnection) -> bool:
+    def _call_in_transaction(
+        self, invocation: Invocation, cancellation: _Cancellation, db: AppConnection
+    ) -> bool:
         def finish() -> None:
             if (deadline := current_deadline()) is not None:
                 deadline.restart()
-            _finish(task, transaction, self._on_event)
-            covered.close()
+            _finish_transaction(invocation, transaction, self._on_event)
+            cancellable.close()
 
-        with ExitStack() as covered:
-            covered.enter_context(cancellation.covering(db.conn))
-            transaction, is_new = task.begin(db)
+        with ExitStack() as cancellable:
+            cancellable.enter_context(cancellation.covering(db.conn))
+            transaction, must_call = invocation.begin(db)
             try:
-                if is_new:
-                    tx = Tx(db, cause=task.call.cause, event=task.call.event, finish=finish)
-                    _call(task, partial(task.handler.function, tx))
+                if must_call:
+                    tx = Tx(
+                        db, cause=invocation.call.cause, event=invocation.call.event, finish=finish
+                    )
+                    _call_function(invocation, partial(invocation.handler.function, tx))
             except DBAPIError as e:
-                if not task.is_committing:
+                if not invocation.is_committing:
                     raise
                 failure = failure_of(e, is_committing=True, deadline=current_deadline())
                 raise (as_retry(e) or failure) from e
-            if not task.is_committing:  # there was no session to commit
+            if not invocation.is_committing:  # there was no session to commit
                 finish()
-        return is_new
+        return must_call
 
 
 class _Cancellation:
@@ -516,7 +526,7 @@ class _Cancellation:
         After ``cancel`` is called, every further statement on the connection fails.
         """
         with self._lock:
-            self._check()
+            self._raise_if_cancelled()
             if not is_postgres(conn.dialect):
                 driver: Any = conn.connection.driver_connection
                 # A connection from the application's own creator or factory can only be interrupted.
@@ -524,7 +534,7 @@ class _Cancellation:
             elif (deadline := current_deadline()) is not None:
                 self._abort = deadline.disconnect
         try:
-            with listening(conn, "before_cursor_execute", self._check):
+            with listening(conn, "before_cursor_execute", self._raise_if_cancelled):
                 yield
         finally:
             with self._lock:
@@ -537,32 +547,34 @@ class _Cancellation:
             if self._abort is not None:
                 self._abort()
 
-    def _check(self, *_statement: object) -> None:
+    def _raise_if_cancelled(self, *_statement: object) -> None:
         if self._is_cancelled:
             raise TimeoutError(
                 "The handler exceeded its timeout or its worker has stopped, so its changes are rolled back."
             )
 
 
-def _call(task: Invocation, function: Callable[[Any], object]) -> None:
+def _call_function(invocation: Invocation, function: Callable[[Any], object]) -> None:
     """Call the application's function, and wrap its exceptions in ``HandlerError``."""
     try:
-        with task.traced() as update_span:
-            function(task.call.argument)
+        with invocation.traced() as update_span:
+            function(invocation.call.argument)
             update_span(outcome="returned")
     except (RetryTransactionError, SQLAlchemyError):
         raise  # the caller decides which of these to retry
     except BaseException as e:  # even SystemExit must not end the worker
         is_stopped = in_greenlet() and not isinstance(e, Exception | SystemExit)
-        if is_stopped or task.is_committing:
+        if is_stopped or invocation.is_committing:
             raise
         raise HandlerError(e) from e
 
 
-def _finish(task: Invocation, transaction: CallTransaction, on_event: EventCallback) -> None:
+def _finish_transaction(
+    invocation: Invocation, transaction: CallTransaction, on_event: EventCallback
+) -> None:
     transaction.finish()
-    task.is_committing = True
-    if task.has_started:
+    invocation.is_committing = True
+    if invocation.has_started:
         on_event("crash_point", {"point": "before_handler_commit"})
 
 

@@ -39,7 +39,7 @@ _CURSOR_EVERY: Final = timedelta(minutes=1)
 
 
 @dataclass(frozen=True, slots=True)
-class _Position:
+class _CronProgress:
     done_until: datetime
     next_check: datetime
 
@@ -68,7 +68,7 @@ class Scheduler:
     def __init__(self, database: Database, registry: Registry) -> None:
         self._database = database
         self._registry = registry
-        self._positions: dict[str, _Position] = {}
+        self._progress: dict[str, _CronProgress] = {}
         self._restores = ""
         self.now: Callable[[], datetime] = lambda: datetime.fromtimestamp(
             database.context.wall_us() / 1_000_000, UTC
@@ -80,13 +80,13 @@ class Scheduler:
         count = 0
         if (restores := last_sighting(self._database.context).restores) != self._restores:
             self._restores = restores
-            self._positions.clear()  # the restored database lacks the ticks since its backup
+            self._progress.clear()  # the restored database lacks the ticks since its backup
         for name, cron in self._registry.schedules.items():
             now = self.now()
-            position = self._positions.get(name)
-            if position is None or not position.done_until <= now < position.next_check:
-                advance = partial(self._advance, name, cron, position, now)
-                self._positions[name], enqueued = await self._database.transact(advance)
+            progress = self._progress.get(name)
+            if progress is None or not progress.done_until <= now < progress.next_check:
+                advance = partial(self._advance, name, cron, progress, now)
+                self._progress[name], enqueued = await self._database.transact(advance)
                 count += enqueued
         return count
 
@@ -94,24 +94,24 @@ class Scheduler:
         self,
         name: str,
         schedule: CronSchedule,
-        position: _Position | None,
+        progress: _CronProgress | None,
         now: datetime,
         db: AppConnection,
-    ) -> tuple[_Position, int]:
-        if position is None or is_sending_blocked(db):  # a restore moves the stored cursor back
+    ) -> tuple[_CronProgress, int]:
+        if progress is None or is_sending_blocked(db):  # a restore moves the stored cursor back
             stored = key_values.write_if_absent(db.conn, _CURSOR + name, now.isoformat())
             start = datetime.fromisoformat(stored)
         else:
-            start = position.done_until
+            start = progress.done_until
         # A start in the future, from a clock that was wrong, yields nothing and is overwritten.
-        due = takewhile(lambda tick: tick <= now, schedule.ticks_after(start))
-        first = next(schedule.ticks_after(start), now)
-        if first <= now and scope_of("function", name) in read_pauses(db.conn):
-            return _Position(start, now), 0  # after the pause, its ticks count as missed
+        due_ticks = takewhile(lambda tick: tick <= now, schedule.ticks_after(start))
+        first_tick = next(schedule.ticks_after(start), now)
+        if first_tick <= now and scope_of("function", name) in read_pauses(db.conn):
+            return _CronProgress(start, now), 0  # after the pause, its ticks count as missed
         if schedule.run_missed:
-            ticks = list(islice(due, _BATCH))
+            ticks = list(islice(due_ticks, _BATCH))
         else:
-            ticks = list(deque(due, maxlen=2))
+            ticks = list(deque(due_ticks, maxlen=2))
             if len(ticks) > 1:
                 _LOG.warning(
                     "Job %s missed several ticks since %s. Only the latest runs; "
@@ -125,7 +125,7 @@ class Scheduler:
         key_values.write(db.conn, _CURSOR + name, until.isoformat())
         for tick in ticks:
             # The latest tick also does the work of those that are skipped.
-            since_us = int((tick if schedule.run_missed else first).timestamp() * 1_000_000)
+            since_us = int((tick if schedule.run_missed else first_tick).timestamp() * 1_000_000)
             enqueue_tick(Tx(db, cause=Cause(kind="cron", id=name, since_us=since_us)), name, tick)
         next_check = min([until + _CURSOR_EVERY, *islice(schedule.ticks_after(until), 1)])
-        return _Position(until, next_check), len(ticks)
+        return _CronProgress(until, next_check), len(ticks)

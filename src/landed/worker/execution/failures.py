@@ -103,7 +103,7 @@ def merge_calls(
     """
     # Jobs with equal arguments cannot be told apart, so each counts from the earliest of them.
     since_us: dict[object, int | None] = {}
-    for call in sorted(calls, key=lambda one: one.cause.since_us or 0):
+    for call in sorted(calls, key=lambda call: call.cause.since_us or 0):
         if call.cause.kind == "job":
             since_us.setdefault(call.argument, call.cause.since_us)
 
@@ -114,7 +114,7 @@ def merge_calls(
             yield
 
     pairs = zip(calls, traces, strict=True)
-    times = [one.cause.since_us for one in calls if one.cause.since_us is not None]
+    times = [call.cause.since_us for call in calls if call.cause.since_us is not None]
     tenant = calls[0].cause.tenant
     earliest_us = min(times, default=None)
     return HandlerCall(
@@ -170,7 +170,7 @@ class LoadedTask(Struct, frozen=True):
         """Return a context manager that records the handler's call for ``batch`` as a tracing span."""
         if self.handler.limits.batch is None:
             return _trace_call(self.handler, self.call, self.row.traceparent)
-        traces = (one.row.traceparent for one in batch)
+        traces = (task.row.traceparent for task in batch)
         return link_traces(traces, "landed.batch", handler=self.handler.name, size=len(batch))
 
 
@@ -209,11 +209,11 @@ def describe_failure(error: BaseException, function: str) -> TaskFailure:
     frames = [one for one in traceback.walk_tb(error.__traceback__) if is_application_frame(one[0])]
     if not frames:
         return TaskFailure(text, None, incidents.cause_digest(function, kind))
-    frame, number = frames[-1]
+    frame, line_number = frames[-1]
     code = frame.f_code
     # The text of the line, because another release changes its number.
-    line = linecache.getline(code.co_filename, number).strip() or str(number)
-    where = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
+    line = linecache.getline(code.co_filename, line_number).strip() or str(line_number)
+    where = f"{code.co_name}, in {Path(code.co_filename).name} line {line_number}"
     return TaskFailure(text, where, incidents.cause_digest(function, kind, code.co_name, line))
 
 
@@ -223,10 +223,10 @@ def format_traceback(error: BaseException) -> str:
     It has no local variables, source lines or URL paths, which may hold secrets. A long one loses its
     beginning.
     """
-    first = error.__traceback__
-    while first is not None and not is_application_frame(first.tb_frame):
-        first = first.tb_next
-    parts = traceback.format_exception(type(error), error, first or error.__traceback__)
+    first_frame = error.__traceback__
+    while first_frame is not None and not is_application_frame(first_frame.tb_frame):
+        first_frame = first_frame.tb_next
+    parts = traceback.format_exception(type(error), error, first_frame or error.__traceback__)
     parts = [prepare_error(_SOURCE.sub(r"\1\2", one)) for one in parts]
     text = "".join(one if len(one) <= _PART_CHARS else f"{one[:_PART_CHARS]}…\n" for one in parts)
     return text if len(text) <= _TRACEBACK_CHARS else f"…{text[-_TRACEBACK_CHARS:]}"
@@ -290,7 +290,7 @@ class FailureRecorder:
         failure = self._report_message(
             task, f"The handler exceeded its timeout of {timeout_s:g} s."
         )
-        await self._retry(task, self._with_attempt(failure, started_ms))
+        await self._retry(task, self._add_attempt(failure, started_ms))
         return "overdue"
 
     async def record_overdue(self, task: LoadedTask, timeout_s: float) -> None:
@@ -330,7 +330,7 @@ class FailureRecorder:
         If a retry would fail in the same way, stop retrying the task.
         """
         failure = describe_failure(error, task.handler.function_name)
-        failure = self._with_attempt(failure, started_ms, format_traceback(error))
+        failure = self._add_attempt(failure, started_ms, format_traceback(error))
         self._report(task, failure.error, error)
         match error:
             case ScheduleMismatchError() | KeyEndedError() | MisuseError():
@@ -385,7 +385,7 @@ class FailureRecorder:
         """Put a task back in the queue without running it."""
         await self._store(task, lambda db: claims.requeue(db, task.claim, delay_us=0))
 
-    def _with_attempt(
+    def _add_attempt(
         self, failure: TaskFailure, started_ms: float, trace: str | None = None
     ) -> TaskFailure:
         ended_ms = self._database.monotonic_ms()
@@ -401,33 +401,38 @@ class FailureRecorder:
     async def _retry(self, task: LoadedTask, failure: TaskFailure) -> str:
         attempts = task.row.attempts
         settings = self._settings
-        is_reported = attempts + 1 >= self._attempts_max(task)
-        if is_reported and task.handler.limits.retries is not None:
+        needs_incident = attempts + 1 >= self._attempts_max(task)
+        if needs_incident and task.handler.limits.retries is not None:
             return await self._park(task, _POISON, failure)
         delay_us = task.handler.limits.retry_delay_us(attempts, self._rng)
         if delay_us is None:
             delay_us = self._backoff_us(attempts)
-        if is_reported:  # even with backoff=0
-            most_us = settings.backoff_max_us
-            delay_us = max(delay_us, self._rng.randint(most_us // 2, most_us))
-        id = task.row.task_id
+        if needs_incident:  # even with backoff=0
+            ceiling_us = settings.backoff_max_us
+            delay_us = max(delay_us, self._rng.randint(ceiling_us // 2, ceiling_us))
+        task_id = task.row.task_id
         outcome = "failed"
 
         def write(db: AppConnection) -> None:
             nonlocal outcome
-            if is_reported and incidents.age_us(db, id, STILL_FAILING) >= settings.patience_us:
+            if (
+                needs_incident
+                and incidents.age_us(db, task_id, STILL_FAILING) >= settings.patience_us
+            ):
                 outcome = _POISON
                 self._write_parked(task, _POISON, failure, db)
                 return
             if failure.attempt is not None:
-                failed_attempts.record(db, id, failure.attempt)
-            is_queued = tasks.record_failure(db.conn, id, failure.error, where=failure.where)
+                failed_attempts.record(db, task_id, failure.attempt)
+            is_queued = tasks.record_failure(db.conn, task_id, failure.error, where=failure.where)
             # Above READ COMMITTED, a long task's lease ends with its rollback, so it may be claimed by now.
             claims.requeue(db, task.claim, delay_us=delay_us, ends_any_lease=True)
-            if is_reported and is_queued:
+            if needs_incident and is_queued:
                 # Its own group, because the text of a group must be true of all its tasks.
-                own = failure._replace(cause=incidents.cause_digest(STILL_FAILING, failure.cause))
-                incidents.open_incident(db, _build_incident(task, STILL_FAILING, own))
+                regrouped = failure._replace(
+                    cause=incidents.cause_digest(STILL_FAILING, failure.cause)
+                )
+                incidents.open_incident(db, _build_incident(task, STILL_FAILING, regrouped))
 
         await self._store(task, write)
         return outcome

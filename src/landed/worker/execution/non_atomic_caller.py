@@ -89,13 +89,13 @@ class NonAtomicCaller:
         has_returned: Future[bool] = Future()
         try:
             await lock.wait_until_acquired()
-            start = partial(
+            mark_started = partial(
                 claims.mark_started,
                 claim=claim,
                 run_lock=lock.id,
                 lease_us=int(LEASE_S * 1_000_000),
             )
-            if not await self._database.transact(start):
+            if not await self._database.transact(mark_started):
                 return False
             invocation.start()
             if function.function.is_async:

@@ -68,8 +68,8 @@ class RunLock:
         if database.is_shared_connection or not database.is_postgres:
             self._acquired.set_result(None)
         if not database.is_shared_connection:
-            keep = self._keep_lock if database.is_postgres else self._keep_leases
-            threading.Thread(target=keep, name="landed run lock", daemon=True).start()
+            keep_alive = self._keep_lock if database.is_postgres else self._keep_leases
+            threading.Thread(target=keep_alive, name="landed run lock", daemon=True).start()
 
     def join(self) -> bool:
         """Add a user, who must call ``leave``. Return ``False`` if the lock has already ended."""
@@ -95,7 +95,7 @@ class RunLock:
         is_released_within = create_waiter(self._released)
         while True:
             try:
-                self._database.transact_sync(self._hold)
+                self._database.transact_sync(self._hold_lock)
             except Exception as e:  # noqa: BLE001  # the functions continue, so this must too
                 if not self._acquired.done():
                     self._acquired.set_exception(e)
@@ -103,7 +103,7 @@ class RunLock:
             if is_released_within(_RECONNECT_S):
                 return
 
-    def _hold(self, db: AppConnection) -> None:
+    def _hold_lock(self, db: AppConnection) -> None:
         """Hold the lock in a transaction, because a pooler keeps nothing else on one connection.
 
         That transaction has no id, no snapshot and no table lock, so it does not hold back VACUUM.
@@ -159,15 +159,17 @@ class Takeover(ConditionalLoop):
     async def run_once(self) -> int:
         """Free the tasks whose worker shows no sign of life, and return their number."""
         database = self._database
-        if self._is_after_outage() or not await database.read(_find_silent):
+        if self._is_after_outage() or not await database.read(_find_silent_tasks):
             return 0
         # On SQLite, this waits for a long transaction, which has also delayed the renewals.
-        suspects = await database.transact(_find_silent)
+        suspects = await database.transact(_find_silent_tasks)
         with excluding_from_round():
             await asyncio.sleep(_CONFIRM_S)
         if self._is_after_outage():
             return 0
-        return await database.transact(lambda db: _free(db, suspects & _find_silent(db)))
+        return await database.transact(
+            lambda db: _free_tasks(db, suspects & _find_silent_tasks(db))
+        )
 
     def _is_after_outage(self) -> bool:
         """Return whether another worker may still be waiting for a connection that went silent."""
@@ -181,7 +183,7 @@ def _has_missed_renewal(now_us: ColumnElement[int]) -> ColumnElement[bool]:
     return tasks.c.run_lock.between(0, _LOCK_IDS) & expires_soon
 
 
-def _find_silent(db: AppConnection) -> set[Row[Any]]:
+def _find_silent_tasks(db: AppConnection) -> set[Row[Any]]:
     """Return the started tasks whose worker has missed a renewal and does not hold its lock."""
     query = select(*tasks.c["task_id", "lease_until"]).where(_has_missed_renewal(db.now))
     if is_postgres(db.conn.dialect):
@@ -189,10 +191,10 @@ def _find_silent(db: AppConnection) -> set[Row[Any]]:
     return set(db.conn.execute(query))
 
 
-def _free(db: AppConnection, silent: set[Row[Any]]) -> int:
+def _free_tasks(db: AppConnection, silent_tasks: set[Row[Any]]) -> int:
     """Remove the run lock from tasks. Their expired lease remains, so the next claim counts a crash."""
     query = select(tasks.c.task_id).where(
-        tasks.c.task_id.in_([row.task_id for row in silent]), _has_missed_renewal(db.now)
+        tasks.c.task_id.in_([row.task_id for row in silent_tasks]), _has_missed_renewal(db.now)
     )
     ids = db.conn.scalars(query.with_for_update(skip_locked=True)).all()
     db.conn.execute(update(tasks).where(tasks.c.task_id.in_(ids)).values(run_lock=None))

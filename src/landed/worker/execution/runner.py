@@ -103,7 +103,7 @@ def _split_batches(loaded: Sequence[LoadedTask]) -> list[list[LoadedTask]]:
     return list(batches.values())
 
 
-def _build_job(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
+def _build_job_call(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
     arguments = readable(row.body)
     if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
         raise ConfigurationError(mismatch)
@@ -173,11 +173,11 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         self.takeover_wait_s = 0.0 if is_serial else settings.takeover_s / 20
         self._slots = Slots(handlers, settings.concurrency, is_serial=is_serial)
         self.limits = self.create_limits(
-            {one.scopes[0]: one.limits.concurrency for one in handlers}
+            {handler.scopes[0]: handler.limits.concurrency for handler in handlers}
         )
         self._registry = registry
         self._loaders = loaders
-        self._attempts: dict[Invocation, list[LoadedTask]] = {}
+        self._invocations: dict[Invocation, list[LoadedTask]] = {}
         self._caller = HandlerCaller(database, on_event=on_event)
         self._non_atomic_timeout_s = max(
             (
@@ -212,7 +212,9 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         """Return how many more tasks this worker may take from the queue, per handler or job."""
         if not self._slots.batches:
             return self._slots.request(self.held)
-        slots = {(one.function, one.token, one.slot or one.task_id) for one in self._leases}
+        slots = {
+            (claim.function, claim.token, claim.slot or claim.task_id) for claim in self._leases
+        }
         return self._slots.request(Counter(function for function, _, _ in slots))
 
     def choose(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
@@ -232,24 +234,31 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             claims = [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
         chosen = [claim for claim in claims if claim.function not in self._slots.batches]
         for name in sorted(names & self._slots.batches.keys()):
-            chosen += self._assign_slots(name, [one for one in claims if one.function == name])
+            chosen += self._assign_slots(
+                name, [claim for claim in claims if claim.function == name]
+            )
         return chosen
 
     def _assign_slots(self, name: str, claims: Sequence[queue.Claim]) -> list[queue.Claim]:
         """Return the tasks of a function with ``batch=`` to run now, with one ``slot`` for each batch."""
         # Tasks that have lost their worker run alone, and only a few are held at a time. A second
         # crash would otherwise turn hundreds of them into suspects.
-        lost = [claim for claim in claims if claim.expired_leases]
-        was_batching = self._slots.set_batching(name, is_batching=bool(claims) and not lost)
-        (self._taking_over.add if lost and not was_batching else self._taking_over.discard)(name)
+        lost_claims = [claim for claim in claims if claim.expired_leases]
+        was_batching = self._slots.set_batching(name, is_batching=bool(claims) and not lost_claims)
+        (self._taking_over.add if lost_claims and not was_batching else self._taking_over.discard)(
+            name
+        )
         by_tenant: dict[str | None, list[queue.Claim]] = {}
         for claim in claims:
             if not claim.expired_leases:
                 by_tenant.setdefault(claim.row.tenant, []).append(claim)
-        new = list(chain(*by_tenant.values()))
+        fresh_claims = list(chain(*by_tenant.values()))
         size = self._slots.batches[name]
-        batched = [replace(one, slot=new[at - at % size].task_id) for at, one in enumerate(new)]
-        return [*lost[: 2 * self._settings.concurrency], *batched]
+        batched = [
+            replace(claim, slot=fresh_claims[index - index % size].task_id)
+            for index, claim in enumerate(fresh_claims)
+        ]
+        return [*lost_claims[: 2 * self._settings.concurrency], *batched]
 
     def set_stopping(self, *, is_stopping: bool) -> None:
         """Record whether the worker is shutting down. While it is, no new tasks start."""
@@ -275,9 +284,9 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         The others are requeued for later.
         """
         if all(map(self._is_self_contained, claims)):
-            loaded, writes = self._read(claims, None)
+            loaded, writes = self._prepare_tasks(claims, None)
         else:
-            loaded, writes = await self.database.read(partial(self._read, claims))
+            loaded, writes = await self.database.read(partial(self._prepare_tasks, claims))
         if writes:
             await self.database.transact(lambda db: [write(db) for write in writes])
         by_slot: dict[UUID, list[LoadedTask]] = {}
@@ -290,14 +299,14 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         is_async = isinstance(self._handlers[claim.function].function, AsyncHandler)
         return is_async and (claim.row.kind == "job" or claim.subject is not None)
 
-    def _read(
+    def _prepare_tasks(
         self, claims: Sequence[queue.Claim], db: AppConnection | None
     ) -> tuple[list[LoadedTask], list[_Write]]:
         """Return the claimed tasks that can run, and the writes that postpone the others."""
-        builders: dict[str, CallBuilder] = {"job": _build_job}
+        builders: dict[str, CallBuilder] = {"job": _build_job_call}
         for kind, loader in self._loaders.items():
-            if of_kind := [claim for claim in claims if claim.row.kind == kind]:
-                builders[kind] = loader(db, self._registry, of_kind)
+            if claims_of_kind := [claim for claim in claims if claim.row.kind == kind]:
+                builders[kind] = loader(db, self._registry, claims_of_kind)
         claimed_ms = self.database.monotonic_ms()
         loaded: list[LoadedTask] = []
         writes: list[_Write] = []
@@ -327,25 +336,25 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
     async def work(self, item: Sequence[LoadedTask]) -> None:
         """Run the tasks of one slot, in as few transactions as possible."""
         if len(item) == 1:
-            await self._run_alone(item[0])
+            await self.run_task(item[0])
             return
         # The other workers count these tasks as one against `concurrency=`, so they must take turns.
-        turn = asyncio.Lock() if self.limits.apply_to(item[0].claim) else nullcontext()
-        await self._run_together(_split_batches(item), turn)
+        turn_lock = asyncio.Lock() if self.limits.apply_to(item[0].claim) else nullcontext()
+        await self._run_together(_split_batches(item), turn_lock)
 
     async def _run_together(
-        self, batches: Sequence[list[LoadedTask]], turn: AbstractAsyncContextManager[object]
+        self, batches: Sequence[list[LoadedTask]], turn_lock: AbstractAsyncContextManager[object]
     ) -> None:
         """Run batches side by side. The tasks that one of them does not complete then run alone."""
 
         async def run(batch: list[LoadedTask]) -> None:
             try:
-                async with turn:
+                async with turn_lock:
                     if len(batch) == 1:
-                        await self._run_alone(batch[0])
+                        await self.run_task(batch[0])
                         return
-                    rest = await self._run_batch(batch)
-                await self._run_together([[task] for task in rest], turn)
+                    unfinished = await self._run_batch(batch)
+                await self._run_together([[task] for task in unfinished], turn_lock)
             except Exception as e:  # noqa: BLE001  # the other batches must continue
                 report_failure(self._on_event, self.name, e)
                 self.abandon(self.claims_of(batch), e)
@@ -371,13 +380,13 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             scope = AttemptScope(
                 batch[0].describe_attempt(is_batch=True), self._registry.around_hooks
             )
-            attempt = self._create_attempt(marked, scope)
+            invocation = self._create_invocation(marked, scope)
             try:
-                if not await self._call(attempt, marked):
+                if not await self._run_transaction(invocation, marked):
                     return batch
             except Exception as e:  # noqa: BLE001  # each task's own run shows whose failure it is
                 error = e.cause if isinstance(e, HandlerError) else e
-                if attempt.has_started or not is_outage(error):
+                if invocation.has_started or not is_outage(error):
                     scope.report(partial(self._failures.report_batch, marked, error))
                 else:  # such as a connection of the application's pool that the server has closed
                     self._failures.report_outage(batch[0], error)
@@ -385,12 +394,12 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                     await super().renew()
                 # The function may have changed its items, and used up their derived ids.
                 now_ms = self.database.monotonic_ms()
-                return [replace(one, call=one.build_call(), claimed_ms=now_ms) for one in batch]
-        scope.report(partial(self._report_ended, marked, "done", started_ms))
-        done = {task.row.task_id for task in marked}
-        return [task for task in batch if task.row.task_id not in done]
+                return [replace(task, call=task.build_call(), claimed_ms=now_ms) for task in batch]
+        scope.report(partial(self._report_outcome, marked, "done", started_ms))
+        done_ids = {task.row.task_id for task in marked}
+        return [task for task in batch if task.row.task_id not in done_ids]
 
-    async def _run_alone(self, task: LoadedTask) -> None:
+    async def run_task(self, task: LoadedTask) -> None:
         """Wait until the concurrency limit allows a task, then run it.
 
         If the wait was too long, the task goes back to the queue instead.
@@ -406,7 +415,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                 await self._failures.requeue(task)
                 return
             if task.is_atomic:
-                await self._attempt(task, self._call)
+                await self._attempt(task, self._run_transaction)
             else:
                 await self._run_non_atomic(task)
 
@@ -453,14 +462,14 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             outcome = await self._failures.record_crashes(task)
         else:
             batch = [task]
-            attempt = self._create_attempt(batch, scope)
+            attempt = self._create_invocation(batch, scope)
             try:
                 outcome = "done" if await call(attempt, batch) else "done_before"
             except Exception as e:  # noqa: BLE001  # every failure is classified
                 outcome = await self._record_failure(task, attempt, e, started_ms)
-        scope.report(partial(self._report_ended, [task], outcome, started_ms))
+        scope.report(partial(self._report_outcome, [task], outcome, started_ms))
 
-    def _report_ended(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
+    def _report_outcome(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
         seconds = (self.database.monotonic_ms() - started_ms) / 1000
         name = batch[0].handler.name
         kind = "job" if batch[0].row.kind == "job" else "handler"
@@ -478,7 +487,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
     def _timeout_of(self, handler: Handler) -> float:
         return handler.limits.timeout_s or self._settings.limit_s
 
-    def _create_attempt(self, batch: list[LoadedTask], scope: AttemptScope) -> Invocation:
+    def _create_invocation(self, batch: list[LoadedTask], scope: AttemptScope) -> Invocation:
         first = batch[0]
         handler = batch[0].handler
         # A batch gets its items once they are marked.
@@ -487,23 +496,25 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             if handler.limits.batch is None
             else merge_calls(handler, [first.call], [None])
         )
-        marking = partial(HandlerTransaction, batch)
+        create_transaction = partial(HandlerTransaction, batch)
         traced = partial(first.traced, batch)
         around = partial(
             scope.enter, nullcontext if _is_async(handler) else self._registry.thread_context
         )
-        return Invocation(handler, call, traced, marking, self._timeout_of(handler), around)
+        return Invocation(
+            handler, call, traced, create_transaction, self._timeout_of(handler), around
+        )
 
-    async def _call(self, attempt: Invocation, batch: list[LoadedTask]) -> bool:
-        self._attempts[attempt] = batch
+    async def _run_transaction(self, invocation: Invocation, batch: list[LoadedTask]) -> bool:
+        self._invocations[invocation] = batch
         try:
-            with running_task(attempt.call.cause):
-                return await self._caller.run(attempt)
+            with running_task(invocation.call.cause):
+                return await self._caller.run(invocation)
         finally:
-            del self._attempts[attempt]
+            del self._invocations[invocation]
 
     async def _record_failure(
-        self, task: LoadedTask, attempt: Invocation, error: BaseException, started_ms: float
+        self, task: LoadedTask, invocation: Invocation, error: BaseException, started_ms: float
     ) -> str:
         is_timeout = isinstance(error, TimeoutError)
         if isinstance(error, StorageError) and not error.is_outcome_known:
@@ -513,26 +524,26 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         if isinstance(error, HandlerError):
             error = error.cause
         elif isinstance(error, RetryTransactionError) or is_retryable(error.__cause__):
-            most = _CONFLICTS_MAX if self.database.is_postgres else _OUTAGES_MAX
-            if not attempt.has_started or task.claim.claims - task.row.attempts <= most:
+            uncounted_max = _CONFLICTS_MAX if self.database.is_postgres else _OUTAGES_MAX
+            if not invocation.has_started or task.claim.claims - task.row.attempts <= uncounted_max:
                 return await self._failures.defer(
                     task, f"The database requested a retry of the transaction: {error}"
                 )
-        if await self._is_infrastructure(task, attempt, error, is_timeout=is_timeout):
+        if await self._is_caused_by_outage(task, invocation, error, is_timeout=is_timeout):
             return await self._failures.record_outage(task, error)
         if is_timeout:
             # PostgreSQL continues the statement of a disconnected attempt, for up to its timeout.
-            if self.database.is_postgres and await self.database.read(attempt.is_executing):
-                until_ms = self.database.monotonic_ms() + attempt.timeout_s * 1000
+            if self.database.is_postgres and await self.database.read(invocation.is_executing):
+                until_ms = self.database.monotonic_ms() + invocation.timeout_s * 1000
                 task = replace(task, locked_until_ms=until_ms)
-            return await self._failures.record_timeout(task, attempt.timeout_s, started_ms)
+            return await self._failures.record_timeout(task, invocation.timeout_s, started_ms)
         return await self._failures.record_error(task, error, started_ms)
 
-    async def _is_infrastructure(
-        self, task: LoadedTask, attempt: Invocation, error: BaseException, *, is_timeout: bool
+    async def _is_caused_by_outage(
+        self, task: LoadedTask, invocation: Invocation, error: BaseException, *, is_timeout: bool
     ) -> bool:
         """Return whether a failure was caused by an outage of the database, and not by the task."""
-        if not attempt.has_started:
+        if not invocation.has_started:
             return is_timeout or is_outage(error)
         # A handler can also cause such errors itself, for example by ending its own connection.
         if task.claim.claims - task.row.attempts > _OUTAGES_MAX:
@@ -540,11 +551,11 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         if is_timeout:
             server = self.database.server
             await server.wait_for_responses()  # the timeout can end before an outage is detected
-            if server.has_failed_within(attempt.age_s):
+            if server.has_failed_within(invocation.age_s):
                 return True
             # If only its own connection went silent, no other statement has noticed.
-            is_cut_off = attempt.probe is not None and await attempt.probe
-            return is_cut_off or time.monotonic() - server.stuck_at_s < attempt.age_s
+            is_cut_off = invocation.probe is not None and await invocation.probe
+            return is_cut_off or time.monotonic() - server.stuck_at_s < invocation.age_s
         return is_outage(error)
 
     async def renew(self) -> None:
@@ -555,14 +566,16 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         self._slots.reject_stuck_waiters()
         await super().renew()
         before_s = time.monotonic() - self.database.server.timeout_s
-        running = {
-            batch[0].row.task_id: one.deadline
-            for one, batch in self._attempts.items()
-            if one.deadline is not None and one.deadline.created_at_s < before_s
+        deadlines = {
+            batch[0].row.task_id: invocation.deadline
+            for invocation, batch in self._invocations.items()
+            if invocation.deadline is not None and invocation.deadline.created_at_s < before_s
         }
-        if running and self.database.is_postgres:
-            for id in await self.database.read(lambda db: tasks.find_unlocked(db.conn, running)):
-                running[id].disconnect()
+        if deadlines and self.database.is_postgres:
+            for task_id in await self.database.read(
+                lambda db: tasks.find_unlocked(db.conn, deadlines)
+            ):
+                deadlines[task_id].disconnect()
 
     # --- Shutdown
 
@@ -597,12 +610,12 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
 
     async def record_cut_off(self, item: Sequence[LoadedTask]) -> None:
         """Put cancelled tasks back without counting an attempt, unless their thread can still write."""
-        claims = self.claims_of(item)
+        item_claims = self.claims_of(item)
         await self.database.transact(partial(self._failures.record_cut_off, task=item[0]))
         await super().record_cut_off(item)
-        if claims[0] in self._non_atomic.left_to_threads:
+        if item_claims[0] in self._non_atomic.left_to_threads:
             return
-        release = partial(queue.release_abandoned, claims=claims)
+        release = partial(queue.release_abandoned, claims=item_claims)
         # PostgreSQL keeps their rows locked until it has noticed the end of their transaction.
         while await self.database.transact(release, is_atomic=False):  # noqa: ASYNC110
             await asyncio.sleep(_RELEASE_RETRY_S)

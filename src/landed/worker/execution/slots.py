@@ -29,7 +29,7 @@ LONG_S: Final = 5.0
 
 
 @dataclass(eq=False)
-class _Function:
+class _FunctionSlots:
     concurrency: int | None
     """``None`` if the function uses the shared slots."""
     batch: int
@@ -62,24 +62,28 @@ class Slots:
 
     def __init__(self, handlers: Iterable[Handler], concurrency: int, *, is_serial: bool) -> None:
         # A function has one Handler for each event type. They share one Limits object.
-        self._functions: dict[int, _Function] = {}
+        self._functions: dict[int, _FunctionSlots] = {}
         for handler in handlers:
             batch = 1 if is_serial else handler.limits.batch or 1
             is_atomic = not isinstance(handler.function, NonAtomicHandler)
-            function = _Function(handler.limits.concurrency, batch, is_atomic)
+            function = _FunctionSlots(handler.limits.concurrency, batch, is_atomic)
             function = self._functions.setdefault(id(handler.limits), function)
             function.names += handler.names
-        self._by_name = {name: one for one in self._functions.values() for name in one.names}
-        self.batches = {name: one.batch for name, one in self._by_name.items() if one.batch > 1}
+        self._by_name = {
+            name: function for function in self._functions.values() for name in function.names
+        }
+        self.batches = {
+            name: function.batch for name, function in self._by_name.items() if function.batch > 1
+        }
         """The batch size of each function whose tasks can share a slot, by name."""
-        sharing = sum(function.concurrency is None for function in self._functions.values())
+        sharing_count = sum(function.concurrency is None for function in self._functions.values())
         self._concurrency = concurrency
-        self._reserved = int(sharing > 1 and concurrency >= _RESERVE_FROM)
+        self._reserved = int(sharing_count > 1 and concurrency >= _RESERVE_FROM)
         self._is_serial = is_serial
         self._running = self._running_shared = 0
         self._running_long = 0
         self._running_long_shared = 0
-        self._waiting: dict[_Function, None] = {}
+        self._waiting: dict[_FunctionSlots, None] = {}
         self._starts = count(1)
         self._is_closed = False
 
@@ -96,14 +100,14 @@ class Slots:
         With ``is_closed=True``, tasks that are already waiting to start are rejected too.
         """
         self._is_closed = is_closed
-        self._grant()
+        self._grant_slots()
 
     def set_batching(self, name: str, *, is_batching: bool) -> bool:
         """Set whether a function with ``batch=`` claims whole batches, and return the previous setting."""
         function = self._by_name[name]
-        before = function.batch
+        previous_size = function.batch
         function.batch = self.batches[name] if is_batching else 1
-        return before > 1
+        return previous_size > 1
 
     def request(self, held: Mapping[str, int]) -> ClaimRequest:
         """Return how many more tasks the worker may take from the queue, per function.
@@ -115,26 +119,32 @@ class Slots:
             function: sum(held.get(name, 0) for name in function.names) if held else 0
             for function in self._functions.values()
         }
-        shared = [count for function, count in counts.items() if function.concurrency is None]
-        active = sum(map(bool, shared))
+        shared_counts = [
+            count for function, count in counts.items() if function.concurrency is None
+        ]
+        active_count = sum(map(bool, shared_counts))
         prefetch = self._concurrency * max((function.depth for function in counts), default=_DEPTH)
-        total = max(0, prefetch - sum(shared)) + min(len(shared), prefetch)
+        total = max(0, prefetch - sum(shared_counts)) + min(len(shared_counts), prefetch)
         now_s = time.monotonic()
         limits: dict[str, int] = {}
-        for function, count_ in counts.items():
+        for function, held_count in counts.items():
             if function.concurrency is not None:
-                room = max(0, function.concurrency - count_)
+                room = max(0, function.concurrency - held_count)
                 total += room * function.batch
             elif (
                 function.batch > 1
             ):  # claimed only for free slots, so that tasks accumulate meanwhile
-                room = max(0, max(1, self._concurrency // (active + (not count_))) - count_)
+                room = max(
+                    0, max(1, self._concurrency // (active_count + (not held_count))) - held_count
+                )
                 total += room * function.batch
             else:
-                share = max(2, function.depth * self._concurrency // (active + (not count_)))
+                share = max(
+                    2, function.depth * self._concurrency // (active_count + (not held_count))
+                )
                 refill_at = share * (function.depth - 1) // function.depth  # refill in batches
-                room = share - count_ if count_ <= refill_at else 0
-            if now_s < function.left_to_others_until_s and not self._may_start(function):
+                room = share - held_count if held_count <= refill_at else 0
+            if now_s < function.left_to_others_until_s and not self._can_start(function):
                 room = 0
             limits |= dict.fromkeys(function.names, room * function.batch)
         total = total if any(limits.values()) else 0
@@ -154,7 +164,7 @@ class Slots:
             function.waiting_since_s = time.monotonic()
         function.waiters.append(granted)
         self._waiting[function] = None
-        self._grant()
+        self._grant_slots()
         try:
             has_slot = await granted
             started_s = loop.time()
@@ -163,19 +173,19 @@ class Slots:
                 function.depth = _QUICK_DEPTH if loop.time() - started_s < _QUICK_S else _DEPTH
         finally:
             if not granted.cancelled():
-                self._count(function, -1)
-                self._grant()
+                self._add_running(function, -1)
+                self._grant_slots()
 
     @contextmanager
     def running_long(self, handler: Handler) -> Iterator[None]:
         """Count the caller's task as a long one without a transaction. On SQLite, others run beside it."""
         function = self._functions[id(handler.limits)]
-        self._count_long(function, 1)
-        self._grant()
+        self._add_running_long(function, 1)
+        self._grant_slots()
         try:
             yield
         finally:
-            self._count_long(function, -1)
+            self._add_running_long(function, -1)
 
     def reject_stuck_waiters(self) -> None:
         """Reject the tasks that wait behind long ones, so that another worker can start them."""
@@ -188,22 +198,28 @@ class Slots:
                 while function.waiters:
                     self._wake_first(function, has_slot=False)
 
-    def _grant(self) -> None:
-        while ready := [function for function in self._waiting if self._may_start(function)]:
-            function = min(ready, key=lambda one: (one.running, one.last_start))
+    def _grant_slots(self) -> None:
+        while ready := [function for function in self._waiting if self._can_start(function)]:
+            function = min(
+                ready,
+                key=lambda waiting_function: (
+                    waiting_function.running,
+                    waiting_function.last_start,
+                ),
+            )
             function.last_start = next(self._starts)
             function.waiting_since_s = time.monotonic()
             self._wake_first(function, has_slot=not self._is_closed)
 
-    def _wake_first(self, function: _Function, *, has_slot: bool) -> None:
+    def _wake_first(self, function: _FunctionSlots, *, has_slot: bool) -> None:
         granted = function.waiters.popleft()
         if not function.waiters:
             del self._waiting[function]
         if not granted.cancelled():
             granted.set_result(has_slot)
-            self._count(function, 1)
+            self._add_running(function, 1)
 
-    def _may_start(self, function: _Function) -> bool:
+    def _can_start(self, function: _FunctionSlots) -> bool:
         if self._is_closed:
             return True
         if self._is_serial and self._running > self._running_long:
@@ -218,13 +234,13 @@ class Slots:
         reserved = self._reserved if function.running else 0
         return self._running_shared < self._concurrency - reserved
 
-    def _count(self, function: _Function, change: int) -> None:
+    def _add_running(self, function: _FunctionSlots, change: int) -> None:
         function.running += change
         self._running += change
         if function.concurrency is None:
             self._running_shared += change
 
-    def _count_long(self, function: _Function, change: int) -> None:
+    def _add_running_long(self, function: _FunctionSlots, change: int) -> None:
         self._running_long += change
         if function.concurrency is None:
             self._running_long_shared += change
