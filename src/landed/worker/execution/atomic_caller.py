@@ -1,8 +1,17 @@
-"""Runs event handlers, jobs and ``done`` functions, each task or batch in a transaction of its own.
+"""Runs the transaction of a job, an event handler or a ``done`` function.
 
-A handler's changes, the tasks that it enqueues and its completion mark commit atomically (rule H21).
-A function with ``atomic=False`` has no such transaction, and is run by non_atomic_caller.py.
-runner.py decides what runs, and failures.py what follows a failure.
+``HandlerRunner.run_task`` in runner.py calls ``HandlerCaller.run``. Each transaction has four steps:
+
+1. ``Invocation.begin`` marks the task as finished. Nobody else sees that before the commit.
+2. ``_call_function`` calls the application's function in the same transaction.
+3. ``_finish_transaction`` writes the rest of Landed's bookkeeping.
+4. The transaction commits. ``call_in_session`` (transaction/sessions.py) does that for a function with a
+   session, and ``Database`` for any other.
+
+So the function's changes, the tasks that it enqueues and its completion commit atomically (rule H21).
+``HandlerCaller._call_in_transaction`` takes these steps for a ``def``, and ``run_in_session`` for an
+``async def``. A failure is raised to the runner. A function with ``atomic=False`` has no such transaction,
+and is run by non_atomic_caller.py.
 """
 
 from __future__ import annotations
@@ -70,6 +79,308 @@ from landed.worker.transaction.sessions import (
     Tx,
 )
 
+# --- Running a transaction. A ``def`` gets a thread, which is abandoned at its timeout
+
+_GRACE_S: Final = 1.0
+"""Lets PostgreSQL's own timeouts fire first, since their errors are more specific."""
+_PROBE_LEAD_S: Final = 2.0
+
+
+class HandlerCaller:
+    """Runs a handler and marks its work as done in the same transaction."""
+
+    def __init__(self, database: Database, *, on_event: EventCallback) -> None:
+        self._database = database
+        self._on_event = on_event
+        self._pacer = _ReturnPacer()
+
+    async def run(self, invocation: Invocation) -> bool:
+        """Run a task's handler, and commit its changes together with the task's completion.
+
+        Return ``False`` if the task has finished before or its lease is lost.
+
+        Raises:
+            TimeoutError: The handler exceeded its timeout. Its changes are rolled back.
+            HandlerError: The handler raised. Its changes are rolled back.
+            RetryTransactionError: The database asked for the transaction to be retried.
+            StorageError: The database failed. If it failed during the commit, the changes
+                may or may not be stored.
+        """
+        probe_after_s = invocation.timeout_s - min(_PROBE_LEAD_S, invocation.timeout_s / 2)
+        timer = asyncio.get_running_loop().call_later(probe_after_s, self._start_probe, invocation)
+        try:
+            has_run = await self._run_with_write_lock(invocation)
+        except Exception as e:
+            # The server disconnects an overdue function that is between two statements.
+            is_overdue = invocation.has_started and time.monotonic() > invocation.due_s
+            is_outcome_known = getattr(e, "is_outcome_known", True)
+            if is_overdue and is_outage(e) and is_outcome_known:
+                raise TimeoutError from e
+            raise
+        finally:
+            timer.cancel()
+        self._on_event("crash_point", {"point": "after_handler_commit"})
+        return has_run
+
+    async def _run_with_write_lock(self, invocation: Invocation) -> bool:
+        database = self._database
+        async with database.write_lock:
+            if not isinstance(invocation.handler.function, AsyncHandler):
+                return await self._run_on_thread(invocation)
+            with invocation.around():
+                return await run_in_session(
+                    invocation, database, on_event=self._on_event, pacer=self._pacer
+                )
+
+    async def _run_on_thread(self, invocation: Invocation) -> bool:
+        cancellation = _Cancellation()
+        handle = partial(self._call_in_transaction, invocation, cancellation)
+        name = f"handler {invocation.handler.name}"
+        work = asyncio.ensure_future(
+            self._database.run_handler(handle, name=name, around=invocation.around)
+        )
+        try:
+            async with asyncio.timeout(invocation.timeout_s + _GRACE_S):
+                return await asyncio.shield(work)
+        except (TimeoutError, asyncio.CancelledError):
+            work.add_done_callback(discard_outcome)
+            await asyncio.to_thread(cancellation.cancel)
+            raise
+
+    def _call_in_transaction(
+        self, invocation: Invocation, cancellation: _Cancellation, db: AppConnection
+    ) -> bool:
+        """Mark the task as finished, call its ``def``, and complete the bookkeeping before the commit."""
+
+        def finish() -> None:
+            if (deadline := current_deadline()) is not None:
+                deadline.restart()
+            _finish_transaction(invocation, transaction, self._on_event)
+            cancellable.close()
+
+        with ExitStack() as cancellable:
+            cancellable.enter_context(cancellation.covering(db.conn))
+            transaction, must_call = invocation.begin(db)
+            try:
+                if must_call:
+                    call = invocation.call
+                    tx = Tx(db, cause=call.cause, event=call.event, finish=finish)
+                    # A function with a session calls `finish` and commits before it returns here.
+                    _call_function(invocation, partial(invocation.handler.function, tx))
+            except DBAPIError as e:
+                if not invocation.is_committing:
+                    raise
+                failure = failure_of(e, is_committing=True, deadline=current_deadline())
+                raise (as_retry(e) or failure) from e
+            if not invocation.is_committing:  # there was no session to commit
+                finish()
+        return must_call
+
+    def _start_probe(self, invocation: Invocation) -> None:
+        if invocation.deadline is not None and self._database.is_postgres:
+            invocation.probe = asyncio.ensure_future(self._database.read(invocation.is_cut_off))
+            invocation.probe.add_done_callback(discard_outcome)
+
+
+def _call_function(invocation: Invocation, function: Callable[[Any], object]) -> None:
+    """Call the application's function, and wrap its exceptions in ``HandlerError``."""
+    try:
+        with invocation.traced() as update_span:
+            function(invocation.call.argument)
+            update_span(outcome="returned")
+    except (RetryTransactionError, SQLAlchemyError):
+        raise  # the caller decides which of these to retry
+    except BaseException as e:  # even SystemExit must not end the worker
+        is_stopped = in_greenlet() and not isinstance(e, Exception | SystemExit)
+        if is_stopped or invocation.is_committing:
+            raise
+        raise HandlerError(e) from e
+
+
+def _finish_transaction(
+    invocation: Invocation, transaction: CallTransaction, on_event: EventCallback
+) -> None:
+    transaction.finish()
+    invocation.is_committing = True
+    if invocation.has_started:
+        on_event("crash_point", {"point": "before_handler_commit"})
+
+
+class _Cancellation:
+    """A handle with which the event loop aborts a handler's transaction, since Python cannot stop a thread."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._abort: Callable[[], None] | None = None
+        self._is_cancelled = False
+
+    @contextmanager
+    def covering(self, conn: Connection) -> Iterator[None]:
+        """Make a connection's transaction cancellable within the block.
+
+        After ``cancel`` is called, every further statement on the connection fails.
+        """
+        with self._lock:
+            self._raise_if_cancelled()
+            if not is_postgres(conn.dialect):
+                driver: Any = conn.connection.driver_connection
+                # A connection from the application's own creator or factory can only be interrupted.
+                self._abort = getattr(driver, "cancel", driver.interrupt)
+            elif (deadline := current_deadline()) is not None:
+                self._abort = deadline.disconnect
+        try:
+            with listening(conn, "before_cursor_execute", self._raise_if_cancelled):
+                yield
+        finally:
+            with self._lock:
+                self._abort = None
+
+    def cancel(self) -> None:
+        """End a running handler's transaction, so that it cannot commit and its locks are released."""
+        with self._lock:
+            self._is_cancelled = True
+            if self._abort is not None:
+                self._abort()
+
+    def _raise_if_cancelled(self, *_statement: object) -> None:
+        if self._is_cancelled:
+            raise TimeoutError(
+                "The handler exceeded its timeout or its worker has stopped, so its changes are rolled back."
+            )
+
+
+# --- Async handlers
+#
+# They run on the application's event loop and in its own sessions, because pooled async connections belong to
+# the loop that opened them. The completion mark is written through the same connection.
+
+
+class _ReturnPacer:
+    """A throttle that returns database connections to the pool one at a time.
+
+    SQLAlchemy closes returned connections beyond ``pool_size``. When many handlers finish together,
+    the throttle lets new handlers reuse those connections instead of opening new ones.
+    """
+
+    def __init__(self) -> None:
+        self._lock = asyncio.Lock()
+
+    async def wait(self) -> None:
+        """Wait until this caller may return its connection to the pool.
+
+        Callers continue one at a time, and other coroutines run in between.
+        """
+        async with self._lock:
+            await asyncio.sleep(0)
+
+
+async def run_in_session(
+    invocation: Invocation, database: Database, *, on_event: EventCallback, pacer: _ReturnPacer
+) -> bool:
+    """Run an async handler in a new session, and mark its task as done in the same transaction.
+
+    Return ``False`` if the task has finished before or its lease is lost. For errors, see
+    ``HandlerCaller.run``.
+    """
+    handler: Any = invocation.handler.function
+    session: AsyncSession = handler.sessions()
+    outer: OuterTransaction | None = None
+
+    def begin(sync_session: Session) -> tuple[OuterTransaction, CallTransaction, bool]:
+        nonlocal outer
+        outer = OuterTransaction(sync_session)
+        transaction, must_call = invocation.begin(database.context.on(outer.conn))
+        return outer, transaction, must_call
+
+    def finish() -> None:
+        timeout.reschedule(asyncio.get_running_loop().time() + deadline.seconds + _GRACE_S)
+        deadline.restart()
+        _finish_transaction(invocation, transaction, on_event)
+
+    def run(sync_session: Session) -> None:
+        if must_call:
+            db = database.context.on(outer_transaction.conn)
+            call = invocation.call
+            tx = Tx(db, cause=call.cause, event=call.event, session=sync_session, finish=finish)
+            _call_function(invocation, partial(handler, session, tx))
+        else:
+            finish()
+            outer_transaction.commit()
+
+    async def close() -> None:
+        if outer is not None and is_postgres(outer.conn.dialect):
+            await pacer.wait()
+        await _close_session(session, lambda: outer)
+
+    with Deadline(handler.sessions.kw["bind"].sync_engine.engine) as deadline:
+        try:
+            async with asyncio.timeout(deadline.seconds + _GRACE_S):  # connecting has no deadline
+                outer_transaction, transaction, must_call = await session.run_sync(begin)
+            async with asyncio.timeout(invocation.timeout_s) as timeout:
+                await session.run_sync(run)
+        except DBAPIError as e:
+            failure = failure_of(e, is_committing=invocation.is_committing, deadline=deadline)
+            raise (as_retry(e) or failure) from e
+        except OSError as e:  # asyncpg does not wrap a socket's errors
+            if (
+                invocation.has_started
+                and not invocation.is_committing
+                and isinstance(e, TimeoutError)
+            ):
+                raise
+            raise StorageError(
+                f"the database failed: {e!r}", is_outcome_known=not invocation.is_committing
+            ) from e
+        finally:
+            # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
+            await asyncio.shield(asyncio.ensure_future(close()))
+    return must_call
+
+
+async def run_discarded(
+    sessions: async_sessionmaker[AsyncSession],
+    work: Callable[[Connection, Callable[[Any, Tx, Any], None]], None],
+) -> None:
+    """Run ``work`` in a transaction that is always rolled back, for a dry run of async handlers.
+
+    ``work`` is synchronous. It gets the connection, and a function ``(handler, tx, argument)`` that
+    runs an async handler on that connection.
+    """
+    session = sessions()
+    outer: OuterTransaction | None = None
+
+    def start(sync_session: Session) -> None:
+        nonlocal outer
+        outer = OuterTransaction(sync_session)
+        conn = outer.conn
+        # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
+        conn.execute(delete(task_rows).where(false()))
+
+        def call(handler: AsyncHandler, tx: Tx, argument: Any) -> None:
+            handler_session = handler.sessions()
+            try:
+                handler(handler_session, tx, argument)
+            finally:
+                handler_session.sync_session.close()
+
+        work(conn, call)
+
+    try:
+        await session.run_sync(start)
+    finally:
+        await asyncio.shield(asyncio.ensure_future(_close_session(session, lambda: outer)))
+
+
+async def _close_session(
+    session: AsyncSession, get_outer: Callable[[], OuterTransaction | None]
+) -> None:
+    try:
+        await session.close()
+    finally:
+        if (transaction := get_outer()) is not None:
+            await session.run_sync(lambda _: transaction.end())
+
+
 # --- Landed's statements in a handler's transaction
 
 _SETTINGS: Final = ("role", "search_path")
@@ -77,7 +388,7 @@ _SAVE_SETTINGS: Final = ", ".join(
     f"pg_catalog.set_config('landed.{name}', pg_catalog.current_setting('{name}'), true)"
     for name in _SETTINGS
 )
-# A RESET ALL forgets the remembered values. Both settings then stay as the function has left them.
+# RESET ALL clears the saved values. Both settings then stay as the function has left them.
 _READ_SETTINGS: Final = f"SELECT {DURABLE}" + "".join(
     f", pg_catalog.current_setting('{name}'), coalesce(nullif("
     f"pg_catalog.current_setting('landed.{name}'), ''), pg_catalog.current_setting('{name}'))"
@@ -90,9 +401,9 @@ SELECT 1 FROM pg_catalog.pg_stat_activity
 WHERE datname = pg_catalog.current_database() AND backend_xid IS NOT NULL AND state = 'active'
   AND abs(extract(epoch FROM pg_catalog.clock_timestamp() - xact_start) - CAST(:age_s AS float8)) < 2
 """
-_EXECUTING: Final = text(f"{_ITS_STATEMENT} AND wait_event_type IS DISTINCT FROM 'Client'")
+_EXECUTING: Final = text(f"{_OWN_STATEMENT} AND wait_event_type IS DISTINCT FROM 'Client'")
 _CUT_OFF: Final = text(
-    f"{_ITS_STATEMENT} AND wait_event = 'ClientRead' AND query NOT ILIKE 'COPY %'"
+    f"{_OWN_STATEMENT} AND wait_event = 'ClientRead' AND query NOT ILIKE 'COPY %'"
     " AND state_change < pg_catalog.clock_timestamp() - interval '1 s'"
 )
 _WRITE_SETTINGS: Final = text(
@@ -117,7 +428,10 @@ class CallTransaction(ABC):
         """Record the work as done, and return ``False`` if the function must not run."""
 
     def prepare_call(self, previous: HandlerCall, *, is_repeated: bool) -> HandlerCall:
-        """Return the call to make after ``begin``. ``is_repeated`` means that ``previous`` has been made."""
+        """Return the call to make after ``begin``.
+
+        ``is_repeated`` means that the transaction is being retried, so ``previous`` was already called.
+        """
         del is_repeated
         return previous
 
@@ -131,7 +445,7 @@ class CallTransaction(ABC):
         is_test = self._db.conn.in_nested_transaction()
         timeout_ms = max(1, int(timeout_s * 1000))
         timeouts = () if is_test else ("statement_timeout", "idle_in_transaction_session_timeout")
-        return f"SELECT {_REMEMBER}" + "".join(
+        return f"SELECT {_SAVE_SETTINGS}" + "".join(
             f", pg_catalog.set_config('{name}', '{timeout_ms}', true)" for name in timeouts
         )
 
@@ -141,10 +455,12 @@ class CallTransaction(ABC):
         This fails if the function left the transaction unusable.
         """
         conn = self._db.conn
-        current = initial = {}
+        current: dict[str, str] = {}
+        initial: dict[str, str] = {}
         if is_postgres(conn.dialect):
             row = conn.exec_driver_sql(_READ_SETTINGS).one()
-            current, initial = (dict(zip(_SETTINGS, row[at::2], strict=True)) for at in (1, 2))
+            current = dict(zip(_SETTINGS, row[1::2], strict=True))
+            initial = dict(zip(_SETTINGS, row[2::2], strict=True))
         if current != initial:
             conn.execute(_WRITE_SETTINGS, {**initial, "is_local": False})
         self._complete()
@@ -175,7 +491,7 @@ class Invocation:
     is_committing: bool = False
     """Whether only the commit remains, so that a failure may have an unknown outcome."""
     probe: asyncio.Future[bool] | None = None
-    """``is_cut_off`` from shortly before the timeout, which may end the session on the server."""
+    """The result of ``is_cut_off``. It is queried shortly before the timeout, which may end the session."""
 
     def begin(self, db: AppConnection) -> tuple[CallTransaction, bool]:
         """Begin the bookkeeping, and return it and whether the function is called next."""
@@ -278,304 +594,6 @@ class HandlerTransaction(CallTransaction):
 
     def _task_ids(self) -> list[UUID]:
         return [task.row.task_id for task in self._batch]
-
-
-# --- Async handlers
-#
-# They run on the application's event loop and in its own sessions, because pooled async connections belong to
-# the loop that opened them. The completion mark is written through the same connection.
-
-
-class _ReturnPacer:
-    """A throttle that returns database connections to the pool one at a time.
-
-    SQLAlchemy closes returned connections beyond ``pool_size``. When many handlers finish together,
-    the throttle lets new handlers reuse those connections instead of opening new ones.
-    """
-
-    def __init__(self) -> None:
-        self._lock = asyncio.Lock()
-
-    async def wait(self) -> None:
-        """Wait until this caller may return its connection to the pool.
-
-        Callers continue one at a time, and other coroutines run in between.
-        """
-        async with self._lock:
-            await asyncio.sleep(0)
-
-
-async def run_in_session(
-    invocation: Invocation, database: Database, *, on_event: EventCallback, pacer: _ReturnPacer
-) -> bool:
-    """Run an async handler in a new session, and mark its task as done in the same transaction.
-
-    Return ``False`` if the task has finished before or its lease is lost. For errors, see
-    ``HandlerCaller.run``.
-    """
-    handler: Any = invocation.handler.function
-    session: AsyncSession = handler.sessions()
-    outer: OuterTransaction | None = None
-
-    def begin(sync_session: Session) -> tuple[OuterTransaction, CallTransaction, bool]:
-        nonlocal outer
-        outer = OuterTransaction(sync_session)
-        return outer, *invocation.begin(database.context.on(outer.conn))
-
-    def finish() -> None:
-        timeout.reschedule(asyncio.get_running_loop().time() + deadline.seconds + _GRACE_S)
-        deadline.restart()
-        _finish_transaction(invocation, transaction, on_event)
-
-    def run(sync_session: Session) -> None:
-        if must_call:
-            db = database.context.on(outer_transaction.conn)
-            call = invocation.call
-            tx = Tx(db, cause=call.cause, event=call.event, session=sync_session, finish=finish)
-            _call_function(invocation, partial(handler, session, tx))
-        else:
-            finish()
-            outer_transaction.commit()
-
-    async def close() -> None:
-        if outer is not None and is_postgres(outer.conn.dialect):
-            await pacer.wait()
-        await _close_session(session, lambda: outer)
-
-    with Deadline(handler.sessions.kw["bind"].sync_engine.engine) as deadline:
-        try:
-            async with asyncio.timeout(deadline.seconds + _GRACE_S):  # connecting has no deadline
-                outer_transaction, transaction, must_call = await session.run_sync(begin)
-            async with asyncio.timeout(invocation.timeout_s) as timeout:
-                await session.run_sync(run)
-        except DBAPIError as e:
-            failure = failure_of(e, is_committing=invocation.is_committing, deadline=deadline)
-            raise (as_retry(e) or failure) from e
-        except OSError as e:  # asyncpg does not wrap a socket's errors
-            if (
-                invocation.has_started
-                and not invocation.is_committing
-                and isinstance(e, TimeoutError)
-            ):
-                raise
-            raise StorageError(
-                f"the database failed: {e!r}", is_outcome_known=not invocation.is_committing
-            ) from e
-        finally:
-            # Shielded from the worker's shutdown, so that the connection returns to the application's pool.
-            await asyncio.shield(asyncio.ensure_future(close()))
-    return must_call
-
-
-async def run_discarded(
-    sessions: async_sessionmaker[AsyncSession],
-    work: Callable[[Connection, Callable[[Any, Tx, Any], None]], None],
-) -> None:
-    """Run ``work`` in a transaction that is always rolled back, for a dry run of async handlers.
-
-    ``work`` is synchronous. It gets the connection, and a function ``(handler, tx, argument)`` that
-    runs an async handler on that connection.
-    """
-    session = sessions()
-    outer: OuterTransaction | None = None
-
-    def start(sync_session: Session) -> None:
-        nonlocal outer
-        outer = OuterTransaction(sync_session)
-        conn = outer.conn
-        # Python's SQLite driver begins a transaction at the first write. An earlier savepoint would commit.
-        conn.execute(delete(task_rows).where(false()))
-
-        def call(handler: AsyncHandler, tx: Tx, argument: Any) -> None:
-            handler_session = handler.sessions()
-            try:
-                handler(handler_session, tx, argument)
-            finally:
-                handler_session.sync_session.close()
-
-        work(conn, call)
-
-    try:
-        await session.run_sync(start)
-    finally:
-        await asyncio.shield(asyncio.ensure_future(_close_session(session, lambda: outer)))
-
-
-async def _close_session(
-    session: AsyncSession, get_outer: Callable[[], OuterTransaction | None]
-) -> None:
-    try:
-        await session.close()
-    finally:
-        if (transaction := get_outer()) is not None:
-            await session.run_sync(lambda _: transaction.end())
-
-
-# --- Synchronous handlers. Each gets a thread, which is abandoned on timeout
-
-_GRACE_S: Final = 1.0
-"""Lets PostgreSQL's own timeouts fire first, since their errors are more specific."""
-_PROBE_LEAD_S: Final = 2.0
-
-
-class HandlerCaller:
-    """Runs a handler and marks its work as done in the same transaction."""
-
-    def __init__(self, database: Database, *, on_event: EventCallback) -> None:
-        self._database = database
-        self._on_event = on_event
-        self._pacer = _ReturnPacer()
-
-    async def run(self, invocation: Invocation) -> bool:
-        """Run a task's handler, and commit its changes together with the task's completion.
-
-        Return ``False`` if the task has finished before or its lease is lost.
-
-        Raises:
-            TimeoutError: The handler exceeded its timeout. Its changes are rolled back.
-            HandlerError: The handler raised. Its changes are rolled back.
-            RetryTransactionError: The database asked for the transaction to be retried.
-            StorageError: The database failed. If it failed during the commit, the changes
-                may or may not be stored.
-        """
-        probe_after_s = invocation.timeout_s - min(_PROBE_LEAD_S, invocation.timeout_s / 2)
-        timer = asyncio.get_running_loop().call_later(probe_after_s, self._start_probe, invocation)
-        try:
-            has_run = await self._run_with_write_lock(invocation)
-        except Exception as e:
-            # The server disconnects an overdue function that is between two statements.
-            is_overdue = invocation.has_started and time.monotonic() > invocation.due_s
-            if is_overdue and is_outage(e) and getattr(e, "is_outcome_known", True):
-                raise TimeoutError from e
-            raise
-        finally:
-            timer.cancel()
-        self._on_event("crash_point", {"point": "after_handler_commit"})
-        return has_run
-
-    def _start_probe(self, invocation: Invocation) -> None:
-        if invocation.deadline is not None and self._database.is_postgres:
-            invocation.probe = asyncio.ensure_future(self._database.read(invocation.is_cut_off))
-            invocation.probe.add_done_callback(discard_outcome)
-
-    async def _run_with_write_lock(self, invocation: Invocation) -> bool:
-        database = self._database
-        async with database.write_lock:
-            if not isinstance(invocation.handler.function, AsyncHandler):
-                return await self._run_on_thread(invocation)
-            with invocation.around():
-                return await run_in_session(
-                    invocation, database, on_event=self._on_event, pacer=self._pacer
-                )
-
-    async def _run_on_thread(self, invocation: Invocation) -> bool:
-        cancellation = _Cancellation()
-        handle = partial(self._call_in_transaction, invocation, cancellation)
-        name = f"handler {invocation.handler.name}"
-        work = asyncio.ensure_future(
-            self._database.run_handler(handle, name=name, around=invocation.around)
-        )
-        try:
-            async with asyncio.timeout(invocation.timeout_s + _GRACE_S):
-                return await asyncio.shield(work)
-        except (TimeoutError, asyncio.CancelledError):
-            work.add_done_callback(discard_outcome)
-            await asyncio.to_thread(cancellation.cancel)
-            raise
-
-    def _call_in_transaction(
-        self, invocation: Invocation, cancellation: _Cancellation, db: AppConnection
-    ) -> bool:
-        def finish() -> None:
-            if (deadline := current_deadline()) is not None:
-                deadline.restart()
-            _finish_transaction(invocation, transaction, self._on_event)
-            cancellable.close()
-
-        with ExitStack() as cancellable:
-            cancellable.enter_context(cancellation.covering(db.conn))
-            transaction, must_call = invocation.begin(db)
-            try:
-                if must_call:
-                    tx = Tx(
-                        db, cause=invocation.call.cause, event=invocation.call.event, finish=finish
-                    )
-                    _call_function(invocation, partial(invocation.handler.function, tx))
-            except DBAPIError as e:
-                if not invocation.is_committing:
-                    raise
-                failure = failure_of(e, is_committing=True, deadline=current_deadline())
-                raise (as_retry(e) or failure) from e
-            if not invocation.is_committing:  # there was no session to commit
-                finish()
-        return must_call
-
-
-class _Cancellation:
-    """A handle with which the event loop aborts a handler's transaction, since Python cannot stop a thread."""
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._abort: Callable[[], None] | None = None
-        self._is_cancelled = False
-
-    @contextmanager
-    def covering(self, conn: Connection) -> Iterator[None]:
-        """Make a connection's transaction cancellable within the block.
-
-        After ``cancel`` is called, every further statement on the connection fails.
-        """
-        with self._lock:
-            self._raise_if_cancelled()
-            if not is_postgres(conn.dialect):
-                driver: Any = conn.connection.driver_connection
-                # A connection from the application's own creator or factory can only be interrupted.
-                self._abort = getattr(driver, "cancel", driver.interrupt)
-            elif (deadline := current_deadline()) is not None:
-                self._abort = deadline.disconnect
-        try:
-            with listening(conn, "before_cursor_execute", self._raise_if_cancelled):
-                yield
-        finally:
-            with self._lock:
-                self._abort = None
-
-    def cancel(self) -> None:
-        """End a running handler's transaction, so that it cannot commit and its locks are released."""
-        with self._lock:
-            self._is_cancelled = True
-            if self._abort is not None:
-                self._abort()
-
-    def _raise_if_cancelled(self, *_statement: object) -> None:
-        if self._is_cancelled:
-            raise TimeoutError(
-                "The handler exceeded its timeout or its worker has stopped, so its changes are rolled back."
-            )
-
-
-def _call_function(invocation: Invocation, function: Callable[[Any], object]) -> None:
-    """Call the application's function, and wrap its exceptions in ``HandlerError``."""
-    try:
-        with invocation.traced() as update_span:
-            function(invocation.call.argument)
-            update_span(outcome="returned")
-    except (RetryTransactionError, SQLAlchemyError):
-        raise  # the caller decides which of these to retry
-    except BaseException as e:  # even SystemExit must not end the worker
-        is_stopped = in_greenlet() and not isinstance(e, Exception | SystemExit)
-        if is_stopped or invocation.is_committing:
-            raise
-        raise HandlerError(e) from e
-
-
-def _finish_transaction(
-    invocation: Invocation, transaction: CallTransaction, on_event: EventCallback
-) -> None:
-    transaction.finish()
-    invocation.is_committing = True
-    if invocation.has_started:
-        on_event("crash_point", {"point": "before_handler_commit"})
 
 
 def discard_outcome(work: asyncio.Future[Any]) -> None:

@@ -45,10 +45,10 @@ class _CronProgress:
 
 
 def forget_removed_schedules(db: AppConnection, registry: Registry) -> None:
-    """Delete the cursors of the jobs that have no ``cron=``, so that a later schedule starts anew.
+    """Delete the cursors of the jobs that have no ``cron=``, so that a later schedule starts afresh.
 
-    Call it periodically, because the previous release writes its cursors until it stops. An unknown
-    job keeps its cursor: it may belong to other workers, which are down.
+    Call it periodically, because the previous release writes its cursors until it stops. The cursor of
+    an unknown job is kept, because that job may belong to other workers that are down.
     """
     if names := [_CURSOR + name for name in registry.jobs if name not in registry.schedules]:
         db.conn.execute(delete(meta).where(meta.c.name.in_(names)))
@@ -78,7 +78,8 @@ class Scheduler:
     async def run_once(self) -> int:
         """Enqueue the runs of cron jobs that are due, and return their number."""
         count = 0
-        if (restores := last_sighting(self._database.context).restores) != self._restores:
+        restores = last_sighting(self._database.context).restores
+        if restores != self._restores:
             self._restores = restores
             self._progress.clear()  # the restored database lacks the ticks since its backup
         for name, cron in self._registry.schedules.items():
@@ -103,7 +104,7 @@ class Scheduler:
             start = datetime.fromisoformat(stored)
         else:
             start = progress.done_until
-        # A start in the future, from a clock that was wrong, yields nothing and is overwritten.
+        # After a wrong clock, the start may be in the future. No tick is due then, and it is overwritten.
         due_ticks = takewhile(lambda tick: tick <= now, schedule.ticks_after(start))
         first_tick = next(schedule.ticks_after(start), now)
         if first_tick <= now and scope_of("function", name) in read_pauses(db.conn):

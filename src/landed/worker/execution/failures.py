@@ -1,4 +1,7 @@
-"""A loaded handler task, and the retry or incident that follows its failure."""
+"""A loaded task, and the retry or incident that follows its failure.
+
+``HandlerRunner.run_task`` in runner.py calls ``FailureRecorder`` after a failed attempt.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,7 @@ TRIES_MAX: Final = 10
 DEFER_US: Final = 60_000_000
 """The delay of a task that cannot run until an operator or a deployment changes something."""
 _CRASHES_MIN: Final = 3
-"""After two crashes in a row, a worker runs only one such task at a time, so the third is its own."""
+"""After two crashes in a row, a task is the only suspect that its worker runs. So it caused the third."""
 _OUTAGE_DELAY_MAX_US: Final = 10_000_000
 _TRACEBACK_CHARS: Final = 8_000
 _PART_CHARS: Final = 2_000
@@ -101,7 +104,7 @@ def merge_calls(
 
     ``traces`` has the ``traceparent`` of each call.
     """
-    # Jobs with equal arguments cannot be told apart, so each counts from the earliest of them.
+    # Jobs with equal arguments are indistinguishable, so they all get the earliest of their times.
     since_us: dict[object, int | None] = {}
     for call in sorted(calls, key=lambda call: call.cause.since_us or 0):
         if call.cause.kind == "job":
@@ -113,12 +116,15 @@ def merge_calls(
         with running_item(cause, call.event), _trace_call(handler, call, trace):
             yield
 
-    pairs = zip(calls, traces, strict=True)
     times = [call.cause.since_us for call in calls if call.cause.since_us is not None]
     tenant = calls[0].cause.tenant
     earliest_us = min(times, default=None)
+    items = [
+        (call.argument, partial(enter_cause, call, trace))
+        for call, trace in zip(calls, traces, strict=True)
+    ]
     return HandlerCall(
-        argument=create_batch([(one.argument, partial(enter_cause, one, at)) for one, at in pairs]),
+        argument=create_batch(items),
         cause=Cause(kind=BATCH, id=handler.name, tenant=tenant, since_us=earliest_us),
         subject=handler.name,
         span={},
@@ -138,11 +144,11 @@ class LoadedTask(Struct, frozen=True):
     handler: Handler
     call: HandlerCall
     claimed_ms: float
-    """On the monotonic clock."""
+    """The monotonic time at which it was loaded."""
     build_call: Callable[[], HandlerCall]
     """Decodes the argument again."""
     locked_until_ms: float = 0.0
-    """Until this monotonic time, a statement of its disconnected attempt may keep it locked."""
+    """Until this monotonic time, a statement of a disconnected attempt may keep the task's row locked."""
     scope: AttemptScope | None = None
     """The scope of its attempt, once that has begun."""
 
@@ -157,7 +163,7 @@ class LoadedTask(Struct, frozen=True):
         return not isinstance(self.handler.function, NonAtomicHandler)
 
     def describe_attempt(self, *, is_batch: bool = False) -> Attempt:
-        """Return the names of its attempt, or of the batch that it is in."""
+        """Return the ``Attempt`` that describes this task, or the batch that contains it."""
         return Attempt(
             kind=cast("AttemptKind", self.row.kind),
             function=self.handler.name,
@@ -206,12 +212,16 @@ def describe_failure(error: BaseException, function: str) -> TaskFailure:
     """Return the message, code location and incident grouping key of a handler's exception."""
     kind = type(error).__name__
     text = prepare_error(error)
-    frames = [one for one in traceback.walk_tb(error.__traceback__) if is_application_frame(one[0])]
+    frames = [
+        (frame, line_number)
+        for frame, line_number in traceback.walk_tb(error.__traceback__)
+        if is_application_frame(frame)
+    ]
     if not frames:
         return TaskFailure(text, None, incidents.cause_digest(function, kind))
     frame, line_number = frames[-1]
     code = frame.f_code
-    # The text of the line, because another release changes its number.
+    # The cause includes the line's text and not its number, which changes between releases.
     line = linecache.getline(code.co_filename, line_number).strip() or str(line_number)
     where = f"{code.co_name}, in {Path(code.co_filename).name} line {line_number}"
     return TaskFailure(text, where, incidents.cause_digest(function, kind, code.co_name, line))
@@ -227,8 +237,10 @@ def format_traceback(error: BaseException) -> str:
     while first_frame is not None and not is_application_frame(first_frame.tb_frame):
         first_frame = first_frame.tb_next
     parts = traceback.format_exception(type(error), error, first_frame or error.__traceback__)
-    parts = [prepare_error(_SOURCE.sub(r"\1\2", one)) for one in parts]
-    text = "".join(one if len(one) <= _PART_CHARS else f"{one[:_PART_CHARS]}…\n" for one in parts)
+    parts = [prepare_error(_SOURCE.sub(r"\1\2", part)) for part in parts]
+    text = "".join(
+        part if len(part) <= _PART_CHARS else f"{part[:_PART_CHARS]}…\n" for part in parts
+    )
     return text if len(text) <= _TRACEBACK_CHARS else f"…{text[-_TRACEBACK_CHARS:]}"
 
 
@@ -312,7 +324,7 @@ class FailureRecorder:
         self._report(task, error)
 
     def record_cut_off(self, db: AppConnection, task: LoadedTask) -> None:
-        """Open an incident if shutdowns keep cutting a task off. Its retries would never run out."""
+        """Open an incident if shutdowns keep interrupting a task, because those use up no retries."""
         if task.claim.claims - task.row.attempts < TRIES_MAX:
             return
         if claims.lock_held(db.conn, [task.claim]):
@@ -344,11 +356,10 @@ class FailureRecorder:
 
     def report_batch(self, batch: Sequence[LoadedTask], error: BaseException) -> None:
         """Log the failure of a batch. Nothing is stored, because it is not known which task caused it."""
-        text = (
-            "The handler exceeded its timeout."
-            if type(error) is TimeoutError
-            else prepare_error(error)
-        )
+        if type(error) is TimeoutError:
+            text = "The handler exceeded its timeout."
+        else:
+            text = prepare_error(error)
         if isinstance(error, RetryTransactionError):
             text += " If this is frequent, sort the items by the rows that they lock."
         entry = FailureLogEntry(f"a batch of {len(batch)}, whose tasks now run alone", text, error)
@@ -428,7 +439,7 @@ class FailureRecorder:
             # Above READ COMMITTED, a long task's lease ends with its rollback, so it may be claimed by now.
             claims.requeue(db, task.claim, delay_us=delay_us, ends_any_lease=True)
             if needs_incident and is_queued:
-                # Its own group, because the text of a group must be true of all its tasks.
+                # A separate group, because an incident's text must be true of all tasks in its group.
                 regrouped = failure._replace(
                     cause=incidents.cause_digest(STILL_FAILING, failure.cause)
                 )
@@ -468,7 +479,7 @@ class FailureRecorder:
 
     async def _store(self, task: LoadedTask, write: Callable[[AppConnection], object]) -> None:
         def write_if_held(db: AppConnection) -> None:
-            # Without a row lock to wait for, only the lease shows that no other worker runs it by now.
+            # A task with atomic=False holds no row lock. Only its lease shows that no other worker runs it.
             if claims.lock_if_held(db.conn, task.claim):
                 incidents.close_subjects(
                     db, [task.row.task_id], only=incidents.OVERDUE, note="its attempt has ended"

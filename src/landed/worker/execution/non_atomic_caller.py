@@ -1,7 +1,7 @@
-"""Calls a function with ``atomic=False``, and stores its return.
+"""Calls a function with ``atomic=False``, and records that it has returned.
 
-The function is not started again while it runs (see run_locks.py). Its return counts, even after its
-timeout or an outage of the database, unless its worker has stopped before.
+The function is not started again while it runs (see run_locks.py). Once it returns, its task is done,
+even after its timeout or a database outage. The exception is a return after its worker has stopped.
 """
 
 from __future__ import annotations
@@ -120,7 +120,7 @@ class NonAtomicCaller:
         return self._lock
 
     async def _store_return(self, claim: claims.Claim) -> None:
-        """Mark a task as done, and outlast any outage, since only this process knows of the return."""
+        """Mark a task as done. Retry through any outage, since only this process knows that it returned."""
         while True:
             try:
                 return await self._database.transact(partial(_mark_returned, claim))
@@ -162,7 +162,8 @@ async def _call_async(function: NonAtomicHandler, invocation: Invocation) -> Non
             async with timeout:
                 await function.run(invocation.call.cause, invocation.call.argument)
             if timeout.expired() or task.cancelling():
-                raise asyncio.CancelledError  # noqa: TRY301  # it has caught that, and is unfinished
+                # The function has caught its cancellation, so its work is unfinished.
+                raise asyncio.CancelledError  # noqa: TRY301
             update_span(outcome="returned")
     except (Exception, SystemExit, asyncio.CancelledError) as e:
         # The function may have turned a cancellation into another error, or raised its own.

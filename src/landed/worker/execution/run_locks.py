@@ -144,7 +144,7 @@ class RunLock:
 class Takeover(ConditionalLoop):
     """The worker loop that frees the started tasks of dead workers, so that they can be claimed again.
 
-    After an outage, live workers have no lock and no lease either. So it looks twice.
+    After an outage, live workers have no lock and no lease either. So it checks twice, with a pause between.
     """
 
     name = "takeover"

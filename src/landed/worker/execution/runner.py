@@ -1,6 +1,10 @@
-"""The worker loop of the ``handle`` queue: which handlers, jobs and ``done`` functions run, and when.
+"""The worker loop of the ``handle`` queue, which runs jobs, event handlers and ``done`` functions.
 
-handlers.py runs one transaction, and failures.py decides what follows a failure.
+Start with ``HandlerRunner.run_task``, which is the path of one task. The dispatcher
+(dispatch/dispatcher.py) claims tasks, calls ``load`` for them, and passes each loaded task to ``work``.
+``run_task`` then waits for a slot and runs the task. The path goes on in atomic_caller.py, which marks
+the task as finished, calls its function and commits, or in failures.py, which chooses between a retry
+and an incident.
 """
 
 from __future__ import annotations
@@ -9,7 +13,7 @@ import asyncio
 import random
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import (
     AbstractAsyncContextManager,
     nullcontext,
@@ -49,8 +53,14 @@ from landed.worker.execution.failures import (
 from landed.worker.execution.non_atomic_caller import NonAtomicCaller
 from landed.worker.execution.slots import LONG_S, Slots
 from landed.worker.jobs import merge_followers
-from landed.worker.store import claims as queue
 from landed.worker.store import incidents, tasks
+from landed.worker.store.claims import (
+    Claim,
+    ClaimRequest,
+    count_expired_leases,
+    release_abandoned,
+    requeue,
+)
 from landed.worker.transaction.non_atomic import NonAtomicHandler
 from landed.worker.transaction.sessions import (
     AsyncHandler,
@@ -59,9 +69,9 @@ from landed.worker.transaction.sessions import (
 )
 
 _OUTAGES_MAX: Final = 10
-"""After this many claims without a counted attempt, a failure in the handler always counts."""
+"""After this many claims without a counted attempt, even an outage counts as a failed attempt."""
 _CONFLICTS_MAX: Final = 100
-"""The same for deadlocks and serialization failures on PostgreSQL, where correct handlers have many."""
+"""The same limit for deadlocks and serialization failures on PostgreSQL, where correct code has many."""
 _RELEASE_RETRY_S: Final = 0.05
 _LOGGED_OUTCOMES: Final = {
     "done": "succeeded",
@@ -69,18 +79,16 @@ _LOGGED_OUTCOMES: Final = {
     "deferred": "deferred",
     "unknown": "unknown",
 }
-"""By the label in the event ``handling.ended``. Any other attempt has failed."""
+"""The logged outcome for each label of the event ``handling.ended``. Any other label is a failure."""
 
 CallBuilder = Callable[[tasks.TaskRow, Handler], HandlerCall]
 """Builds one task's call. Raises ``PayloadUnreadableError``, or ``ConfigurationError`` if this release cannot."""
-Loader = Callable[[AppConnection | None, Registry, Sequence[queue.Claim]], CallBuilder]
-"""Reads the inputs of several tasks of one kind. It gets a connection unless their claims have them."""
+Loader = Callable[[AppConnection | None, Registry, Sequence[Claim]], CallBuilder]
+"""Reads the inputs of several tasks of one kind. It gets no connection if their claims contain the inputs."""
 _Write = Callable[[AppConnection], object]
-_Caller = Callable[[Invocation, list[LoadedTask]], Awaitable[bool]]
-"""Calls a function and stores its completion. Returns ``False`` if the task was no longer this worker's."""
 
 
-def _is_suspect(claim: queue.Claim) -> bool:
+def _is_suspect(claim: Claim) -> bool:
     """Return whether a task may be crashing the workers that run it.
 
     One expired lease is not enough, because that is usual after a deployment.
@@ -98,16 +106,19 @@ def _split_batches(loaded: Sequence[LoadedTask]) -> list[list[LoadedTask]]:
     """Divide the tasks of one slot by tenant. A task that has failed runs alone."""
     batches: dict[object, list[LoadedTask]] = {}
     for task in loaded:
-        is_new = task.row.last_error is None
-        batches.setdefault(task.call.cause.tenant if is_new else task.row.task_id, []).append(task)
+        has_failed = task.row.last_error is not None
+        group = task.row.task_id if has_failed else task.call.cause.tenant
+        batches.setdefault(group, []).append(task)
     return list(batches.values())
 
 
 def _build_job_call(row: tasks.TaskRow, handler: Handler) -> HandlerCall:
     arguments = readable(row.body)
-    if mismatch := handler.mismatch and handler.mismatch(arguments or b"{}"):
-        raise ConfigurationError(mismatch)
-    # A postponed job counts from its first time, because the postponement may be repeated work.
+    if handler.mismatch is not None:
+        mismatch = handler.mismatch(arguments or b"{}")
+        if mismatch:
+            raise ConfigurationError(mismatch)
+    # A postponed job keeps its first due time, because the postponement itself may be repeated work.
     since_us = row.triggered_at
     if since_us is None:
         since_us = row.created_at + max(0, row.delay_us or 0)
@@ -179,16 +190,12 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         self._loaders = loaders
         self._invocations: dict[Invocation, list[LoadedTask]] = {}
         self._caller = HandlerCaller(database, on_event=on_event)
-        self._non_atomic_timeout_s = max(
-            (
-                self._timeout_of(handler)
-                for handler in handlers
-                if isinstance(handler.function, NonAtomicHandler)
-            ),
-            default=0.0,
-        )
+        non_atomic_handlers = [
+            handler for handler in handlers if isinstance(handler.function, NonAtomicHandler)
+        ]
+        self._non_atomic_timeout_s = max(map(self._timeout_of, non_atomic_handlers), default=0.0)
         self._non_atomic = NonAtomicCaller(database, self._non_atomic_timeout_s, on_event)
-        self._overdue: set[queue.Claim] = set()
+        self._overdue: set[Claim] = set()
         """The tasks whose ``def`` runs beyond its timeout. They no longer hold a shared slot."""
         self._failures = FailureRecorder(
             database,
@@ -199,86 +206,9 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             abandon=self.abandon,
         )
 
-    def connections_needed(self) -> int:
-        """Return the maximum number of Landed's own connections that handlers use at once."""
-        run_locks = 1 if self._non_atomic_timeout_s else 0
-        return run_locks + self._slots.count_for(
-            handler
-            for handler in self._handlers.values()
-            if not isinstance(handler.function, AsyncHandler | NonAtomicHandler)
-        )
+    # --- The path of a task
 
-    def capacity(self) -> queue.ClaimRequest:
-        """Return how many more tasks this worker may take from the queue, per handler or job."""
-        if not self._slots.batches:
-            return self._slots.request(self.held)
-        slots = {
-            (claim.function, claim.token, claim.slot or claim.task_id) for claim in self._leases
-        }
-        return self._slots.request(Counter(function for function, _, _ in slots))
-
-    def choose(self, claims: Sequence[queue.Claim]) -> Sequence[queue.Claim]:
-        """Select which claimed tasks to run, with at most one suspected of crashing workers.
-
-        A task is suspected if its lease expired more than once in a row. Running suspects one at a
-        time, the least suspect first, keeps an innocent one from being interrupted again. Other tasks are not held back,
-        because a job may run for hours.
-        """
-        names = {claim.function for claim in claims}
-        if suspects := [claim for claim in claims if _is_suspect(claim)]:
-            allowed = (
-                None
-                if any(map(_is_suspect, self._leases))
-                else min(suspects, key=lambda claim: claim.expired_leases)
-            )
-            claims = [claim for claim in claims if claim is allowed or not _is_suspect(claim)]
-        chosen = [claim for claim in claims if claim.function not in self._slots.batches]
-        for name in sorted(names & self._slots.batches.keys()):
-            chosen += self._assign_slots(
-                name, [claim for claim in claims if claim.function == name]
-            )
-        return chosen
-
-    def _assign_slots(self, name: str, claims: Sequence[queue.Claim]) -> list[queue.Claim]:
-        """Return the tasks of a function with ``batch=`` to run now, with one ``slot`` for each batch."""
-        # Tasks that have lost their worker run alone, and only a few are held at a time. A second
-        # crash would otherwise turn hundreds of them into suspects.
-        lost_claims = [claim for claim in claims if claim.expired_leases]
-        was_batching = self._slots.set_batching(name, is_batching=bool(claims) and not lost_claims)
-        (self._taking_over.add if lost_claims and not was_batching else self._taking_over.discard)(
-            name
-        )
-        by_tenant: dict[str | None, list[queue.Claim]] = {}
-        for claim in claims:
-            if not claim.expired_leases:
-                by_tenant.setdefault(claim.row.tenant, []).append(claim)
-        fresh_claims = list(chain(*by_tenant.values()))
-        size = self._slots.batches[name]
-        batched = [
-            replace(claim, slot=fresh_claims[index - index % size].task_id)
-            for index, claim in enumerate(fresh_claims)
-        ]
-        return [*lost_claims[: 2 * self._settings.concurrency], *batched]
-
-    def set_stopping(self, *, is_stopping: bool) -> None:
-        """Record whether the worker is shutting down. While it is, no new tasks start."""
-        self._slots.set_closed(is_closed=is_stopping)
-        self._non_atomic.is_winding_down = is_stopping
-
-    def claims_of(self, item: Sequence[LoadedTask]) -> Sequence[queue.Claim]:
-        """Return the leases that reserve the tasks of one slot for this worker."""
-        return [task.claim for task in item]
-
-    def is_working_on(self, claim: queue.Claim) -> bool:
-        """Return whether a task counts against ``concurrency=``, as an overdue one still does."""
-        return super().is_working_on(claim) or claim in self._overdue
-
-    def abandon(self, claims: Iterable[queue.Claim], error: BaseException) -> None:
-        """Give up tasks whose results could not be written to the database."""
-        self._non_atomic.retire_lock()
-        super().abandon(claims, error)
-
-    async def load(self, claims: Sequence[queue.Claim]) -> Sequence[Sequence[LoadedTask]]:
+    async def load(self, claims: Sequence[Claim]) -> Sequence[Sequence[LoadedTask]]:
         """Load the handler and argument of each claimed task, and return those that can run, by slot.
 
         The others are requeued for later.
@@ -294,218 +224,83 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             by_slot.setdefault(task.claim.slot or task.row.task_id, []).append(task)
         return list(by_slot.values())
 
-    def _is_self_contained(self, claim: queue.Claim) -> bool:
-        """Return whether a task can be prepared from its claim, without another query."""
-        is_async = isinstance(self._handlers[claim.function].function, AsyncHandler)
-        return is_async and (claim.row.kind == "job" or claim.subject is not None)
-
-    def _prepare_tasks(
-        self, claims: Sequence[queue.Claim], db: AppConnection | None
-    ) -> tuple[list[LoadedTask], list[_Write]]:
-        """Return the claimed tasks that can run, and the writes that postpone the others."""
-        builders: dict[str, CallBuilder] = {"job": _build_job_call}
-        for kind, loader in self._loaders.items():
-            if claims_of_kind := [claim for claim in claims if claim.row.kind == kind]:
-                builders[kind] = loader(db, self._registry, claims_of_kind)
-        claimed_ms = self.database.monotonic_ms()
-        loaded: list[LoadedTask] = []
-        writes: list[_Write] = []
-        for claim in claims:
-            handler = self._handlers[claim.function]
-            build = partial(builders[claim.row.kind], claim.row, handler)
-            try:
-                call = build()
-            except PayloadUnreadableError as e:
-                writes.append(partial(incidents.wait_for_key, claim=claim, why=e.why))
-            except ConfigurationError as e:
-                writes.append(partial(self._defer_unrunnable, claim, str(e)))
-            else:
-                loaded.append(LoadedTask(claim, handler, call, claimed_ms, build))
-                if claim.row.kind == "job" and claim.row.order_key is not None:
-                    writes.append(partial(merge_followers, claim=claim))
-        return loaded, writes
-
-    def _defer_unrunnable(self, claim: queue.Claim, error: str, db: AppConnection) -> None:
-        is_queued = tasks.record_failure(db.conn, claim.task_id, error, attempts=0)
-        # During a rolling deploy another worker may be able to run it. Only a repeat opens an incident.
-        if is_queued and claim.row.last_error == error:
-            incidents.report_unrunnable(db, claim.task_id, claim.function, error)
-        queue.requeue(db, claim, delay_us=DEFER_US)
-        self._on_event("handling.deferred", {"row": str(claim.task_id)})
-
     async def work(self, item: Sequence[LoadedTask]) -> None:
-        """Run the tasks of one slot, in as few transactions as possible."""
+        """Run the tasks of one slot. That is a single task, unless its function has ``batch=``."""
         if len(item) == 1:
             await self.run_task(item[0])
-            return
-        # The other workers count these tasks as one against `concurrency=`, so they must take turns.
-        turn_lock = asyncio.Lock() if self.limits.apply_to(item[0].claim) else nullcontext()
-        await self._run_together(_split_batches(item), turn_lock)
-
-    async def _run_together(
-        self, batches: Sequence[list[LoadedTask]], turn_lock: AbstractAsyncContextManager[object]
-    ) -> None:
-        """Run batches side by side. The tasks that one of them does not complete then run alone."""
-
-        async def run(batch: list[LoadedTask]) -> None:
-            try:
-                async with turn_lock:
-                    if len(batch) == 1:
-                        await self.run_task(batch[0])
-                        return
-                    unfinished = await self._run_batch(batch)
-                await self._run_together([[task] for task in unfinished], turn_lock)
-            except Exception as e:  # noqa: BLE001  # the other batches must continue
-                report_failure(self._on_event, self.name, e)
-                self.abandon(self.claims_of(batch), e)
-
-        async with asyncio.TaskGroup() as group:
-            for batch in batches:
-                group.create_task(run(batch))
-
-    async def _may_start(self, batch: Sequence[LoadedTask], *, has_slot: bool) -> bool:
-        """Put tasks back in the queue if they were denied a slot or their function is paused."""
-        if has_slot and not self.is_paused(batch[0].claim.function):
-            return True
-        await self.release(self.claims_of(batch))
-        return False
-
-    async def _run_batch(self, batch: list[LoadedTask]) -> list[LoadedTask]:
-        """Run several tasks in one transaction, and return those that it has not completed."""
-        marked = list(batch)
-        async with self._slots.occupy(batch[0].handler) as has_slot:
-            if not await self._may_start(batch, has_slot=has_slot):
-                return []
-            started_ms = self.database.monotonic_ms()
-            scope = AttemptScope(
-                batch[0].describe_attempt(is_batch=True), self._registry.around_hooks
-            )
-            invocation = self._create_invocation(marked, scope)
-            try:
-                if not await self._run_transaction(invocation, marked):
-                    return batch
-            except Exception as e:  # noqa: BLE001  # each task's own run shows whose failure it is
-                error = e.cause if isinstance(e, HandlerError) else e
-                if invocation.has_started or not is_outage(error):
-                    scope.report(partial(self._failures.report_batch, marked, error))
-                else:  # such as a connection of the application's pool that the server has closed
-                    self._failures.report_outage(batch[0], error)
-                with suppress(StorageError):  # above READ COMMITTED, a lock has replaced the leases
-                    await super().renew()
-                # The function may have changed its items, and used up their derived ids.
-                now_ms = self.database.monotonic_ms()
-                return [replace(task, call=task.build_call(), claimed_ms=now_ms) for task in batch]
-        scope.report(partial(self._report_outcome, marked, "done", started_ms))
-        done_ids = {task.row.task_id for task in marked}
-        return [task for task in batch if task.row.task_id not in done_ids]
+        else:
+            await self._run_batches(item)
 
     async def run_task(self, task: LoadedTask) -> None:
-        """Wait until the concurrency limit allows a task, then run it.
-
-        If the wait was too long, the task goes back to the queue instead.
-        """
+        """Run one loaded task: wait for a slot, run its transaction, and record how the attempt ended."""
         async with self._slots.occupy(task.handler) as has_slot:
-            if not await self._may_start([task], has_slot=has_slot):
+            if not self._can_start(task, has_slot=has_slot):
+                await self.release([task.claim])
                 return
             if task.claim.expired_leases:
-                count = partial(queue.count_expired_leases, claims=[task.claim])
-                task = replace(task, claim=(await self.database.transact(count))[0])
-            started_ms = self.database.monotonic_ms()
-            if (started_ms - task.claimed_ms) / 1000 > self._settings.limit_s:
+                task = await self._count_lost_attempt(task)
+            if self._has_waited_too_long(task):
                 await self._failures.requeue(task)
                 return
-            if task.is_atomic:
-                await self._attempt(task, self._run_transaction)
-            else:
+            if not task.is_atomic:
                 await self._run_non_atomic(task)
+                return
 
-    async def _run_non_atomic(self, task: LoadedTask) -> None:
-        """Run a task with ``atomic=False``. Return when it ends, or when its ``def`` becomes overdue."""
-        is_slot_free = asyncio.Event()
+            started_ms = self.database.monotonic_ms()
+            scope = self._create_scope(task)
+            task = replace(task, scope=scope)
+            if self._failures.keeps_crashing(task):
+                outcome = await self._failures.record_crashes(task)
+            else:
+                invocation = self._create_invocation([task], scope)
+                try:
+                    # Marks the task as finished, calls its function, and commits both together.
+                    has_run = await self._run_transaction(invocation, [task])
+                    outcome = "done" if has_run else "done_before"
+                except Exception as e:  # noqa: BLE001  # every failure is classified
+                    outcome = await self._record_failure(task, invocation, e, started_ms)
+            scope.report(partial(self._report_outcome, [task], outcome, started_ms))
 
-        async def call(invocation: Invocation, batch: list[LoadedTask]) -> bool:
-            async def on_overdue() -> None:
-                await self._failures.record_overdue(batch[0], invocation.timeout_s)
-                is_slot_free.set()
+    def _can_start(self, task: LoadedTask, *, has_slot: bool) -> bool:
+        """Return whether a task was granted a slot, and its function is not paused."""
+        return has_slot and not self.is_paused(task.claim.function)
 
-            return await self._non_atomic.run(task.claim, invocation, on_overdue)
+    async def _count_lost_attempt(self, task: LoadedTask) -> LoadedTask:
+        """Count the attempt of a worker that died or stalled, and return the task with its new count."""
+        count = partial(count_expired_leases, claims=[task.claim])
+        updated_claims = await self.database.transact(count)
+        return replace(task, claim=updated_claims[0])
 
-        attempt = asyncio.create_task(self._attempt(task, call))
-        attempt.add_done_callback(lambda _: is_slot_free.set())
-        try:
-            await self._occupy_slot_until(task.handler, is_slot_free)
-        except asyncio.CancelledError:
-            attempt.cancel()
-            await asyncio.wait([attempt])
-            raise
-        if attempt.done():
-            await attempt
-        else:
-            self._overdue.add(task.claim)
-            self._track(attempt, [task])
-            attempt.add_done_callback(lambda _: self._overdue.discard(task.claim))
+    def _has_waited_too_long(self, task: LoadedTask) -> bool:
+        """Return whether a task has waited for its slot for longer than the default timeout."""
+        waited_s = (self.database.monotonic_ms() - task.claimed_ms) / 1000
+        return waited_s > self._settings.limit_s
 
-    async def _occupy_slot_until(self, handler: Handler, is_slot_free: asyncio.Event) -> None:
-        try:
-            async with asyncio.timeout(None if self.database.is_shared_connection else LONG_S):
-                await is_slot_free.wait()
-        except TimeoutError:
-            with self._slots.running_long(handler):
-                await is_slot_free.wait()
-
-    async def _attempt(self, task: LoadedTask, call: _Caller) -> None:
-        """Run a task's function once, record the failure if it fails, and report the outcome."""
-        started_ms = self.database.monotonic_ms()
-        scope = AttemptScope(task.describe_attempt(), self._registry.around_hooks)
-        task = replace(task, scope=scope)
-        if self._failures.keeps_crashing(task):
-            outcome = await self._failures.record_crashes(task)
-        else:
-            batch = [task]
-            attempt = self._create_invocation(batch, scope)
-            try:
-                outcome = "done" if await call(attempt, batch) else "done_before"
-            except Exception as e:  # noqa: BLE001  # every failure is classified
-                outcome = await self._record_failure(task, attempt, e, started_ms)
-        scope.report(partial(self._report_outcome, [task], outcome, started_ms))
-
-    def _report_outcome(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
-        seconds = (self.database.monotonic_ms() - started_ms) / 1000
-        name = batch[0].handler.name
-        kind = "job" if batch[0].row.kind == "job" else "handler"
-        for task in batch:
-            fields = {"handler": name, "kind": kind, "outcome": outcome, "seconds": seconds}
-            self._on_event(
-                "handling.ended",
-                {**fields, "task_id": task.row.task_id, "attempt": task.row.attempts + 1},
-            )
-            if outcome != "done_before":
-                log_attempt(
-                    task.describe_attempt(), _LOGGED_OUTCOMES.get(outcome, "failed"), seconds
-                )
-
-    def _timeout_of(self, handler: Handler) -> float:
-        return handler.limits.timeout_s or self._settings.limit_s
+    def _create_scope(self, task: LoadedTask, *, is_batch: bool = False) -> AttemptScope:
+        """Return the scope that runs the application's ``around`` hooks for an attempt."""
+        return AttemptScope(task.describe_attempt(is_batch=is_batch), self._registry.around_hooks)
 
     def _create_invocation(self, batch: list[LoadedTask], scope: AttemptScope) -> Invocation:
+        """Prepare the call of a function for one task, or for several with ``batch=``."""
         first = batch[0]
-        handler = batch[0].handler
-        # A batch gets its items once they are marked.
-        call = (
-            first.call
-            if handler.limits.batch is None
-            else merge_calls(handler, [first.call], [None])
-        )
+        handler = first.handler
+        call = first.call
+        if handler.limits.batch is not None:
+            # A placeholder. The real batch is built once its tasks are marked as finished.
+            call = merge_calls(handler, [first.call], [None])
         create_transaction = partial(HandlerTransaction, batch)
         traced = partial(first.traced, batch)
-        around = partial(
-            scope.enter, nullcontext if _is_async(handler) else self._registry.thread_context
-        )
+        outer_context = nullcontext if _is_async(handler) else self._registry.thread_context
+        around = partial(scope.enter, outer_context)
         return Invocation(
             handler, call, traced, create_transaction, self._timeout_of(handler), around
         )
 
+    def _timeout_of(self, handler: Handler) -> float:
+        return handler.limits.timeout_s or self._settings.limit_s
+
     async def _run_transaction(self, invocation: Invocation, batch: list[LoadedTask]) -> bool:
+        """Run a function in its transaction. Return ``False`` if the task is no longer this worker's."""
         self._invocations[invocation] = batch
         try:
             with running_task(invocation.call.cause):
@@ -516,6 +311,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
     async def _record_failure(
         self, task: LoadedTask, invocation: Invocation, error: BaseException, started_ms: float
     ) -> str:
+        """Store a failed attempt according to its cause, and return the label of its outcome."""
         is_timeout = isinstance(error, TimeoutError)
         if isinstance(error, StorageError) and not error.is_outcome_known:
             # The next run either finds the done mark or runs the handler again.
@@ -558,6 +354,248 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
             return is_cut_off or time.monotonic() - server.stuck_at_s < invocation.age_s
         return is_outage(error)
 
+    def _report_outcome(self, batch: Sequence[LoadedTask], outcome: str, started_ms: float) -> None:
+        """Emit the metric and the log line of each task's attempt."""
+        seconds = (self.database.monotonic_ms() - started_ms) / 1000
+        name = batch[0].handler.name
+        kind = "job" if batch[0].row.kind == "job" else "handler"
+        for task in batch:
+            fields = {"handler": name, "kind": kind, "outcome": outcome, "seconds": seconds}
+            self._on_event(
+                "handling.ended",
+                {**fields, "task_id": task.row.task_id, "attempt": task.row.attempts + 1},
+            )
+            if outcome != "done_before":
+                log_attempt(
+                    task.describe_attempt(), _LOGGED_OUTCOMES.get(outcome, "failed"), seconds
+                )
+
+    # --- Loading
+
+    def _is_self_contained(self, claim: Claim) -> bool:
+        """Return whether a task can be prepared from its claim, without another query."""
+        is_async = isinstance(self._handlers[claim.function].function, AsyncHandler)
+        return is_async and (claim.row.kind == "job" or claim.subject is not None)
+
+    def _prepare_tasks(
+        self, claims: Sequence[Claim], db: AppConnection | None
+    ) -> tuple[list[LoadedTask], list[_Write]]:
+        """Return the claimed tasks that can run, and the writes that postpone the others."""
+        builders: dict[str, CallBuilder] = {"job": _build_job_call}
+        for kind, loader in self._loaders.items():
+            if claims_of_kind := [claim for claim in claims if claim.row.kind == kind]:
+                builders[kind] = loader(db, self._registry, claims_of_kind)
+        claimed_ms = self.database.monotonic_ms()
+        loaded: list[LoadedTask] = []
+        writes: list[_Write] = []
+        for claim in claims:
+            handler = self._handlers[claim.function]
+            build = partial(builders[claim.row.kind], claim.row, handler)
+            try:
+                call = build()
+            except PayloadUnreadableError as e:
+                writes.append(partial(incidents.wait_for_key, claim=claim, why=e.why))
+            except ConfigurationError as e:
+                writes.append(partial(self._defer_unrunnable, claim, str(e)))
+            else:
+                loaded.append(LoadedTask(claim, handler, call, claimed_ms, build))
+                if claim.row.kind == "job" and claim.row.order_key is not None:
+                    writes.append(partial(merge_followers, claim=claim))
+        return loaded, writes
+
+    def _defer_unrunnable(self, claim: Claim, error: str, db: AppConnection) -> None:
+        is_queued = tasks.record_failure(db.conn, claim.task_id, error, attempts=0)
+        # During a rolling deploy another worker may be able to run it. Only a repeat opens an incident.
+        if is_queued and claim.row.last_error == error:
+            incidents.report_unrunnable(db, claim.task_id, claim.function, error)
+        requeue(db, claim, delay_us=DEFER_US)
+        self._on_event("handling.deferred", {"row": str(claim.task_id)})
+
+    # --- Batches
+
+    async def _run_batches(self, item: Sequence[LoadedTask]) -> None:
+        """Run the tasks that share one slot, in as few transactions as possible."""
+        # The other workers count these tasks as one against `concurrency=`, so they must not overlap.
+        turn_lock = asyncio.Lock() if self.limits.apply_to(item[0].claim) else nullcontext()
+        await self._run_together(_split_batches(item), turn_lock)
+
+    async def _run_together(
+        self, batches: Sequence[list[LoadedTask]], turn_lock: AbstractAsyncContextManager[object]
+    ) -> None:
+        """Run batches side by side. The tasks that one of them does not complete then run alone."""
+
+        async def run(batch: list[LoadedTask]) -> None:
+            try:
+                async with turn_lock:
+                    if len(batch) == 1:
+                        await self.run_task(batch[0])
+                        return
+                    unfinished = await self._run_batch(batch)
+                await self._run_together([[task] for task in unfinished], turn_lock)
+            except Exception as e:  # noqa: BLE001  # the other batches must continue
+                report_failure(self._on_event, self.name, e)
+                self.abandon(self.claims_of(batch), e)
+
+        async with asyncio.TaskGroup() as group:
+            for batch in batches:
+                group.create_task(run(batch))
+
+    async def _run_batch(self, batch: list[LoadedTask]) -> list[LoadedTask]:
+        """Run several tasks in one transaction, and return those that it has not completed."""
+        marked = list(batch)
+        async with self._slots.occupy(batch[0].handler) as has_slot:
+            if not self._can_start(batch[0], has_slot=has_slot):
+                await self.release(self.claims_of(batch))
+                return []
+            started_ms = self.database.monotonic_ms()
+            scope = self._create_scope(batch[0], is_batch=True)
+            invocation = self._create_invocation(marked, scope)
+            try:
+                if not await self._run_transaction(invocation, marked):
+                    return batch
+            except Exception as e:  # noqa: BLE001  # each task's own run shows whose failure it is
+                error = e.cause if isinstance(e, HandlerError) else e
+                if invocation.has_started or not is_outage(error):
+                    scope.report(partial(self._failures.report_batch, marked, error))
+                else:  # such as a connection of the application's pool that the server has closed
+                    self._failures.report_outage(batch[0], error)
+                with suppress(StorageError):  # above READ COMMITTED, a lock has replaced the leases
+                    await super().renew()
+                # The function may have changed its items, and used up their derived ids.
+                now_ms = self.database.monotonic_ms()
+                return [replace(task, call=task.build_call(), claimed_ms=now_ms) for task in batch]
+        scope.report(partial(self._report_outcome, marked, "done", started_ms))
+        done_ids = {task.row.task_id for task in marked}
+        return [task for task in batch if task.row.task_id not in done_ids]
+
+    # --- Functions with atomic=False
+
+    async def _run_non_atomic(self, task: LoadedTask) -> None:
+        """Run a task with ``atomic=False``. Return when it ends, or when its ``def`` becomes overdue."""
+        is_slot_free = asyncio.Event()
+        attempt = asyncio.create_task(self._attempt_non_atomic(task, is_slot_free))
+        attempt.add_done_callback(lambda _: is_slot_free.set())
+        try:
+            await self._occupy_slot_until(task.handler, is_slot_free)
+        except asyncio.CancelledError:
+            attempt.cancel()
+            await asyncio.wait([attempt])
+            raise
+        if attempt.done():
+            await attempt
+        else:
+            self._overdue.add(task.claim)
+            self._track(attempt, [task])
+            attempt.add_done_callback(lambda _: self._overdue.discard(task.claim))
+
+    async def _attempt_non_atomic(self, task: LoadedTask, is_slot_free: asyncio.Event) -> None:
+        """Make the attempt as ``run_task`` does, but without a transaction around the function."""
+        started_ms = self.database.monotonic_ms()
+        scope = self._create_scope(task)
+        task = replace(task, scope=scope)
+
+        async def on_overdue() -> None:
+            await self._failures.record_overdue(task, invocation.timeout_s)
+            is_slot_free.set()
+
+        if self._failures.keeps_crashing(task):
+            outcome = await self._failures.record_crashes(task)
+        else:
+            invocation = self._create_invocation([task], scope)
+            try:
+                has_run = await self._non_atomic.run(task.claim, invocation, on_overdue)
+                outcome = "done" if has_run else "done_before"
+            except Exception as e:  # noqa: BLE001  # every failure is classified
+                outcome = await self._record_failure(task, invocation, e, started_ms)
+        scope.report(partial(self._report_outcome, [task], outcome, started_ms))
+
+    async def _occupy_slot_until(self, handler: Handler, is_slot_free: asyncio.Event) -> None:
+        try:
+            async with asyncio.timeout(None if self.database.is_shared_connection else LONG_S):
+                await is_slot_free.wait()
+        except TimeoutError:
+            with self._slots.running_long(handler):
+                await is_slot_free.wait()
+
+    # --- Choosing the tasks to claim and to run
+
+    def connections_needed(self) -> int:
+        """Return the maximum number of Landed's own connections that handlers use at once."""
+        run_locks = 1 if self._non_atomic_timeout_s else 0
+        return run_locks + self._slots.count_for(
+            handler
+            for handler in self._handlers.values()
+            if not isinstance(handler.function, AsyncHandler | NonAtomicHandler)
+        )
+
+    def capacity(self) -> ClaimRequest:
+        """Return how many more tasks this worker may take from the queue, per handler or job."""
+        if not self._slots.batches:
+            return self._slots.request(self.held)
+        slots = {
+            (claim.function, claim.token, claim.slot or claim.task_id) for claim in self._leases
+        }
+        return self._slots.request(Counter(function for function, _, _ in slots))
+
+    def choose(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+        """Select which claimed tasks to run, with at most one suspected of crashing workers.
+
+        A task is suspected if its lease expired more than once in a row. Suspects run one at a time,
+        starting with the fewest expired leases, so that an innocent one is not interrupted again. Other
+        tasks are not held back, because a job may run for hours.
+        """
+        names = {claim.function for claim in claims}
+        if suspects := [claim for claim in claims if _is_suspect(claim)]:
+            allowed_suspect = None
+            if not any(map(_is_suspect, self._leases)):
+                allowed_suspect = min(suspects, key=lambda claim: claim.expired_leases)
+            claims = [
+                claim for claim in claims if claim is allowed_suspect or not _is_suspect(claim)
+            ]
+        chosen = [claim for claim in claims if claim.function not in self._slots.batches]
+        for name in sorted(names & self._slots.batches.keys()):
+            chosen += self._assign_slots(
+                name, [claim for claim in claims if claim.function == name]
+            )
+        return chosen
+
+    def _assign_slots(self, name: str, claims: Sequence[Claim]) -> list[Claim]:
+        """Return the tasks of a function with ``batch=`` to run now, with one ``slot`` for each batch."""
+        # Tasks that have lost their worker run alone, and only a few are held at a time. A second
+        # crash would otherwise turn hundreds of them into suspects.
+        lost_claims = [claim for claim in claims if claim.expired_leases]
+        was_batching = self._slots.set_batching(name, is_batching=bool(claims) and not lost_claims)
+        if lost_claims and not was_batching:
+            self._taking_over.add(name)
+        else:
+            self._taking_over.discard(name)
+        by_tenant: dict[str | None, list[Claim]] = {}
+        for claim in claims:
+            if not claim.expired_leases:
+                by_tenant.setdefault(claim.row.tenant, []).append(claim)
+        fresh_claims = list(chain(*by_tenant.values()))
+        size = self._slots.batches[name]
+        batched = []
+        for index, claim in enumerate(fresh_claims):
+            first_of_batch = fresh_claims[index - index % size]
+            batched.append(replace(claim, slot=first_of_batch.task_id))
+        return [*lost_claims[: 2 * self._settings.concurrency], *batched]
+
+    # --- Leases
+
+    def claims_of(self, item: Sequence[LoadedTask]) -> Sequence[Claim]:
+        """Return the leases that reserve the tasks of one slot for this worker."""
+        return [task.claim for task in item]
+
+    def is_working_on(self, claim: Claim) -> bool:
+        """Return whether a task counts against ``concurrency=``, as an overdue one still does."""
+        return super().is_working_on(claim) or claim in self._overdue
+
+    def abandon(self, claims: Iterable[Claim], error: BaseException) -> None:
+        """Give up tasks whose results could not be written to the database."""
+        self._non_atomic.retire_lock()
+        super().abandon(claims, error)
+
     async def renew(self) -> None:
         """Extend the leases, and disconnect the long handlers whose transaction no longer exists.
 
@@ -578,6 +616,11 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
                 deadlines[task_id].disconnect()
 
     # --- Shutdown
+
+    def set_stopping(self, *, is_stopping: bool) -> None:
+        """Record whether the worker is shutting down. While it is, no new tasks start."""
+        self._slots.set_closed(is_closed=is_stopping)
+        self._non_atomic.is_winding_down = is_stopping
 
     def grace_for(self, item: Sequence[LoadedTask], grace: Grace) -> float:
         """Return the seconds that a shutdown waits for the tasks of one slot."""
@@ -615,7 +658,7 @@ class HandlerRunner(QueueRunner[Sequence[LoadedTask]]):
         await super().record_cut_off(item)
         if item_claims[0] in self._non_atomic.left_to_threads:
             return
-        release = partial(queue.release_abandoned, claims=item_claims)
+        release = partial(release_abandoned, claims=item_claims)
         # PostgreSQL keeps their rows locked until it has noticed the end of their transaction.
         while await self.database.transact(release, is_atomic=False):  # noqa: ASYNC110
             await asyncio.sleep(_RELEASE_RETRY_S)

@@ -21,7 +21,7 @@ _RESERVE_FROM: Final = 3
 _DEPTH: Final = 2
 """Tasks claimed per shared slot, so that a free slot does not wait for a claim."""
 _QUICK_DEPTH: Final = 4
-"""The same for quick tasks. A busy event loop runs about one of them per slot during a claim."""
+"""The same for quick tasks. A busy event loop finishes about one of them per slot during a claim."""
 _QUICK_S: Final = 0.4
 """Tasks that take longer are not claimed far ahead, since another worker could start them sooner."""
 LONG_S: Final = 5.0
@@ -41,7 +41,7 @@ class _FunctionSlots:
     running: int = 0
     last_start: int = 0
     waiting_since_s: float = 0.0
-    """The monotonic time since which it has waiters, and none of them has started."""
+    """The monotonic time since which tasks have been waiting, and none of them has started."""
     left_to_others_until_s: float = 0.0
     """Until this monotonic time, its tasks are claimed only if one can start."""
     waiters: deque[asyncio.Future[bool]] = field(default_factory=deque)
@@ -50,9 +50,9 @@ class _FunctionSlots:
 class Slots:
     """The concurrency limiter for handlers and jobs. Each running task or batch occupies one slot.
 
-    A function registered with ``concurrency=`` has that many slots of its own, which ``limits.py`` divides
-    among the workers. All other functions share a pool of slots. A free shared slot goes to the function with the fewest
-    running tasks.
+    A function registered with ``concurrency=`` has that many slots of its own, which shared_limits.py
+    divides among the workers. All other functions share a pool of slots. A free shared slot goes to the
+    function with the fewest running tasks.
 
     Args:
         handlers: All handlers and jobs that the worker runs.
@@ -64,7 +64,7 @@ class Slots:
         # A function has one Handler for each event type. They share one Limits object.
         self._functions: dict[int, _FunctionSlots] = {}
         for handler in handlers:
-            batch = 1 if is_serial else handler.limits.batch or 1
+            batch = 1 if is_serial else (handler.limits.batch or 1)
             is_atomic = not isinstance(handler.function, NonAtomicHandler)
             function = _FunctionSlots(handler.limits.concurrency, batch, is_atomic)
             function = self._functions.setdefault(id(handler.limits), function)
@@ -78,9 +78,10 @@ class Slots:
         """The batch size of each function whose tasks can share a slot, by name."""
         sharing_count = sum(function.concurrency is None for function in self._functions.values())
         self._concurrency = concurrency
-        self._reserved = int(sharing_count > 1 and concurrency >= _RESERVE_FROM)
+        self._reserved = 1 if sharing_count > 1 and concurrency >= _RESERVE_FROM else 0
         self._is_serial = is_serial
-        self._running = self._running_shared = 0
+        self._running = 0
+        self._running_shared = 0
         self._running_long = 0
         self._running_long_shared = 0
         self._waiting: dict[_FunctionSlots, None] = {}
@@ -91,7 +92,9 @@ class Slots:
         """Return the maximum number of tasks that these handlers together can run at once."""
         functions = {self._functions[id(handler.limits)] for handler in handlers}
         limits = [function.concurrency for function in functions]
-        total = sum(filter(None, limits)) + self._concurrency * (None in limits)
+        total = sum(filter(None, limits))
+        if None in limits:
+            total += self._concurrency
         return min(total, 1) if self._is_serial else total
 
     def set_closed(self, *, is_closed: bool) -> None:
@@ -128,26 +131,25 @@ class Slots:
         now_s = time.monotonic()
         limits: dict[str, int] = {}
         for function, held_count in counts.items():
+            # The shared slots are divided among the functions that hold tasks, and this one.
+            competitors = active_count if held_count else active_count + 1
             if function.concurrency is not None:
                 room = max(0, function.concurrency - held_count)
                 total += room * function.batch
-            elif (
-                function.batch > 1
-            ):  # claimed only for free slots, so that tasks accumulate meanwhile
-                room = max(
-                    0, max(1, self._concurrency // (active_count + (not held_count))) - held_count
-                )
+            elif function.batch > 1:
+                # A batch is claimed only for a free slot, so that its tasks accumulate meanwhile.
+                share = max(1, self._concurrency // competitors)
+                room = max(0, share - held_count)
                 total += room * function.batch
             else:
-                share = max(
-                    2, function.depth * self._concurrency // (active_count + (not held_count))
-                )
+                share = max(2, function.depth * self._concurrency // competitors)
                 refill_at = share * (function.depth - 1) // function.depth  # refill in batches
                 room = share - held_count if held_count <= refill_at else 0
             if now_s < function.left_to_others_until_s and not self._can_start(function):
                 room = 0
             limits |= dict.fromkeys(function.names, room * function.batch)
-        total = total if any(limits.values()) else 0
+        if not any(limits.values()):
+            total = 0
         batches = {name: self._by_name[name].batch for name in self.batches}
         return ClaimRequest(limit=total, limits=limits, batches=batches)
 
@@ -230,7 +232,7 @@ class Slots:
             return False  # their own transactions could lock each other out, and be half done
         is_all_long = self._running_shared == self._running_long_shared
         if function.is_atomic and is_all_long and self._reserved:
-            return True  # one slot more, because hanging calls may hold the others for an hour
+            return True  # one extra slot, because hanging calls may hold all others for an hour
         reserved = self._reserved if function.running else 0
         return self._running_shared < self._concurrency - reserved
 
