@@ -140,8 +140,13 @@ class Task(ABC, Generic[S]):
         All other attributes are shared and not copied, because some are only set at startup.
         """
         other = object.__new__(type(self))
-        given: Any = {name: one for name, one in options._asdict().items() if one is not None}
-        other.__dict__, other._call_options = self.__dict__, self._call_options._replace(**given)
+        overrides: Any = {
+            name: value for name, value in options._asdict().items() if value is not None
+        }
+        other.__dict__, other._call_options = (
+            self.__dict__,
+            self._call_options._replace(**overrides),
+        )
         return other
 
     @overload
@@ -166,12 +171,12 @@ class Task(ABC, Generic[S]):
         late execution. In both cases, the ``done`` callback receives the final result.
         """
         db, args = self._runtime.split_session(f"{self.name}.cancel", args)
-        stored = self._stored_key(*args)
-        tenant = self._tenant("cancel", db)
+        stored_key = self._stored_key(*args)
+        tenant = self._resolve_tenant("cancel", db)
 
         def cancel(tx: Tx) -> bool:
-            if is_cancelled := self._cancel(tx, stored, tenant):
-                tx.cause.cancelled.add((self.name, stored))
+            if is_cancelled := self._cancel(tx, stored_key, tenant):
+                tx.cause.cancelled.add((self.name, stored_key))
             return is_cancelled
 
         return self._runtime.run_within(db, cancel)
@@ -198,14 +203,14 @@ class Task(ABC, Generic[S]):
             PayloadMismatchError: A job tried to reschedule itself.
         """
         db, args = self._runtime.split_session(f"{self.name}.reschedule", args)
-        stored = self._stored_key(*args)
-        wait = parse_delay(self.name, "after", after)
-        tenant = self._tenant("reschedule", db)
+        stored_key = self._stored_key(*args)
+        delay = parse_delay(self.name, "after", after)
+        tenant = self._resolve_tenant("reschedule", db)
 
         def reschedule(tx: Tx) -> bool:
-            is_rescheduled = self._reschedule(tx, stored, tenant, wait)
+            is_rescheduled = self._reschedule(tx, stored_key, tenant, delay)
             if is_rescheduled and tx.cause.ids is not None:
-                tx.cause.ids.record_rescheduled(self.name, stored, tenant, wait)
+                tx.cause.ids.record_rescheduled(self.name, stored_key, tenant, delay)
             return is_rescheduled
 
         return self._runtime.run_within(db, reschedule)
@@ -218,31 +223,31 @@ class Task(ABC, Generic[S]):
         Raises:
             Problem: The database is unavailable. A route sends this as a 503.
         """
-        find = partial(self._find, self._stored_key(key), self._tenant("get"))
+        find = partial(self._find, self._stored_key(key), self._resolve_tenant("get"))
         with reporting_unavailability():
             return await self._runtime.database.read(find)
 
     def get_sync(self, key: object, /) -> S | None:
         """Return the status of the job or effect with this key, like :meth:`get` but blocking."""
-        find = partial(self._find, self._stored_key(key), self._tenant("get_sync"))
+        find = partial(self._find, self._stored_key(key), self._resolve_tenant("get_sync"))
         with reporting_unavailability():
             return self._runtime.database.read_sync(find)
 
-    def _tenant(self, method: str, db: object = None) -> str | None:
+    def _resolve_tenant(self, method: str, db: object = None) -> str | None:
         return resolve_tenant(self._runtime.tenants, f"{self.name}.{method}", db)
 
     def _stored_key(self, key: object) -> str:
         if isinstance(key, Enqueued):
             return key.key
-        stored = str(normalize_key(key))
-        if not (self._arguments.key or stored.startswith(f"{self._KIND}_")):
+        stored_key = str(normalize_key(key))
+        if not (self._arguments.key or stored_key.startswith(f"{self._KIND}_")):
             raise TypeError(
                 f"The {self._KIND} {self.name} has no key, so {key!r} does not identify it. Pass what "
                 f'{self.name}.later returned, or declare a key: @landed.{self._KIND}(key="{{parameter}}"). '
                 "If it had a key before, keep the old function until its work has finished, and give "
                 "the one without a key a new name."
             )
-        return stored
+        return stored_key
 
     @abstractmethod
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool: ...
@@ -408,7 +413,7 @@ class Job(Task[JobStatus], Generic[P]):
         db, args = self._runtime.split_session(f"{self.name}.later", args)
         after_us = (self._call_options.after or timedelta(0)) // _MICROSECOND
         key, arguments = self._encode(args, kwargs)
-        tenant = self._tenant("later", db)
+        tenant = self._resolve_tenant("later", db)
 
         def enqueue(tx: Tx) -> Enqueued:
             return tx.run(
@@ -441,9 +446,9 @@ class Job(Task[JobStatus], Generic[P]):
                 Some of the other calls may be in the transaction, so roll it back.
         """
         db, args = self._runtime.split_session(f"{self.name}.later_many", args)
-        given = args[0] if len(args) == 1 else [None]
-        reject_iterator(f"{self.name}.later_many", given)
-        calls: list[Any] = list(given)
+        argument = args[0] if len(args) == 1 else [None]
+        reject_iterator(f"{self.name}.later_many", argument)
+        calls: list[Any] = list(argument)
         # A subclass, such as a named tuple, could also be meant as the only argument.
         if not all(type(call) in (tuple, dict) for call in calls):
             raise TypeError(
@@ -455,7 +460,7 @@ class Job(Task[JobStatus], Generic[P]):
             for call in calls
         ]
         after_us = (self._call_options.after or timedelta(0)) // _MICROSECOND
-        tenant = self._tenant("later_many", db)
+        tenant = self._resolve_tenant("later_many", db)
 
         def enqueue(tx: Tx) -> list[Enqueued]:
             # By key, so that concurrent transactions lock their keys in one order.
@@ -464,10 +469,10 @@ class Job(Task[JobStatus], Generic[P]):
                 (encoded[at][0], _NewJob(tx, self.name, encoded[at][1], after_us, tenant))
                 for at in order
             ]
-            ended: dict[str, str] = {}
-            handles = tx.run(partial(self._add_all, tx, jobs, ended))
-            if ended:
-                raise KeyEndedError.of_keys(self.name, ended)
+            ended_keys: dict[str, str] = {}
+            handles = tx.run(partial(self._add_all, tx, jobs, ended_keys))
+            if ended_keys:
+                raise KeyEndedError.of_keys(self.name, ended_keys)
             return [handle for _, handle in sorted(zip(order, handles, strict=True))]
 
         return self._runtime.run_within(db, enqueue)
@@ -483,30 +488,30 @@ class Job(Task[JobStatus], Generic[P]):
     def _add(self, job: _NewJob, key: str) -> Enqueued:
         if self._is_debounced:
             tx = job.tx
-            added = job.add_unless_pending(is_numbered_later=self._runtime.numbers_at_commit(tx))
+            handle = job.add_unless_pending(is_numbered_later=self._runtime.numbers_at_commit(tx))
             # Without the delay, because a lost call may have joined a job that was due sooner.
             if (lost_us := tx.find_lost_due_us(0)) is not None:
-                tasks.backdate(tx.db, self.name, scoped(added.key, job.tenant), lost_us)
-            return added
+                tasks.backdate(tx.db, self.name, scoped(handle.key, job.tenant), lost_us)
+            return handle
         return job.add_with_key(key) if self._has_key else job.add()
 
     def _add_all(
-        self, tx: Tx, calls: Sequence[tuple[str, _NewJob]], ended: dict[str, str]
+        self, tx: Tx, calls: Sequence[tuple[str, _NewJob]], ended_keys: dict[str, str]
     ) -> list[Enqueued]:
         """Enqueue jobs and return their handles. Keys that have ended are added to ``ended`` instead."""
         db = tx.db
         if self._is_debounced or tx.cause.ids is not None:  # each call depends on the earlier ones
-            stored = [False] * len(calls)
+            are_stored = [False] * len(calls)
         elif self._has_key:
-            new = [job.build(key, job.digest()) for key, job in calls]
-            stored = tasks.add_each_once(db, new)
+            new_tasks = [job.build(key, job.digest()) for key, job in calls]
+            are_stored = tasks.add_each_once(db, new_tasks)
         else:
             calls = [(_ID_PREFIX + db.new_id().hex, job) for _, job in calls]
             for page in tasks.split_pages([job.build(key, None) for key, job in calls]):
                 tasks.add(db, page)
-            stored = [True] * len(calls)
+            are_stored = [True] * len(calls)
         handles = []
-        for (key, job), is_stored in zip(calls, stored, strict=True):
+        for (key, job), is_stored in zip(calls, are_stored, strict=True):
             try:
                 handles.append(
                     Enqueued(key=key, created=True, state="pending")
@@ -514,25 +519,25 @@ class Job(Task[JobStatus], Generic[P]):
                     else self._add(job, key)
                 )
             except KeyEndedError as e:
-                ended |= e.states
+                ended_keys |= e.states
         return handles
 
-    def _tenant(self, method: str, db: object = None) -> str | None:
+    def _resolve_tenant(self, method: str, db: object = None) -> str | None:
         # A tick runs once for the whole application.
-        return super()._tenant(method, db) if self.schedule is None else None
+        return super()._resolve_tenant(method, db) if self.schedule is None else None
 
     def _cancel(self, tx: Tx, key: str, tenant: str | None) -> bool:
         return _cancel(tx, self.name, scoped(key, tenant))
 
     def _reschedule(self, tx: Tx, key: str, tenant: str | None, after: timedelta) -> bool:
         _reject_running_job(tx, self.name, key, tenant)
-        stored = scoped(key, tenant)
+        stored_key = scoped(key, tenant)
         after_us = after // _MICROSECOND
 
         def move() -> bool:
-            is_moved = tasks.reschedule(tx.db, self.name, stored, after_us=after_us)
+            is_moved = tasks.reschedule(tx.db, self.name, stored_key, after_us=after_us)
             if is_moved and (lost_us := tx.find_lost_due_us(after_us)) is not None:
-                tasks.backdate(tx.db, self.name, stored, lost_us)
+                tasks.backdate(tx.db, self.name, stored_key, lost_us)
             return is_moved
 
         return tx.run(move)
@@ -560,10 +565,12 @@ class Job(Task[JobStatus], Generic[P]):
         """
         if isinstance(arguments, Batch):
             return self.function.call(session, map_items(arguments, self._decode_item))
-        typed = self._arguments.decode(json.loads(arguments))
+        typed_arguments = self._arguments.decode(json.loads(arguments))
         if self.schedule is not None:
-            return self.function.call(session, typed["tick"].astimezone(self.schedule.timezone))
-        return self.function.call(session, **typed)
+            return self.function.call(
+                session, typed_arguments["tick"].astimezone(self.schedule.timezone)
+            )
+        return self.function.call(session, **typed_arguments)
 
     def _decode_item(self, arguments: bytes) -> object:
         (item,) = self._arguments.decode(json.loads(arguments)).values()
@@ -612,8 +619,8 @@ def enqueue_tick(tx: Tx, job: str, tick: datetime) -> None:
         _NewJob(tx, job, canonical_json(document), 0, None).add_with_key(key)
 
 
-def _tick_in_utc(job: str, given: list[object]) -> tuple[datetime]:
-    match given:
+def _tick_in_utc(job: str, arguments: list[object]) -> tuple[datetime]:
+    match arguments:
         case [datetime() as tick] if tick.tzinfo is not None:
             return (tick.astimezone(UTC),)
         case _:
@@ -643,25 +650,27 @@ class _NewJob:
         ids = self.tx.cause.ids
         if ids is not None:
             digest = self.digest()
-            id, found = ids.enqueue(
+            job_id, earlier_job = ids.enqueue(
                 db,
                 f"job {self.name}",
                 (self.tenant or "",),
                 digest,
-                find=lambda one: self._find(_ID_PREFIX + one.hex),
-                add=lambda one: self._store(_ID_PREFIX + one.hex, digest),
+                find=lambda derived_id: self._find(_ID_PREFIX + derived_id.hex),
+                add=lambda derived_id: self._store(_ID_PREFIX + derived_id.hex, digest),
             )
             if (
-                found is None
-                or found.state in ("queued", "parked")
+                earlier_job is None
+                or earlier_job.state in ("queued", "parked")
                 or not ids.replaces_cancelled(
-                    db, EnqueuedCall(self.name, found.key, self.arguments)
+                    db, EnqueuedCall(self.name, earlier_job.key, self.arguments)
                 )
             ):
-                state = "pending" if found is None else _STATES[found.state]
-                if found is not None and found.state == "cancelled":
-                    ids.check_not_lost(db, self.name, found.key)
-                return Enqueued(key=_ID_PREFIX + id.hex, created=found is None, state=state)
+                state = "pending" if earlier_job is None else _STATES[earlier_job.state]
+                if earlier_job is not None and earlier_job.state == "cancelled":
+                    ids.check_not_lost(db, self.name, earlier_job.key)
+                return Enqueued(
+                    key=_ID_PREFIX + job_id.hex, created=earlier_job is None, state=state
+                )
         key = _ID_PREFIX + db.new_id().hex
         self._store(key, digest=None)
         return Enqueued(key=key, created=True, state="pending")
@@ -681,21 +690,23 @@ class _NewJob:
             if tx.cause.ids is not None:
                 tx.cause.ids.report.append(f"new job {self.name}/{key}")
             return Enqueued(key=key, created=True, state="pending")
-        found = self._find(key)
-        assert found is not None, "the row or marker that prevented the insert is visible"
-        cause = tx.cause.digest_as_repeat(self.name, key)
-        if found.state == "cancelled" and not (cause and tasks.has_cause(tx.db, found, cause)):
-            raise KeyEndedError.of_keys(self.name, {key: found.state})
-        if found.state == "cancelled" and tx.cause.ids is not None:
-            tx.cause.ids.check_not_lost(tx.db, self.name, found.key)
-        if not found.has_arguments(digest):
-            changed = changed_arguments(if_readable(found.body), self.arguments)
+        stored_job = self._find(key)
+        assert stored_job is not None, "the row or marker that prevented the insert is visible"
+        cause_digest = tx.cause.digest_as_repeat(self.name, key)
+        if stored_job.state == "cancelled" and not (
+            cause_digest and tasks.has_cause(tx.db, stored_job, cause_digest)
+        ):
+            raise KeyEndedError.of_keys(self.name, {key: stored_job.state})
+        if stored_job.state == "cancelled" and tx.cause.ids is not None:
+            tx.cause.ids.check_not_lost(tx.db, self.name, stored_job.key)
+        if not stored_job.has_arguments(digest):
+            changed = changed_arguments(if_readable(stored_job.body), self.arguments)
             raise PayloadMismatchError.of_key(self.name, key, changed)
-        if (found.delay_us or 0) != self.after_us and found.state == "queued":
-            _reject_another_time(tx, found, self.after_us)
-        if cause and found.state in ("queued", "parked"):
-            tasks.add_cause(tx.db, found, cause)
-        return Enqueued(key=key, created=False, state=_STATES[found.state])
+        if (stored_job.delay_us or 0) != self.after_us and stored_job.state == "queued":
+            _reject_another_time(tx, stored_job, self.after_us)
+        if cause_digest and stored_job.state in ("queued", "parked"):
+            tasks.add_cause(tx.db, stored_job, cause_digest)
+        return Enqueued(key=key, created=False, state=_STATES[stored_job.state])
 
     def add_unless_pending(self, *, is_numbered_later: bool) -> Enqueued:
         """Return the job with these arguments that has not started, or else create one.
@@ -743,8 +754,8 @@ class _NewJob:
         )
 
     def _find(self, key: str) -> tasks.TaskRow | None:
-        stored = scoped(key, self.tenant)
-        return tasks.find(self.tx.db, "job", self.name, stored)
+        stored_key = scoped(key, self.tenant)
+        return tasks.find(self.tx.db, "job", self.name, stored_key)
 
 
 def merge_followers(db: AppConnection, claim: Claim) -> None:
@@ -759,19 +770,22 @@ def merge_followers(db: AppConnection, claim: Claim) -> None:
         incidents.close_subjects(db, ids)
 
 
-def _reject_another_time(tx: Tx, found: tasks.TaskRow, after_us: int) -> None:
+def _reject_another_time(tx: Tx, stored_job: tasks.TaskRow, after_us: int) -> None:
     """Raise an error if a job is enqueued again with a different due time.
 
     Nearly equal times count as the same, so that ``after=visit - now`` can be repeated.
     """
     now_us = tx.db.now_us()
     requested_us = now_us + max(0, after_us)
-    for due_us in (found.created_at + (found.delay_us or 0), found.not_before or found.created_at):
+    for due_us in (
+        stored_job.created_at + (stored_job.delay_us or 0),
+        stored_job.not_before or stored_job.created_at,
+    ):
         if abs(max(due_us, now_us) - requested_us) <= _SAME_TIME_US:
             return
     raise ScheduleMismatchError(
-        f"Job {found.function} {unscoped(found.key)!r} was already enqueued for another time. To move "
-        f"it, call {found.function}.reschedule(db, key, after=…)."
+        f"Job {stored_job.function} {unscoped(stored_job.key)!r} was already enqueued for another time. To move "
+        f"it, call {stored_job.function}.reschedule(db, key, after=…)."
     )
 
 
@@ -785,19 +799,19 @@ def _reject_running_job(tx: Tx, job: str, key: str, tenant: str | None) -> None:
 
 def _cancel(tx: Tx, job: str, key: str) -> bool:
     """Cancel a job. Return ``False`` if it does not exist, or has or may have completed."""
-    found = tasks.find(tx.db, "job", job, key)
-    if found is None or found.state == "done":
+    stored_job = tasks.find(tx.db, "job", job, key)
+    if stored_job is None or stored_job.state == "done":
         return False
-    if found.state == "queued":
+    if stored_job.state == "queued":
         # A lost run may have sent effects. Only running the job again brings them to light.
-        due_us = max(found.created_at, found.not_before or 0)
+        due_us = max(stored_job.created_at, stored_job.not_before or 0)
         if any(due_us < restore.at for restore in read_restores(tx.db.conn)):
             return False
-    if found.state != "cancelled":
-        ids = [found.task_id]
+    if stored_job.state != "cancelled":
+        ids = [stored_job.task_id]
         if not tasks.cancel(tx.db, ids, why="cancelled by the application"):
             return False
         incidents.close_subjects(tx.db, ids)
         if tx.cause.ids is not None:
-            tx.cause.ids.record_cancelled(tx.db, EnqueuedCall(job, key, found.body))
+            tx.cause.ids.record_cancelled(tx.db, EnqueuedCall(job, key, stored_job.body))
     return True

@@ -166,7 +166,7 @@ class Runtime:
         """Set by the application. Finds an aggregate, as ``FindHistory`` in ``ops/aggregates.py``."""
         self.run_queue: Callable[[str], Awaitable[object]] | None = None
         """Set by tests that have no background worker. Runs the due work of the named queue."""
-        self._borrowed: Database | None = None
+        self._test_database: Database | None = None
         """A test's connection, which replaces the pool. See ``borrow``."""
         self.has_secrets = False
         self._worker_engine = worker_engine
@@ -207,8 +207,8 @@ class Runtime:
 
         On SQLite, each of its transactions takes the write lock when it begins.
         """
-        if self._borrowed is not None:
-            return self._borrowed.engine
+        if self._test_database is not None:
+            return self._test_database.engine
         bind = self.sessions.kw.get("bind")
         if bind is None or not hasattr(bind, "url"):
             raise ConfigurationError(
@@ -234,7 +234,7 @@ class Runtime:
     @property
     def database(self) -> Database:
         """The database for Landed's own transactions. The first of them starts the application."""
-        return self._borrowed or Database(self.engine, self._start)
+        return self._test_database or Database(self.engine, self._start)
 
     @property
     def background_database(self) -> Database:
@@ -273,7 +273,7 @@ class Runtime:
         """
         self.has_secrets = True
         errors: list[ConfigurationError] = []
-        for secrets in sorted(self.secrets.values(), key=lambda one: one.is_outbound):
+        for secrets in sorted(self.secrets.values(), key=lambda secrets: secrets.is_outbound):
             if secrets.is_outbound and not is_sending:
                 continue
             try:
@@ -341,7 +341,7 @@ class Runtime:
     @property
     def is_in_harness(self) -> bool:
         """Whether a test harness drives the application, on the test's own connection."""
-        return self._borrowed is not None
+        return self._test_database is not None
 
     @property
     def is_in_test(self) -> bool:
@@ -396,7 +396,7 @@ class Runtime:
         attempt = self._startup.run_in_background(self._prepare_on_own_connection)
         if attempt.has_succeeded_in_time():
             return
-        with connect() as conn, self._own_rights(conn):
+        with connect() as conn, self._using_own_rights(conn):
             migrations.check_privileges(conn, migrations.CORE)
             if migrations.read_version(conn) >= migrations.CORE.newest or not self.auto_migrate:
                 self._open_within(conn, self.on_open, self.on_enqueue_early)
@@ -440,14 +440,14 @@ class Runtime:
         The registry is rebuilt on entry and discarded on exit, so the test may patch it.
         """
         self._reset()
-        self._borrowed = database
+        self._test_database = database
         self.app_context = database.context
         try:
             self.registry.freeze()
             yield
         finally:
             self._reset()
-            self._borrowed = self.run_queue = None
+            self._test_database = self.run_queue = None
 
     def _reset(self) -> None:
         self._is_open = self._is_prepared = False
@@ -560,10 +560,10 @@ class Runtime:
 
     def _run_with_own_rights(self, work: Callable[[Tx], R], tx: Tx) -> R:
         """Call ``work``, and suspend a tenant's role meanwhile if it cannot use Landed's tables."""
-        with self._own_rights(tx.conn):
+        with self._using_own_rights(tx.conn):
             return work(tx)
 
-    def _own_rights(self, conn: Connection) -> AbstractContextManager[object]:
+    def _using_own_rights(self, conn: Connection) -> AbstractContextManager[object]:
         return nullcontext() if self.tenants is None else as_login_role(conn, restricted_role(conn))
 
     def numbers_at_commit(self, tx: Tx) -> bool:
@@ -630,14 +630,14 @@ class Runtime:
 
         The transaction is begun if necessary. Workers are woken after it commits.
         """
-        found = attached_tx(session)
-        if found is not None:
+        handler_tx = attached_tx(session)
+        if handler_tx is not None:
             write_connection(session)  # otherwise the session's rollback would not cover the write
-            return found
-        is_other = not self.is_in_harness and is_other_database(
+            return handler_tx
+        is_foreign = not self.is_in_harness and is_other_database(
             write_bind(session), self.sessions.kw.get("bind")
         )
-        if is_other and is_test_running():
+        if is_foreign and is_test_running():
             return self.begin(self._open_test_database(write_connection(session)), "local", session)
         try:
             self.prepare_for(session)
@@ -650,7 +650,7 @@ class Runtime:
             ) from e
         conn = write_connection(session)
         reject_autocommit(conn)
-        if is_other:
+        if is_foreign:
             check_has_tables(conn)
         self._notify_after_commit(session)
         return self.begin(self.app_context.on(conn), "local", session)

@@ -65,12 +65,12 @@ class Startup:
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
-        self._choosing = threading.Lock()
+        self._attempt_lock = threading.Lock()
         self._attempt: StartupAttempt | None = None
 
     def run_in_background(self, start: Callable[[], None]) -> StartupAttempt:
         """Return the attempt that is in progress, or begin a new one."""
-        with self._choosing:
+        with self._attempt_lock:
             if self._attempt is None or self._attempt.result.done():
                 self._attempt = StartupAttempt(start)
             return self._attempt

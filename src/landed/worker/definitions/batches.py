@@ -62,8 +62,10 @@ class Batch(Sequence[T_co]):
         Raises:
             ValueError: The item is not in this batch.
         """
-        places = [at for at, one in enumerate(self._items) if one is item]
-        places = places or [at for at, one in enumerate(self._items) if one == item]
+        places = [index for index, candidate in enumerate(self._items) if candidate is item]
+        places = places or [
+            index for index, candidate in enumerate(self._items) if candidate == item
+        ]
         if not places:
             raise ValueError(
                 f"This {type(item).__name__} is not in the batch. Pass one of the batch's own items: "

@@ -206,8 +206,10 @@ class Handler:
     @property
     def scopes(self) -> list[str]:
         """The scopes that its tasks belong to. The first is that of its function's oldest name."""
-        own = [scope_of("function", name) for name in self.function_names]
-        return [*own, scope_of("source", self.source)] if self.source else own
+        function_scopes = [scope_of("function", name) for name in self.function_names]
+        return (
+            [*function_scopes, scope_of("source", self.source)] if self.source else function_scopes
+        )
 
     @property
     def limits(self) -> FunctionLimits:
@@ -272,8 +274,8 @@ class Registry:
         """
         if kind not in self._sections:
             self._sections[kind] = kind()
-        found: S = self._sections[kind]
-        return found
+        section: S = self._sections[kind]
+        return section
 
     def add_handler(self, handler: Handler) -> None:
         """Add an event handler."""
@@ -297,10 +299,12 @@ class Registry:
 
         Former names match so that tasks enqueued before a handler was renamed still run.
         """
-        found = self.handlers.get(name)
-        if found is not None:
-            return found
-        return next((h for h in self.handlers.values() if name in h.aliases), None)
+        handler = self.handlers.get(name)
+        if handler is not None:
+            return handler
+        return next(
+            (candidate for candidate in self.handlers.values() if name in candidate.aliases), None
+        )
 
     def handlers_for(self, source: str, event_type: str, version: str | None) -> list[Handler]:
         """Return the handlers for an event type that accept the payload schema ``version``."""

@@ -140,7 +140,7 @@ class ArgumentCodec:
         example: str = type("Example", (str,), {n: "" for n in fields if n[0] != "_"})()
         return example
 
-    def _advice(self, value: Any, restored: Any) -> str:
+    def _format_advice(self, value: Any, restored: Any) -> str:
         if type(restored) is not type(value):
             return (
                 f"It would arrive as {type(restored).__name__}. Annotate the parameter with the type that "
@@ -239,7 +239,7 @@ def _mentions_pydantic(annotation: Any, seen: set[int]) -> bool:
     inner = typing.get_args(annotation)
     if dataclasses.is_dataclass(annotation) or typing.is_typeddict(annotation):
         inner = tuple(typing.get_type_hints(annotation).values())
-    return any(_mentions_pydantic(one, seen) for one in inner)
+    return any(_mentions_pydantic(argument, seen) for argument in inner)
 
 
 # --- Limits
@@ -393,14 +393,14 @@ class FunctionSpec:
         session = f"{self.session}: {'AsyncSession' if self.is_async else 'Session'}"
         return f"{self.name}({', '.join([*parameters, session] if self.session else parameters)})"
 
-    def call(self, session: object, /, *first: Any, **given: Any) -> Any:
+    def call(self, session: object, /, *args: Any, **kwargs: Any) -> Any:
         """Call the application's function and return its result.
 
         ``session`` is the database session, which is passed only if the function takes one.
         ``first`` and ``given`` are the other positional and keyword arguments.
         """
         names = (parameter.name for parameter in self.parameters)
-        arguments = {**dict(zip(names, first, strict=False)), **given}
+        arguments = {**dict(zip(names, args, strict=False)), **kwargs}
         if self.session is not None:
             arguments[self.session] = session
         return self.function(**arguments)
@@ -429,7 +429,7 @@ def inspect_function(
             reverse), the type of a parameter is undefined, or a limit is invalid.
     """
     parameters = _resolve_parameters(function, receives, takes_client=takes_client)
-    sessions = [p for p in parameters if session_class(p.annotation)]
+    sessions = [parameter for parameter in parameters if session_class(parameter.annotation)]
     inner = inspect.unwrap(function)
     if inspect.isgeneratorfunction(inner) or inspect.isasyncgenfunction(inner):
         raise ConfigurationError(
@@ -438,7 +438,10 @@ def inspect_function(
     # A decorator's synchronous wrapper may return the coroutine of an `async def`.
     is_async = inspect.iscoroutinefunction(function) or (
         inspect.iscoroutinefunction(inner)
-        and any(issubclass(session_class(p.annotation) or Session, AsyncSession) for p in sessions)
+        and any(
+            issubclass(session_class(parameter.annotation) or Session, AsyncSession)
+            for parameter in sessions
+        )
     )
     for session in sessions:
         if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
@@ -452,7 +455,7 @@ def inspect_function(
         is_async=is_async,
         session=sessions[0].name if sessions else None,
         session_class=session_class(sessions[0].annotation) if sessions else None,
-        parameters=tuple(p for p in parameters if p not in sessions),
+        parameters=tuple(parameter for parameter in parameters if parameter not in sessions),
         limits=FunctionLimits.parse(name or function.__name__, limits or {}),
     )
 
@@ -460,11 +463,11 @@ def inspect_function(
 def _resolve_parameters(
     function: Callable[..., Any], receives: Iterable[type], *, takes_client: bool
 ) -> list[inspect.Parameter]:
-    known = {kind.__name__: kind for kind in (Session, AsyncSession, Batch, *receives)}
+    known_types = {kind.__name__: kind for kind in (Session, AsyncSession, Batch, *receives)}
     parameters: list[inspect.Parameter] = []
     for parameter in signature_of(function).parameters.values():
         try:
-            annotation = resolve_annotation(function, parameter.annotation, known=known)
+            annotation = resolve_annotation(function, parameter.annotation, known=known_types)
         except NameError as e:
             is_client = takes_client and not parameters
             if not is_client:
@@ -515,7 +518,10 @@ def check_batch(spec: FunctionSpec, batch: object) -> FunctionSpec:
         ConfigurationError: The option is invalid, or does not match the function's signature.
     """
     size = _parse_count(spec.name, "batch", batch, minimum=1)
-    kinds = [typing.get_origin(one.annotation) or one.annotation for one in spec.parameters]
+    kinds = [
+        typing.get_origin(parameter.annotation) or parameter.annotation
+        for parameter in spec.parameters
+    ]
     if size is None:
         if Batch in kinds:
             raise ConfigurationError(f"{spec.name} takes a Batch. Pass batch=50 to its decorator.")
@@ -547,14 +553,14 @@ def calling_module() -> str:
     return next((name for name in names if not name.startswith("landed.")), "")
 
 
-def check_strings(owner: str, option: str, given: Iterable[str]) -> tuple[str, ...]:
+def check_strings(owner: str, option: str, strings: Iterable[str]) -> tuple[str, ...]:
     """Return the strings given for a configuration option, without duplicates.
 
     Raises ``ConfigurationError`` if a value is empty or not a string.
     """
-    values: tuple[object, ...] = (given,) if isinstance(given, str) else tuple(given)
+    values: tuple[object, ...] = (strings,) if isinstance(strings, str) else tuple(strings)
     if not all(isinstance(value, str) and value for value in values):
-        raise ConfigurationError(f"{owner}: {option} must be non-empty strings, not {given!r}.")
+        raise ConfigurationError(f"{owner}: {option} must be non-empty strings, not {strings!r}.")
     return tuple(dict.fromkeys(map(str, values)))
 
 
@@ -574,7 +580,11 @@ def uses_parameter(function: Callable[..., Any], name: str) -> bool:
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or name in code.co_cellvars:
         return True
-    loads = [one.argval for one in dis.get_instructions(code) if "LOAD_FAST" in one.opname]
+    loads = [
+        instruction.argval
+        for instruction in dis.get_instructions(code)
+        if "LOAD_FAST" in instruction.opname
+    ]
     return any(name in (names if isinstance(names, tuple) else (names,)) for names in loads)
 
 
@@ -592,11 +602,11 @@ class Arguments:
 
     def __init__(self, name: str, parameters: Sequence[inspect.Parameter], key: str | None) -> None:
         self._name = name
-        self._types = {
+        self._codecs = {
             parameter.name: ArgumentCodec(parameter.annotation) for parameter in parameters
         }
-        variable = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
-        if any(p.kind in variable for p in parameters):
+        variadic_kinds = (inspect.Parameter.VAR_POSITIONAL, inspect.Parameter.VAR_KEYWORD)
+        if any(parameter.kind in variadic_kinds for parameter in parameters):
             raise ConfigurationError(f"{name} has *args or **kwargs. Name each parameter.")
         if key is not None and not parameters:
             raise ConfigurationError(
@@ -625,15 +635,15 @@ class Arguments:
             ConfigurationError: The template is malformed, or names a parameter that the job or
                 effect does not have.
         """
-        names = ", ".join(self._types)
-        if not isinstance(template, str) or not template or template in self._types:
+        names = ", ".join(self._codecs)
+        if not isinstance(template, str) or not template or template in self._codecs:
             is_name = isinstance(template, str) and template
-            example = template if is_name else next(iter(self._types), "parameter")
+            example = template if is_name else next(iter(self._codecs), "parameter")
             raise ConfigurationError(
                 f'{self._name}: {option}={template!r} is not a template. Write {option}="{{{example}}}"'
             )
         try:
-            template.format(**{name: one.example() for name, one in self._types.items()})
+            template.format(**{name: codec.example() for name, codec in self._codecs.items()})
         except (KeyError, IndexError, AttributeError, ValueError):
             raise ConfigurationError(
                 f'{self._name}: {option}="{template}" names an unknown parameter. The parameters are: {names}.'
@@ -654,14 +664,14 @@ class Arguments:
 
         return fill
 
-    def encode(self, args: Sequence[Any], given: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
+    def encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[str, dict[str, Json]]:
         """Return a call's deduplication key, such as ``"77"``, and its arguments as JSON.
 
         Raises:
             TypeError: The function does not accept the arguments, or storing one would change it.
         """
         try:
-            bound = self._signature.bind(*args, **given).arguments
+            bound = self._signature.bind(*args, **kwargs).arguments
         except TypeError as e:
             signature = f"{self._name}({', '.join(self._types)})"
             raise TypeError(
@@ -674,13 +684,13 @@ class Arguments:
         unset: dict[str, Json] = {}
         for name, value in bound.items():
             try:
-                document[name], unset[name] = self._types[name].encode(value)
+                document[name], unset[name] = self._codecs[name].encode(value)
             except TypeError as e:
                 raise TypeError(f"{self._name}({name}=…): {e}") from None
         if any(unset.values()):
             document[_UNSET] = {name: fields for name, fields in unset.items() if fields}
-        named = {name: _to_key_part(value) for name, value in bound.items()}
-        return self.key.format(**named), document
+        key_parts = {name: _to_key_part(value) for name, value in bound.items()}
+        return self.key.format(**key_parts), document
 
     def decode(self, document: Mapping[str, Json]) -> dict[str, Any]:
         """Return the stored arguments as their annotated types.
@@ -688,17 +698,17 @@ class Arguments:
         Raises:
             TypeError: An argument does not match its annotation, which another release may have changed.
         """
-        found = {}
+        arguments = {}
         unset: Any = document.get(_UNSET, {})
         for name, value in document.items():
             if name == _UNSET:
                 continue
             try:
-                codec = self._types.get(name) or ArgumentCodec(Any)
-                found[name] = codec.decode(EncodedArgument(value, unset.get(name)))
+                codec = self._codecs.get(name) or ArgumentCodec(Any)
+                arguments[name] = codec.decode(EncodedArgument(value, unset.get(name)))
             except Exception as e:  # noqa: BLE001  # the application's validators may raise anything
                 raise TypeError(f"{self._name}({name}=…): {describe_conversion_error(e)}") from None
-        return found
+        return arguments
 
     def mismatch(self, stored: bytes) -> str | None:
         """Return why the stored arguments do not fit the function's current signature, or ``None`` if they fit."""
@@ -720,20 +730,27 @@ def to_comparable(stored: bytes) -> bytes:
     if b":null" not in stored and _UNSET.encode() not in stored:
         return stored
     document = json.loads(
-        stored, object_hook=lambda fields: {n: v for n, v in fields.items() if v is not None}
+        stored,
+        object_hook=lambda fields: {
+            name: value for name, value in fields.items() if value is not None
+        },
     )
     document.pop(_UNSET, None)
     return canonical_json(document)
 
 
-def changed_arguments(stored: bytes | None, given: bytes | None) -> list[str]:
+def changed_arguments(stored: bytes | None, requested: bytes | None) -> list[str]:
     """Return the names of the arguments that differ. There are none if the stored ones have been erased."""
-    if not stored or not given:
+    if not stored or not requested:
         return []
-    first = json.loads(to_comparable(stored))
-    second = json.loads(to_comparable(given))
-    names = sorted(first.keys() | second.keys())
-    return [name for name in names if json.dumps(first.get(name)) != json.dumps(second.get(name))]
+    stored_arguments = json.loads(to_comparable(stored))
+    requested_arguments = json.loads(to_comparable(requested))
+    names = sorted(stored_arguments.keys() | requested_arguments.keys())
+    return [
+        name
+        for name in names
+        if json.dumps(stored_arguments.get(name)) != json.dumps(requested_arguments.get(name))
+    ]
 
 
 class _NoKey:

@@ -56,9 +56,15 @@ class Tenants:
                 )
         self._current = current
         self._current_takes_session = any(
-            p.default is p.empty for p in _positional_parameters(current)
+            parameter.default is parameter.empty for parameter in _positional_parameters(current)
         )
-        if sum(p.default is p.empty for p in _positional_parameters(activate)) > 1:
+        if (
+            sum(
+                parameter.default is parameter.empty
+                for parameter in _positional_parameters(activate)
+            )
+            > 1
+        ):
             raise ConfigurationError(
                 "Tenants(activate=...) takes only the tenant. Write `def activate(tenant)`, and select "
                 'the tenant\'s rows in a listener: @event.listens_for(Session, "after_begin").'
@@ -86,7 +92,11 @@ def _positional_parameters(function: Callable[..., object]) -> list[inspect.Para
         parameters = signature_of(function).parameters.values()
     except ValueError:  # a built-in, such as ContextVar.get
         return []
-    return [p for p in parameters if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
+    return [
+        parameter
+        for parameter in parameters
+        if parameter.kind in (parameter.POSITIONAL_ONLY, parameter.POSITIONAL_OR_KEYWORD)
+    ]
 
 
 def resolve_tenant(tenants: Tenants | None, call: str, db: object = None) -> str | None:
@@ -154,9 +164,9 @@ def activate_tenant(tenants: Tenants | None, tenant: str | None) -> Iterator[Non
     try:
         if tenant is not None:
             hook = _enter_hook(tenants, tenant)
-            if (found := tenants._read(None)) not in (None, tenant):
+            if (current_tenant := tenants._read(None)) not in (None, tenant):
                 raise ActivationError(
-                    f"After activate({tenant!r}), current() returns {found!r}. Make both functions "
+                    f"After activate({tenant!r}), current() returns {current_tenant!r}. Make both functions "
                     "of Tenants use the same name for a tenant."
                 )
         yield

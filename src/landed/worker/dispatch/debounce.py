@@ -40,8 +40,8 @@ class DebounceLoop(ConditionalLoop):
 
         def make_due(db: AppConnection) -> int:
             is_delayed = tasks.c.task_id.in_(find_unlocked(db.conn, ids)), tasks.c.ready_at > db.now
-            changed = update(tasks).where(*is_delayed).values(not_before=db.now, ready_at=db.now)
-            return db.conn.execute(changed).rowcount
+            statement = update(tasks).where(*is_delayed).values(not_before=db.now, ready_at=db.now)
+            return db.conn.execute(statement).rowcount
 
         return await self._database.transact(make_due) if ids else 0
 
@@ -50,15 +50,17 @@ class DebounceLoop(ConditionalLoop):
         now = select(parts.now).scalar_subquery()
         head = tasks.alias("head")
         is_same = (head.c[name] == tasks.c[name] for name in ("order_key", "order_domain", "queue"))
-        first = select(case((head.c.not_before > now, head.c.task_id))).where(*is_same)
-        first = first.order_by(head.c.order_seq).limit(literal_column("1")).correlate(tasks)
+        delayed_head = select(case((head.c.not_before > now, head.c.task_id))).where(*is_same)
+        delayed_head = (
+            delayed_head.order_by(head.c.order_seq).limit(literal_column("1")).correlate(tasks)
+        )
         is_due = (
             tasks.c.queue == sql_literals(HANDLE_QUEUE)[0],
             tasks.c.function == self._function,
             tasks.c.ready_at <= now,
         )
-        oldest = select(first.scalar_subquery().label("id")).where(*is_due)
-        found = (
+        oldest = select(delayed_head.scalar_subquery().label("id")).where(*is_due)
+        candidates = (
             oldest.order_by(tasks.c.ready_at).limit(literal_column(str(_CHECKED_MAX))).subquery()
         )
-        return select(found.c.id).where(found.c.id.is_not(None))
+        return select(candidates.c.id).where(candidates.c.id.is_not(None))

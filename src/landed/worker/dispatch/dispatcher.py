@@ -112,7 +112,7 @@ class QueueRunner(ABC, Generic[T]):
         self._scopes = scopes or {}
         self._paused: frozenset[str] = frozenset()
         """The paused scopes, as of the last claim."""
-        self._turns = TenantTurns(name)
+        self._tenant_turns = TenantTurns(name)
         self._lease_s = lease_s
         self._on_event = on_event
         self._leases: set[Claim] = set()
@@ -171,9 +171,9 @@ class QueueRunner(ABC, Generic[T]):
         By default, a task that an earlier worker claimed and never finished runs alone, because it
         may have crashed that worker.
         """
-        kept = list(takewhile(lambda claim: not claim.expired_leases, claims))
-        self._is_isolated = bool(claims) and not kept and not self.held
-        return claims[:1] if self._is_isolated else kept
+        fresh_claims = list(takewhile(lambda claim: not claim.expired_leases, claims))
+        self._is_isolated = bool(claims) and not fresh_claims and not self.held
+        return claims[:1] if self._is_isolated else fresh_claims
 
     def is_paused(self, function: str) -> bool:
         """Return whether an operator has paused the tasks with this name.
@@ -227,20 +227,22 @@ class QueueRunner(ABC, Generic[T]):
 
         No more are claimed than the free capacity and ``limit`` allow.
         """
-        request = self._request()
+        request = self._build_request()
         if request is None:
             return ()
         if limit is not None:
             request = replace(request, limit=min(limit, request.limit))
-        request = await self._turns.plan(self.database, request)
+        request = await self._tenant_turns.plan(self.database, request)
         claimed = await _claim(self.database, {self.name: request}, self.owner)
         if self._set_paused(claimed.paused) and not claimed.claims:
             return await self.take(limit)
-        return await self._load(await self._isolate(self._turns.record(request, claimed.claims)))
+        return await self._load(
+            await self._select_runnable(self._tenant_turns.record(request, claimed.claims))
+        )
 
     async def run_once(self) -> int:
         """Take one batch of due tasks from the queue, run them, and return how many there were."""
-        async with self._renewing():
+        async with self._renewing_leases():
             items = await self.take()
             await self._run_all(items, notify_nobody)
         if self._abandoned:
@@ -270,7 +272,7 @@ class QueueRunner(ABC, Generic[T]):
 
     # --- Internals, shared with the dispatcher ----------------------------------------------------
 
-    def _request(self) -> ClaimRequest | None:
+    def _build_request(self) -> ClaimRequest | None:
         if self._is_loading or (self._is_isolated and self.held):
             return None
         request = self.capacity()
@@ -298,9 +300,9 @@ class QueueRunner(ABC, Generic[T]):
 
     def _set_paused(self, paused: frozenset[str]) -> bool:
         """Store the paused scopes, and return whether one was resumed."""
-        before = self._paused
+        previously_paused = self._paused
         self._paused = paused
-        return bool(before - paused)
+        return bool(previously_paused - paused)
 
     def _remember_backlog(self, request: ClaimRequest | None, claims: Sequence[Claim]) -> None:
         if request is None or len(claims) >= request.limit:
@@ -311,21 +313,25 @@ class QueueRunner(ABC, Generic[T]):
 
     def _can_refill(self) -> bool:
         """Return whether tasks may still be waiting and this worker has room to take more."""
-        if self._is_claiming or self._backlog == set() or (request := self._request()) is None:
+        if (
+            self._is_claiming
+            or self._backlog == set()
+            or (request := self._build_request()) is None
+        ):
             return False
         return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
 
-    async def _isolate(self, claims: Sequence[Claim]) -> Sequence[Claim]:
+    async def _select_runnable(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Return the claimed tasks to run now, and put the others back in the queue."""
-        kept = self.choose([claim for claim in claims if not self.is_paused(claim.function)])
-        self._leases.update(kept)  # a slot is taken only while its task counts as running
+        admitted = self.choose([claim for claim in claims if not self.is_paused(claim.function)])
+        self._leases.update(admitted)  # a slot is taken only while its task counts as running
         try:
-            kept = await self.limits.admit(kept)
-            if len(kept) < len(claims):
-                await self.release(list({*claims} - {*kept}))
+            admitted = await self.limits.admit(admitted)
+            if len(admitted) < len(claims):
+                await self.release(list({*claims} - {*admitted}))
         finally:
             self._leases.difference_update(claims)
-        return kept
+        return admitted
 
     async def _load(self, claims: Sequence[Claim]) -> Sequence[T]:
         if not claims:
@@ -396,7 +402,7 @@ class QueueRunner(ABC, Generic[T]):
             on_finished()
 
     @asynccontextmanager
-    async def _renewing(self) -> AsyncIterator[None]:
+    async def _renewing_leases(self) -> AsyncIterator[None]:
         renewing = asyncio.create_task(self._renew_leases(), name="landed leases")
         try:
             yield
@@ -417,19 +423,19 @@ class QueueRunner(ABC, Generic[T]):
 
 
 async def _claim(database: Database, requests: queue.ClaimRequests, owner: str) -> ClaimResult:
-    claim = partial(queue.claim_all, requests=requests, owner=owner)
+    claim_all = partial(queue.claim_all, requests=requests, owner=owner)
     if database.is_postgres:
-        claimed = await database.transact(claim, is_atomic=False)
+        claimed = await database.transact(claim_all, is_atomic=False)
         if not database.is_recovering:
             return claimed
         # No worker could renew its leases during the outage, so an expired one is no sign of a crash.
-        claims = [replace(one, expired_leases=0) for one in claimed.claims]
+        claims = [replace(claim, expired_leases=0) for claim in claimed.claims]
         return claimed._replace(claims=claims)
     # An idle worker must not take SQLite's write lock.
-    idle = await database.read(partial(queue.peek, requests=requests))
-    if idle is not None:
-        return idle
-    return await database.transact(claim)
+    idle_result = await database.read(partial(queue.peek, requests=requests))
+    if idle_result is not None:
+        return idle_result
+    return await database.transact(claim_all)
 
 
 class Dispatcher:
@@ -454,7 +460,9 @@ class Dispatcher:
         on_event: EventCallback,
         notify_remote: Notify = notify_nobody,
     ) -> None:
-        self._runners: list[QueueRunner[Any]] = [x for x in loops if isinstance(x, QueueRunner)]
+        self._runners: list[QueueRunner[Any]] = [
+            loop for loop in loops if isinstance(loop, QueueRunner)
+        ]
         self._loops = [loop for loop in loops if not isinstance(loop, QueueRunner)]
         self._database = database
         self._run = worker_run
@@ -510,12 +518,12 @@ class Dispatcher:
         async with AsyncExitStack() as stack:
             for runner in self._runners:
                 runner.on_capacity = partial(self._refill, runner)
-                await stack.enter_async_context(runner._renewing())
+                await stack.enter_async_context(runner._renewing_leases())
             stack.push_async_callback(self._cancel_batches)
             while not self._run.is_stopping:
-                woken = self._run.dispatcher.next
+                wakeup = self._run.dispatcher.next
                 with self._run.round("dispatcher"):
-                    await self._run.sleep(await self._dispatch(), until=woken)
+                    await self._run.sleep(await self._dispatch(), until=wakeup)
             for runner in self._runners:
                 runner.set_stopping(is_stopping=True)
                 stack.callback(runner.set_stopping, is_stopping=False)
@@ -554,7 +562,7 @@ class Dispatcher:
         requests: dict[str, ClaimRequest] = {}
         for runner in self._runners:
             runner._has_missed_claim = runner._is_loading
-            if (request := runner._request()) is not None:
+            if (request := runner._build_request()) is not None:
                 requests[runner.name] = request
                 # Capacity that becomes free during the claim is checked after it. A wake-up for it
                 # would cause a second claim at once, which this runner could not use.
@@ -582,13 +590,13 @@ class Dispatcher:
         for claim in claims:
             by_queue[claim.queue].append(claim)
         for runner in self._runners:
-            own: Sequence[Claim] = by_queue.get(runner.name, ())
+            own_claims: Sequence[Claim] = by_queue.get(runner.name, ())
             if runner.name in requests:
-                runner._remember_backlog(requests[runner.name], own)
-                own = runner._turns.record(requests[runner.name], own)
-            if own:
+                runner._remember_backlog(requests[runner.name], own_claims)
+                own_claims = runner._tenant_turns.record(requests[runner.name], own_claims)
+            if own_claims:
                 runner._is_loading = True
-                batch = asyncio.create_task(self._run_batch(runner, own))
+                batch = asyncio.create_task(self._run_batch(runner, own_claims))
                 self._batches.add(batch)
                 batch.add_done_callback(self._batches.discard)
             elif runner._backlog != set():
@@ -605,7 +613,7 @@ class Dispatcher:
     async def _plan_turns(self, requests: dict[str, ClaimRequest]) -> None:
         for runner in self._runners:
             if runner.name in requests:
-                requests[runner.name] = await runner._turns.plan(
+                requests[runner.name] = await runner._tenant_turns.plan(
                     self._database, requests[runner.name]
                 )
 
@@ -617,7 +625,7 @@ class Dispatcher:
 
     async def _run_batch(self, runner: QueueRunner[T], claims: Sequence[Claim]) -> None:
         try:
-            claims = await runner._isolate(claims)
+            claims = await runner._select_runnable(claims)
             items = await runner._load(claims)
         except Exception as e:  # noqa: BLE001  # one queue's failure must not stop the others
             report_failure(self._on_event, runner.name, e)

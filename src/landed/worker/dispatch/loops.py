@@ -74,7 +74,9 @@ class Wakeup:
             yield
         finally:
             with self._lock:
-                self._subscribers = tuple(one for one in self._subscribers if one is not subscriber)
+                self._subscribers = tuple(
+                    other for other in self._subscribers if other is not subscriber
+                )
 
     def notify(self) -> None:
         """Wake the workers so that they check for new work.
@@ -110,9 +112,9 @@ class Signal:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        woken = self.next
+        event = self.next
         self.next = asyncio.Event()
-        woken.set()
+        event.set()
 
     def wake_later(self) -> None:
         """Wake the coroutines waiting for this signal, after at most ``DEBOUNCE_S`` seconds."""
@@ -319,12 +321,12 @@ async def run_loop(
     pause_s = BACKOFF_MIN_S
     while not worker_run.is_stopping:
         count = 0
-        woken = None if getattr(loop, "ignores_wakeups", False) else worker_run.loops.next
+        wakeup = None if getattr(loop, "ignores_wakeups", False) else worker_run.loops.next
         with worker_run.round(loop.name):
-            round_ = asyncio.ensure_future(loop.run_once())
-            await worker_run.wait_for(round_)
+            iteration = asyncio.ensure_future(loop.run_once())
+            await worker_run.wait_for(iteration)
         try:
-            count = await round_
+            count = await iteration
         except asyncio.CancelledError:
             if not worker_run.is_stopping:
                 raise
@@ -336,7 +338,7 @@ async def run_loop(
         elif trigger is not None and not trigger.is_set:
             await worker_run.sleep(trigger.interval_s, until=trigger.signal.next)
         else:
-            await worker_run.sleep(min(pause_s, worker_run.poll_s), until=woken)
+            await worker_run.sleep(min(pause_s, worker_run.poll_s), until=wakeup)
             pause_s = min(2 * pause_s, worker_run.poll_s)
 
 

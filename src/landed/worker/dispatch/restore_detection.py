@@ -94,14 +94,16 @@ def check_for_restore(
         # A restore that was recorded after a sighting already accounts for it.
         if seen and seen.installation == read_installation_id(db) and seen.at >= row.restored_at
     ]
-    ahead_us = [seen.at for seen in witnesses if seen.marks > row.marks]
+    ahead_us = [witness.at for witness in witnesses if witness.marks > row.marks]
     loss = None
     if is_detecting:
         loss = _find_loss(db.conn, stored, identity, now_us, is_behind=bool(ahead_us))
         if loss is None and sidecar and in_file is None and row.marks and not row.is_paused:
             loss = _find_copy(db.conn, sidecar)
     if loss is not None and _has_work(db.conn, until_us=max(ahead_us, default=None)):
-        seen_us = [s.at for s in witnesses if s is in_memory or s.marks > row.marks]
+        seen_us = [
+            witness.at for witness in witnesses if witness is in_memory or witness.marks > row.marks
+        ]
         _record_restore(db, row, loss, now_us, max(seen_us, default=None))
     else:
         loss = None
@@ -109,7 +111,7 @@ def check_for_restore(
     if identity != stored:
         values["identity"] = msgspec.json.encode(identity).decode()
     # The counter never goes back, so that a later backup of the lost history is behind it too.
-    marks = max([row.marks, *(seen.marks for seen in witnesses)])
+    marks = max([row.marks, *(witness.marks for witness in witnesses)])
     if is_marking:
         values |= {"marks": marks + 1, "marked_at": now_us}
     elif marks != row.marks:
@@ -135,11 +137,11 @@ def check_for_restore(
 def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
     """Look for a restore before this process enqueues anything."""
     environment_flag("LANDED_LOSSLESS_FAILOVER")  # an invalid value must fail now
-    checked = check_for_restore(db, is_detecting=is_detecting)
-    if checked.is_new_restore:
+    result = check_for_restore(db, is_detecting=is_detecting)
+    if result.is_new_restore:
         return
-    lineage.remember_sighting(db.context, msgspec.structs.replace(checked.sighting, sidecar=None))
-    if checked.sighting.is_paused:
+    lineage.remember_sighting(db.context, msgspec.structs.replace(result.sighting, sidecar=None))
+    if result.sighting.is_paused:
         _LOG.error("The database was restored from a backup. %s", _FIX)
 
 
@@ -188,7 +190,10 @@ def _has_work(conn: Connection, *, until_us: int | None) -> bool:
         *(table.c.created_at for table in (effects, tasks, finished_tasks)),
         receipts.c.received_at,
     )
-    rows = [exists().where(at.is_not(None) if until_us is None else at <= until_us) for at in times]
+    rows = [
+        exists().where(stored_at.is_not(None) if until_us is None else stored_at <= until_us)
+        for stored_at in times
+    ]
     return bool(conn.scalar(select(or_(exists().select_from(markers), *rows))))
 
 
@@ -241,7 +246,7 @@ def report_lost_events(db: AppConnection, restore: Restore) -> None:
         for second in (restore.lost_from // 1_000_000, restore.at // 1_000_000 + 1)
     )
     text = f"Events that arrived between {since} and {until} may be lost"
-    if positions := _last_positions(db.conn, restore):
+    if positions := _read_last_positions(db.conn, restore):
         text += f". The last stored positions are {', '.join(positions)}"
     subject = _subject_of(restore)
     incident = incidents.NewIncident(
@@ -253,26 +258,26 @@ def report_lost_events(db: AppConnection, restore: Restore) -> None:
         cause=incidents.cause_digest(LOST_EVENTS, subject),
     )
     if not incidents.open_incident(db, incident):  # an operator has corrected the interval
-        is_it = incidents.IS_OPEN, incident_rows.c.subject_id == subject
-        db.conn.execute(update(incident_rows).where(*is_it).values(description=text))
+        conditions = incidents.IS_OPEN, incident_rows.c.subject_id == subject
+        db.conn.execute(update(incident_rows).where(*conditions).values(description=text))
 
 
 def _subject_of(restore: Restore) -> str:
     return f"{SUBJECT}/{restore.epoch[:8]}"
 
 
-def _last_positions(conn: Connection, restore: Restore) -> list[str]:
+def _read_last_positions(conn: Connection, restore: Restore) -> list[str]:
     """Return the newest broker position before the loss, for each recently active partition."""
     # A UUIDv7 starts with its time in milliseconds.
     is_older = receipts.c.receipt_id < UUID(int=(restore.lost_from // 1000 + 1) << 80)
     query = select(*receipts.c["source", "transport_ref"]).where(is_older)
-    found: dict[tuple[str, str], str] = {}
+    positions: dict[tuple[str, str], str] = {}
     for source, position in conn.execute(
         query.order_by(receipts.c.receipt_id.desc()).limit(_POSITIONS_READ)
     ):
         if position and "@" in position:
-            found.setdefault((source, position.rpartition("@")[0]), f"{source}: {position}")
-    return sorted(found.values())
+            positions.setdefault((source, position.rpartition("@")[0]), f"{source}: {position}")
+    return sorted(positions.values())
 
 
 class Recovery(NamedTuple):
@@ -285,12 +290,14 @@ class Recovery(NamedTuple):
 
 def read_recoveries(conn: Connection) -> list[Recovery]:
     """Return the recovery of each restore, unless retention has deleted its incident."""
-    found = []
+    recoveries = []
     for restore in lineage.read_restores(conn):
-        is_its = incident_rows.c.subject_id == _subject_of(restore)
-        ends = conn.scalars(select(incident_rows.c.closed_at).where(is_its)).all()
-        found += [Recovery(restore.lost_from, end) for end in (*ends, *[None] * restore.is_pending)]
-    return found
+        is_of_restore = incident_rows.c.subject_id == _subject_of(restore)
+        ends = conn.scalars(select(incident_rows.c.closed_at).where(is_of_restore)).all()
+        recoveries += [
+            Recovery(restore.lost_from, end) for end in (*ends, *[None] * restore.is_pending)
+        ]
+    return recoveries
 
 
 def new_restore(*, lost_from: int, copied_until: int, now_us: int) -> Restore:
@@ -338,15 +345,15 @@ class RestoreWatcher(ConditionalLoop):
 
             return bindparam(name, callable_=value, type_=lineage.SEEN_TYPES[name])
 
-        seen = {name: parameter(name) for name in lineage.SEEN_TYPES}
-        return lineage.has_changed(seen, on_postgres=parts.is_postgres, or_paused=False)
+        parameters = {name: parameter(name) for name in lineage.SEEN_TYPES}
+        return lineage.has_changed(parameters, on_postgres=parts.is_postgres, or_paused=False)
 
     async def run_once(self) -> int:
         """Check the database. Return 1 if its history of restores has changed, and otherwise 0."""
         context = self._database.context
-        before = lineage.last_sighting(context)
-        checked = await self._database.transact(
+        previous = lineage.last_sighting(context)
+        result = await self._database.transact(
             lambda db: check_for_restore(db, is_detecting=self._is_detecting, is_marking=True)
         )
-        lineage.remember_sighting(context, checked.sighting)
-        return int(checked.sighting.restores != before.restores)
+        lineage.remember_sighting(context, result.sighting)
+        return int(result.sighting.restores != previous.restores)

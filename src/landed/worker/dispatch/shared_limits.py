@@ -133,14 +133,14 @@ class ConcurrencyLimit:
         self._scope = scope
         self._slots = slots
         self._is_running = is_running
-        self._own: dict[Claim, _Holder] = {}
+        self._own_holders: dict[Claim, _Holder] = {}
         self._share = slots
         self._share_until_ms = 0.0
 
     def room(self) -> int:
         """Return how many more slots are worth claiming tasks for now."""
-        most = self._slots if self.wait_s() is None else self._share
-        return max(0, most - self._count_running())
+        slot_count = self._slots if self.wait_s() is None else self._share
+        return max(0, slot_count - self._count_running())
 
     def wait_s(self) -> float | None:
         """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
@@ -149,7 +149,7 @@ class ConcurrencyLimit:
 
     async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Take a slot for as many of the claimed tasks as possible, and return those tasks."""
-        admitted = await self._enter(claims)
+        admitted = await self._add_holders(claims)
         if len(admitted) < len(claims) and (running := self._count_running()) < self._slots:
             self._share = running
             self._share_until_ms = self._database.monotonic_ms() + _RECHECK_MS
@@ -161,31 +161,33 @@ class ConcurrencyLimit:
         After ``False``, end the task's lease, which gives up its place.
         """
         for _ in range(int(wait_max_s / _POLL_S)):
-            if await self._enter([claim], is_queuing=True):
+            if await self._add_holders([claim], is_queuing=True):
                 return True
             await asyncio.sleep(_POLL_S)
         return False
 
     async def move(self, task_id: UUID, host: str) -> bool:
         """Exchange a running task's slot for one of ``host``. Return ``False`` if it has none free."""
-        running = (claim for claim in self._own if self._is_running(claim))
+        running = (claim for claim in self._own_holders if self._is_running(claim))
         claims = [claim for claim in running if claim.task_id == task_id]
         try:
-            return bool(await self._enter(claims, host=zlib.crc32(host.encode()) + 1))
+            return bool(await self._add_holders(claims, host=zlib.crc32(host.encode()) + 1))
         except StorageError:
             return False
 
     def _count_running(self) -> int:
-        own = self._own.items()
-        return len({one.slot for claim, one in own if not one.host and self._is_running(claim)})
+        own = self._own_holders.items()
+        return len(
+            {holder.slot for claim, holder in own if not holder.host and self._is_running(claim)}
+        )
 
-    async def _enter(
+    async def _add_holders(
         self, claims: Sequence[Claim], *, host: int = 0, is_queuing: bool = False
     ) -> Sequence[Claim]:
         """Return the claims that are among the first holders of ``host``, after adding them."""
         wanted = {claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims}
         # The runner knows about its own tasks, so only those of other workers need a query.
-        own = {holder.lease: self._is_running(claim) for claim, holder in self._own.items()}
+        own = {holder.lease: self._is_running(claim) for claim, holder in self._own_holders.items()}
 
         def decide(db: AppConnection, _: int, stored: list[_Holder]) -> tuple[list[_Holder], Any]:
             holders = [one for one in stored if own.get(one.lease, True)]
@@ -203,8 +205,12 @@ class ConcurrencyLimit:
 
         first = await _HOLDERS.change(self._database, self._scope, decide)
         admitted = {claim: holder for claim, holder in wanted.items() if holder in first}
-        kept = {claim: holder for claim, holder in self._own.items() if own.get(holder.lease, True)}
-        self._own = kept | admitted
+        kept = {
+            claim: holder
+            for claim, holder in self._own_holders.items()
+            if own.get(holder.lease, True)
+        }
+        self._own_holders = kept | admitted
         return list(admitted)
 
 
@@ -231,9 +237,9 @@ class ConcurrencyLimits:
         rooms = {scope: limit.room() for scope, limit in self.by_scope.items()}
         limits = dict(request.limits)
         for name in names:
-            if found := [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]:
+            if scope_rooms := [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]:
                 limits[name] = min(
-                    request.limit_of(name), min(found) * request.batches.get(name, 1)
+                    request.limit_of(name), min(scope_rooms) * request.batches.get(name, 1)
                 )
         return replace(
             request, limit=min(request.limit, rooms.get(queue, request.limit)), limits=limits
@@ -241,14 +247,14 @@ class ConcurrencyLimits:
 
     def wait_s(self) -> float | None:
         """Return the seconds until it is worth asking for other workers' slots again, or ``None``."""
-        return min(filter(None, (one.wait_s() for one in self.by_scope.values())), default=None)
+        return min(filter(None, (limit.wait_s() for limit in self.by_scope.values())), default=None)
 
     async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Return the claimed tasks that have no limit, or have taken a slot of each of their limits."""
         for scope, limit in self.by_scope.items():
-            if limited := [one for one in claims if scope in self._scopes_of(one.function)]:
-                denied = {*limited} - {*await limit.admit(limited)}
-                claims = [one for one in claims if one not in denied]
+            if limited := [claim for claim in claims if scope in self._scopes_of(claim.function)]:
+                denied_claims = {*limited} - {*await limit.admit(limited)}
+                claims = [claim for claim in claims if claim not in denied_claims]
         return claims
 
     async def wait_for_slots(self, claim: Claim, *, wait_max_s: float) -> bool:
@@ -313,7 +319,7 @@ class RateLimit:
         self._scope = scope
         self._calls = max(1, int(per_s))
         self._window_us = int(max(1, 1 / per_s) * _US) + MARGIN_US
-        self._seen: list[tuple[float, int]] = []
+        self._known_grants: list[tuple[float, int]] = []
         """The monotonic end and the calls of each grant, as of the last request."""
         self._late: list[tuple[UUID, float]] = []
         """The grant and the monotonic time of each late call that still counts from its permit."""
@@ -323,16 +329,19 @@ class RateLimit:
     def room(self) -> int:
         """Return how many calls could be permitted now, unless another worker was faster."""
         now_ms = self._database.monotonic_ms()
-        return max(0, self._calls - sum(calls for ms, calls in self._seen if ms > now_ms))
+        return max(
+            0,
+            self._calls - sum(calls for until_ms, calls in self._known_grants if until_ms > now_ms),
+        )
 
     def wait_s(self) -> float | None:
         """Return the seconds until ``room`` is positive, or ``None`` if it is now."""
-        wait_ms = _free_at(self._seen, self._calls - 1) - self._database.monotonic_ms()
+        wait_ms = _free_at(self._known_grants, self._calls - 1) - self._database.monotonic_ms()
         return wait_ms / 1000 if wait_ms > 0 else None
 
     async def take(self, wanted: int) -> Permit:
         """Return a permit for up to ``wanted`` calls, possibly none. Call ``confirm`` before making them."""
-        return await self._request(self._database.context.new_id(), wanted, is_queuing=False)
+        return await self._request_grant(self._database.context.new_id(), wanted, is_queuing=False)
 
     async def wait_for_call(self, *, patience: int = 1) -> Permit:
         """Return a permit for one call as soon as the limit allows it, ahead of ``take``.
@@ -343,14 +352,14 @@ class RateLimit:
         Raises:
             NoPermitError: The permit would come after the deadline, or ``is_stopping`` was set.
         """
-        id = self._database.context.new_id()
+        grant_id = self._database.context.new_id()
         now_ms = self._database.monotonic_ms
         until_ms = now_ms() + patience * max(_WAIT_MAX_S, 2 * self._window_us / _US) * 1000
-        while (permit := await self._request(id, 1, is_queuing=True)).wait_s:
+        while (permit := await self._request_grant(grant_id, 1, is_queuing=True)).wait_s:
             due_ms = now_ms() + permit.wait_s * 1000
             for waited_s in range(math.ceil(permit.wait_s)):
                 if self.is_stopping or due_ms > until_ms:
-                    await self._request(id, 0, is_queuing=False)
+                    await self._request_grant(grant_id, 0, is_queuing=False)
                     raise NoPermitError(
                         0 if self.is_stopping else max(1, (due_ms - until_ms) / 1000)
                     )
@@ -363,7 +372,7 @@ class RateLimit:
         if calls == permit.calls and (is_fresh or not calls):
             return calls
         try:
-            renewed = await self._request(permit.id, calls, is_queuing=False)
+            renewed = await self._request_grant(permit.id, calls, is_queuing=False)
         except StorageError:
             return 0
         permit.at_ms = renewed.at_ms
@@ -408,34 +417,38 @@ class RateLimit:
         """Move late calls from their grants to new ones that end later."""
         now_ms = self._database.monotonic_ms()
         grants = []
-        for one in stored:
-            times = [ms for id, ms in late if id == one.id][: one.calls]
-            grants.append(msgspec.structs.replace(one, calls=one.calls - len(times)))
+        for grant in stored:
+            times = [written_ms for grant_id, written_ms in late if grant_id == grant.id][
+                : grant.calls
+            ]
+            grants.append(msgspec.structs.replace(grant, calls=grant.calls - len(times)))
             if times:
                 until_us = now_us + self._window_us - int((now_ms - times[-1] + _FRESH_MS) * 1000)
-                grants.append(_Grant(UUID(int=0), len(times), max(one.until_us, until_us)))
-        return [one for one in grants if one.calls], None
+                grants.append(_Grant(UUID(int=0), len(times), max(grant.until_us, until_us)))
+        return [grant for grant in grants if grant.calls], None
 
-    async def _request(self, id: UUID, wanted: int, *, is_queuing: bool) -> Permit:
+    async def _request_grant(self, grant_id: UUID, wanted: int, *, is_queuing: bool) -> Permit:
         """Add a grant, or renew it in its place."""
 
         def decide(_: AppConnection, now_us: int, stored: list[_Grant]) -> tuple[list[_Grant], Any]:
             at_ms = self._database.monotonic_ms()
-            grants = [one for one in stored if one.until_us > now_us]
-            place = next((n for n, one in enumerate(grants) if one.id == id), len(grants))
-            ahead = [(one.until_us, one.calls) for one in grants[:place]]
+            grants = [grant for grant in stored if grant.until_us > now_us]
+            place = next(
+                (index for index, grant in enumerate(grants) if grant.id == grant_id), len(grants)
+            )
+            ahead = [(grant.until_us, grant.calls) for grant in grants[:place]]
             calls = max(0, min(wanted, self._calls - sum(calls for _, calls in ahead)))
             wait_us = 0
             if is_queuing and not calls:
                 calls = wanted
                 wait_us = int(_free_at(ahead, self._calls - wanted)) - now_us
-            grant = _Grant(id, calls, now_us + wait_us + self._window_us)
-            grants[place : place + 1] = [grant] if calls else []
-            seen = [(at_ms + (one.until_us - now_us) / 1000, one.calls) for one in grants]
-            return grants, (Permit(id, calls, at_ms, wait_us / _US), seen)
+            own_grant = _Grant(grant_id, calls, now_us + wait_us + self._window_us)
+            grants[place : place + 1] = [own_grant] if calls else []
+            seen = [(at_ms + (grant.until_us - now_us) / 1000, grant.calls) for grant in grants]
+            return grants, (Permit(grant_id, calls, at_ms, wait_us / _US), seen)
 
         permit: Permit
-        permit, self._seen = await _GRANTS.change(self._database, self._scope, decide)
+        permit, self._known_grants = await _GRANTS.change(self._database, self._scope, decide)
         return permit
 
 

@@ -51,13 +51,13 @@ class Progress:
     @contextmanager
     def round(self, name: str, is_excused: Callable[[], bool] = lambda: False) -> Iterator[None]:
         """Record a round of the loop ``name`` for the duration of the block."""
-        started = self.start(name, is_excused)
-        token = _ROUND.set(started)
+        round_ = self.start(name, is_excused)
+        token = _ROUND.set(round_)
         try:
             yield
         finally:
             _ROUND.reset(token)
-            self._rounds.discard(started)
+            self._rounds.discard(round_)
 
     def has_stalled_receipts(self) -> bool:
         """Return whether webhooks are waiting for a write that hangs."""
@@ -67,7 +67,7 @@ class Progress:
         """Return the names of the loops whose current round began more than ``seconds`` ago."""
         now_s = time.monotonic()
         rounds = self._rounds.copy()
-        for one in rounds:
-            if one.is_excused():
-                one.started_s = max(one.started_s, now_s)
-        return {one.name for one in rounds if now_s - one.started_s > seconds}
+        for round_ in rounds:
+            if round_.is_excused():
+                round_.started_s = max(round_.started_s, now_s)
+        return {round_.name for round_ in rounds if now_s - round_.started_s > seconds}

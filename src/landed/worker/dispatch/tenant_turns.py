@@ -34,7 +34,7 @@ class TenantTurns:
 
     def __init__(self, queue: str) -> None:
         self._queue = queue
-        self._last: dict[str, str] = {}
+        self._last_tenant: dict[str, str] = {}
         """For each function with a backlog, the tenant whose turn was last. It is empty before the first."""
         self._oldest_first: set[str] = set()
         """The functions whose last claim was for tasks without a tenant."""
@@ -42,7 +42,7 @@ class TenantTurns:
     async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
         """Return the request with the tenants whose turn it is."""
         tenants = {}
-        for function, last in self._last.items():
+        for function, last in self._last_tenant.items():
             if limit := request.limit_of(function):
                 size = request.batches.get(function, 1)  # a turn is one task, or up to one batch
                 probed = await database.read(partial(self._probe, function, last, size))
@@ -53,22 +53,22 @@ class TenantTurns:
                 due = {tenant: count for tenant, count, _ in probed if count}
                 fitting = max(1, sum(total <= limit for total in accumulate(due.values())))
                 tenants[function] = list(due)[:fitting]
-                self._last[function] = probed[-1][0] if len(probed) == _PROBES else ""
+                self._last_tenant[function] = probed[-1][0] if len(probed) == _PROBES else ""
                 if len(due) > fitting:
-                    self._last[function] = tenants[function][-1]
+                    self._last_tenant[function] = tenants[function][-1]
         return replace(request, tenants=tenants) if tenants else request
 
     def record(self, request: ClaimRequest, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Note which functions have a backlog, and return the claims with their tenants in alternation."""
-        if not self._last and all(claim.row.tenant is None for claim in claims):
+        if not self._last_tenant and all(claim.row.tenant is None for claim in claims):
             return claims
         counts = Counter(claim.function for claim in claims if claim.row.tenant is not None)
         is_full = len(claims) >= request.limit
         for function in counts.keys() | request.tenants.keys():
             if not is_full and counts[function] < request.limit_of(function):
-                self._last.pop(function, None)
+                self._last_tenant.pop(function, None)
                 continue
-            self._last.setdefault(function, "")
+            self._last_tenant.setdefault(function, "")
             # Other functions may have taken the places of the last tenants, who are then next.
             planned = request.tenants.get(function, ())
             served = {claim.row.tenant for claim in claims if claim.function == function}
@@ -77,7 +77,7 @@ class TenantTurns:
                 and planned[-1] not in served
                 and (had := [t for t in planned if t in served])
             ):
-                self._last[function] = had[-1]
+                self._last_tenant[function] = had[-1]
         places: Counter[tuple[str, str | None]] = Counter()
 
         def next_place(claim: Claim) -> int:
@@ -97,38 +97,42 @@ def _build_tenants(parts: StatementParts) -> Select[*tuple[Any, ...]]:
 
     Each takes two index probes. Each row also says whether the oldest due task has no tenant.
     """
-    one = literal_column("1", NUMBER)
+    literal_one = literal_column("1", NUMBER)
     row = tasks.alias("next")
 
-    def after(tenant: Any) -> Any:
+    def next_tenant(tenant: Any) -> Any:
         is_next = (
             row.c.queue == parts["queue"],
             row.c.function == parts["function"],
             row.c.tenant > tenant,
         )
         return (
-            select(row.c.tenant).where(*is_next).order_by(row.c.tenant).limit(one).scalar_subquery()
+            select(row.c.tenant)
+            .where(*is_next)
+            .order_by(row.c.tenant)
+            .limit(literal_one)
+            .scalar_subquery()
         )
 
-    found = select(after(parts["last"]).label("tenant"), one.label("place")).cte(
+    visited = select(next_tenant(parts["last"]).label("tenant"), literal_one.label("place")).cte(
         "found", recursive=True
     )
-    found = found.union_all(
-        select(after(found.c.tenant), found.c.place + one).where(
-            found.c.tenant.is_not(None), found.c.place < literal_column(str(_PROBES))
+    visited = visited.union_all(
+        select(next_tenant(visited.c.tenant), visited.c.place + literal_one).where(
+            visited.c.tenant.is_not(None), visited.c.place < literal_column(str(_PROBES))
         )
     )
-    due = select_due(parts, found.c.tenant).with_only_columns(tasks.c.task_id)
-    due = due.limit(parts["size"]).correlate(found)
+    due = select_due(parts, visited.c.tenant).with_only_columns(tasks.c.task_id)
+    due = due.limit(parts["size"]).correlate(visited)
     count = select(func.count()).select_from(due.subquery()).scalar_subquery()
     oldest = select(tasks.c.tenant.is_(None)).where(
         tasks.c.queue == parts["queue"],
         tasks.c.function == parts["function"],
         is_due(select(parts.now).scalar_subquery()),
     )
-    is_unowned = oldest.order_by(tasks.c.ready_at).limit(one).scalar_subquery()
-    tenants = select(found.c.tenant, count, is_unowned.label("is_oldest_unowned"))
-    return tenants.where(found.c.tenant.is_not(None)).order_by(found.c.place)
+    is_unowned = oldest.order_by(tasks.c.ready_at).limit(literal_one).scalar_subquery()
+    tenants = select(visited.c.tenant, count, is_unowned.label("is_oldest_unowned"))
+    return tenants.where(visited.c.tenant.is_not(None)).order_by(visited.c.place)
 
 
 _TENANTS: Final = Prepared(_build_tenants, queue=TEXT, function=TEXT, last=TEXT, size=NUMBER)

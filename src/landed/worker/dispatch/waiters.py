@@ -92,21 +92,21 @@ class Waiters:
         self, subject: Hashable, find_unfinished: FindUnfinished, *, deadline: float
     ) -> None:
         """Return when ``find_unfinished`` omits ``subject``, or at ``deadline``, a time like ``now_s``."""
-        own = (_WaitingThread if blocking.is_blocking() else _WaitingTask)(subject, deadline)
+        waiter = (_WaitingThread if blocking.is_blocking() else _WaitingTask)(subject, deadline)
         with self._lock:
-            self._waiters.append(own)
+            self._waiters.append(waiter)
         self.wake()
         try:
-            while own.is_waiting() and self._waiters[0] is not own:
-                await own.sleep()
-            while own.is_waiting():
+            while waiter.is_waiting() and self._waiters[0] is not waiter:
+                await waiter.sleep()
+            while waiter.is_waiting():
                 await self._query(find_unfinished)
-                if own.is_waiting():
+                if waiter.is_waiting():
                     await blocking.sleep(DEBOUNCE_S)  # a busy worker reports all the time
-                    await own.sleep(self._choose_pause_s() - DEBOUNCE_S)
+                    await waiter.sleep(self._choose_pause_s() - DEBOUNCE_S)
         finally:
             with self._lock:
-                self._waiters.remove(own)
+                self._waiters.remove(waiter)
             self.wake()
 
     def _choose_pause_s(self) -> float:
@@ -115,8 +115,8 @@ class Waiters:
 
     async def _query(self, find_unfinished: FindUnfinished) -> None:
         waiters = list(self._waiters)
-        unfinished = await find_unfinished([each.subject for each in waiters])
-        for each in waiters:
-            if each.subject not in unfinished:
-                each.is_finished = True
-                each.wake()
+        unfinished = await find_unfinished([waiter.subject for waiter in waiters])
+        for waiter in waiters:
+            if waiter.subject not in unfinished:
+                waiter.is_finished = True
+                waiter.wake()

@@ -56,12 +56,14 @@ def record(db: AppConnection, queue: str, status: BrokerStatus) -> None:
     is_failing = status.error is not None
     if not is_failing and not queue.startswith(_INBOX) and not _has_status(db.conn, queue):
         return  # an outbox has a status only after an outage
-    since = func.coalesce(queues.c.failing_since, db.now) if is_failing else None
+    failing_since = func.coalesce(queues.c.failing_since, db.now) if is_failing else None
     values = {"lag": status.lag, "checked_at": db.now}
     failing_us = db.conn.scalar(
         insert_into(db.conn, queues)
         .values(queue=queue, failing_since=db.now if is_failing else None, **values)
-        .on_conflict_do_update(index_elements=["queue"], set_={"failing_since": since, **values})
+        .on_conflict_do_update(
+            index_elements=["queue"], set_={"failing_since": failing_since, **values}
+        )
         .returning(queues.c.checked_at - queues.c.failing_since)
     )
     if status.error is None:
@@ -89,13 +91,13 @@ def acquire(queue: str, owner: str, db: AppConnection) -> bool:
     """
     lease = {"lease_owner": owner, "lease_until": db.now + int(LEASE_S * 1_000_000)}
     is_free = or_(queues.c.lease_owner == owner, func.coalesce(queues.c.lease_until, 0) < db.now)
-    acquired = db.conn.execute(
+    result = db.conn.execute(
         insert_into(db.conn, queues)
         .values(queue=queue, checked_at=db.now, **lease)
         .on_conflict_do_update(index_elements=["queue"], set_=lease, where=is_free)
         .returning(queues.c.queue)
     )
-    return acquired.first() is not None
+    return result.first() is not None
 
 
 def release(queue: str, owner: str, db: AppConnection) -> None:
@@ -116,8 +118,8 @@ def read_health(db: AppConnection) -> list[BrokerHealth]:
     """Return the state of the brokers that were used in the last day."""
     now_us = db.now_us()
     recent = select(queues).where(queues.c.checked_at > now_us - _FORGOTTEN_US)
-    found = []
+    health = []
     for row in db.conn.execute(recent.order_by(queues.c.queue)):
         is_unread = row.queue.startswith(_INBOX) and row.checked_at < now_us - _UNREAD_US
-        found.append(BrokerHealth(row.queue, is_unread or row.failing_since is not None, row.lag))
-    return found
+        health.append(BrokerHealth(row.queue, is_unread or row.failing_since is not None, row.lag))
+    return health

@@ -149,8 +149,8 @@ class ClaimResult(NamedTuple):
 
 def placeholder(subject_id: UUID, domain: str, key: str, seq: int) -> QueueEntry:
     """Return an entry that makes handlers after ``seq`` wait for an event or effect. It never runs."""
-    id = placeholder_id(subject_id)
-    return QueueEntry(id, "placeholder", HANDLE_QUEUE, "", domain, key, seq, None)
+    task_id = placeholder_id(subject_id)
+    return QueueEntry(task_id, "placeholder", HANDLE_QUEUE, "", domain, key, seq, None)
 
 
 def placeholder_id(subject_id: UUID) -> UUID:
@@ -233,21 +233,27 @@ def _claim_of(values: Sequence[Any], token: UUID) -> Claim:
     row = TaskRow(*fields)
     if (body := check_row(tasks.c.body, row.task_id, row.body)) is not row.body:
         row = replace(row, body=body)
-    found = values[_EVENT if row.kind == "handler" else _EFFECT]
-    subject = found if found and found[0] is not None else None
+    subject_values = values[_EVENT if row.kind == "handler" else _EFFECT]
+    subject = subject_values if subject_values and subject_values[0] is not None else None
     return Claim(row.task_id, queue, row.function, claims, token, expired_leases, row, subject)
 
 
 def _build_claim(parts: StatementParts) -> Select[Any]:
     arguments = cast(parts["requests"], JSONB), parts["owner"], parts["token"], parts.now
-    claimed = func.landed.landed_claim(*arguments).table_valued(
+    claim_rows = func.landed.landed_claim(*arguments).table_valued(
         *(column(name, tasks.c[name].type) for name in _CLAIMED_COLUMNS),
-        *(column(f"receipts_{one.name}", one.type) for one in receipts.c),
-        *(column(f"effects_{one.name}", one.type) for one in effects.c),
+        *(
+            column(f"receipts_{receipt_column.name}", receipt_column.type)
+            for receipt_column in receipts.c
+        ),
+        *(
+            column(f"effects_{effect_column.name}", effect_column.type)
+            for effect_column in effects.c
+        ),
         name=CLAIM_ALIAS,
     )
     skip_flush = literal_column("pg_catalog.set_config('synchronous_commit', 'off', true)", TEXT)
-    return select(claimed, skip_flush)
+    return select(claim_rows, skip_flush)
 
 
 _CLAIM: Final = Prepared(_build_claim, requests=TEXT, owner=TEXT, token=ID)
@@ -287,8 +293,8 @@ def _rank_due(
         )
         ranks |= {row: held + place for row, place in zip(due.all(), places, strict=False)}
     oldest = _DUE.execute(db, queue=queue, function=function, limit=limit).all()
-    rest = [row for row in oldest if row not in ranks][: limit - len(ranks)]
-    ranks |= {row: rank for rank, row in enumerate(rest, held + limit * bool(tenants))}
+    unranked = [row for row in oldest if row not in ranks][: limit - len(ranks)]
+    ranks |= {row: rank for rank, row in enumerate(unranked, held + limit * bool(tenants))}
     return [(rank, row.ready_at, row.task_id) for row, rank in ranks.items()]
 
 
@@ -352,10 +358,10 @@ def _build_heads(parts: StatementParts) -> Select[Any]:
     query = distinct_pairs(tasks, "queue", "function")
     queue, function = query.selected_columns
     has_name = tasks.c.queue == queue, tasks.c.function == function
-    next_us = select(func.min(tasks.c.ready_at)).where(*has_name, tasks.c.ready_at > parts.now)
+    next_due_us = select(func.min(tasks.c.ready_at)).where(*has_name, tasks.c.ready_at > parts.now)
     heads: Select[Any] = query.add_columns(
         exists().where(*has_name, is_due(parts.now)).label("has_due"),
-        (next_us.scalar_subquery() - parts.now).label("wait_us"),
+        (next_due_us.scalar_subquery() - parts.now).label("wait_us"),
     )
     return heads
 
@@ -455,17 +461,21 @@ def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Cla
     Return the claims with their current rows. Call this just before a task runs, because the next claim
     of a released task would count it again.
     """
-    expired = lock_held(db.conn, [claim for claim in claims if claim.expired_leases])
-    counted = {id for id in expired if record_failure(db.conn, id, WORKER_DIED, keeps_place=True)}
-    for id in counted:
+    expired_ids = lock_held(db.conn, [claim for claim in claims if claim.expired_leases])
+    counted_ids = {
+        task_id
+        for task_id in expired_ids
+        if record_failure(db.conn, task_id, WORKER_DIED, keeps_place=True)
+    }
+    for task_id in counted_ids:
         now_ms = db.context.clock.monotonic_ms()
-        lost = failed_attempts.FailedAttempt(
+        lost_attempt = failed_attempts.FailedAttempt(
             WORKER_DIED, now_ms, now_ms, outcome=failed_attempts.INTERRUPTED
         )
-        failed_attempts.record(db, id, lost)
+        failed_attempts.record(db, task_id, lost_attempt)
     return [
         replace(one, row=replace(one.row, attempts=one.row.attempts + 1, last_error=WORKER_DIED))
-        if one.task_id in counted
+        if one.task_id in counted_ids
         else one
         for one in claims
     ]
@@ -495,9 +505,15 @@ def find_leases(db: AppConnection, task_ids: list[UUID]) -> set[tuple[UUID, UUID
     """Return the id and the lease token of those of these tasks that a worker holds now."""
     rows: Sequence[Any] = _LEASES.execute(db, ids=task_ids).all() if task_ids else ()
     # A run lock replaces a lease. So does an open transaction, which above READ COMMITTED blocks renewals.
-    expired = [id for id, token, is_expired in rows if token is not None and is_expired]
-    ended = set(find_unlocked(db.conn, expired))
-    return {(id, token) for id, token, _ in rows if token is not None and id not in ended}
+    expired_ids = [
+        task_id for task_id, token, is_expired in rows if token is not None and is_expired
+    ]
+    ended_ids = set(find_unlocked(db.conn, expired_ids))
+    return {
+        (task_id, token)
+        for task_id, token, _ in rows
+        if token is not None and task_id not in ended_ids
+    }
 
 
 def finish(conn: Connection, claims: Sequence[Claim]) -> int:
@@ -542,7 +558,7 @@ def requeue(
         ends_any_lease: Also end another worker's lease. The caller must have locked the row, which
             proves that no worker is running the task.
     """
-    at = db.now
+    now = db.now
     token = tasks.c.lease_token
     is_leased = token.is_not(None) if ends_any_lease else token == claim.token
     result = db.conn.execute(
@@ -550,7 +566,7 @@ def requeue(
         .where(tasks.c.task_id == claim.task_id, is_leased)
         .values(
             queue=claim.queue if queue is None else queue,
-            ready_at=None if delay_us is None else at + delay_us,
+            ready_at=None if delay_us is None else now + delay_us,
             expired_leases=tasks.c.expired_leases if keep_expired_leases else 0,
             **NO_LEASE,
         )
@@ -630,16 +646,19 @@ def move(
     used to detect an effect that crashes workers. ``True`` counts the current lease as expired,
     ``False`` resets the count, and ``None`` leaves it unchanged.
     """
-    at = db.now
+    now = db.now
     expired_leases = {None: tasks.c.expired_leases, True: _EXPIRED_LEASES, False: 0}[is_crash]
-    values = {"queue": queue, "ready_at": None if delay_us is None else at + delay_us, **NO_LEASE}
-    moved = update(tasks).where(tasks.c.task_id == effect_id)
-    if db.conn.execute(moved.values(expired_leases=expired_leases, **values)).rowcount == 0:
+    values = {"queue": queue, "ready_at": None if delay_us is None else now + delay_us, **NO_LEASE}
+    schedule_update = update(tasks).where(tasks.c.task_id == effect_id)
+    if (
+        db.conn.execute(schedule_update.values(expired_leases=expired_leases, **values)).rowcount
+        == 0
+    ):
         for name in ("function", "tenant"):
             stored = select(effects.c[name]).where(effects.c.effect_id == effect_id)
             values[name] = stored.scalar_subquery()
         db.conn.execute(
-            insert(tasks).values(task_id=effect_id, kind="effect", created_at=at, **values)
+            insert(tasks).values(task_id=effect_id, kind="effect", created_at=now, **values)
         )
 
 

@@ -162,13 +162,13 @@ class ProcessCounters:
         minute = max(key.minute for key in counts)
         must_prune = minute >= self._pruned_minute + _PRUNE_EVERY_MINUTES
 
-        def work(db: AppConnection) -> None:
+        def store_counts(db: AppConnection) -> None:
             write(db.conn, counts)
             if must_prune:
                 prune(db.conn, now_us=minute * MINUTE_S * _US)
 
         try:
-            self._get_database().transact_sync(work, lock_wait_s=_LOCK_WAIT_S)
+            self._get_database().transact_sync(store_counts, lock_wait_s=_LOCK_WAIT_S)
         except Exception as e:  # noqa: BLE001  # metrics must not break the application
             if may_retry and not self._is_failing:
                 _LOG.warning("Landed's metrics could not be stored: %s", e)
@@ -231,5 +231,7 @@ def prune(conn: Connection, *, now_us: int) -> None:
         # This cleanup runs every ten minutes while rows are added, so it keeps up with them.
         is_expired = stats.c.period_s == period_s, stats.c.start_at < now_us - retained_s * _US
         oldest = select(stats.c.start_at).where(*is_expired).distinct().order_by(stats.c.start_at)
-        last = select(func.max(oldest.limit(60).subquery().c.start_at)).scalar_subquery()
-        conn.execute(delete(stats).where(stats.c.period_s == period_s, stats.c.start_at <= last))
+        last_start = select(func.max(oldest.limit(60).subquery().c.start_at)).scalar_subquery()
+        conn.execute(
+            delete(stats).where(stats.c.period_s == period_s, stats.c.start_at <= last_start)
+        )

@@ -34,13 +34,13 @@ class FailedAttempt(NamedTuple):
 
 def record(db: AppConnection, task_id: UUID, attempt: FailedAttempt) -> None:
     """Add an attempt to a task's history, unless the task has finished in the meantime."""
-    is_its = attempts.c.task_id == task_id
-    last = select(func.max(attempts.c.attempt_no)).where(is_its).scalar_subquery()
-    query = select(last).select_from(tasks).where(tasks.c.task_id == task_id)
+    is_of_task = attempts.c.task_id == task_id
+    last_number = select(func.max(attempts.c.attempt_no)).where(is_of_task).scalar_subquery()
+    query = select(last_number).select_from(tasks).where(tasks.c.task_id == task_id)
     # A weaker lock would block the commit of a running task, for which the caller's next write waits.
-    if (found := db.conn.execute(query.with_for_update(of=tasks)).first()) is None:
+    if (row := db.conn.execute(query.with_for_update(of=tasks)).first()) is None:
         return
-    number = (found[0] or 0) + 1
+    number = (row[0] or 0) + 1
     # The database's clock orders a timeline, and this transaction may have waited.
     now_ms = db.context.clock.monotonic_ms()
     db.conn.execute(
@@ -59,4 +59,4 @@ def record(db: AppConnection, task_id: UUID, attempt: FailedAttempt) -> None:
     )
     if number > RETAINED_MAX:
         is_old = attempts.c.attempt_no.between(2, number - RETAINED_MAX + 1)
-        db.conn.execute(delete(attempts).where(is_its, is_old))
+        db.conn.execute(delete(attempts).where(is_of_task, is_old))

@@ -90,9 +90,9 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
     """
     if incident.subject_kind == tasks.TASK:  # a task waits for one reason at a time
         id = incident.subject_id
-        why = f"now: {prepare_error(incident.description)}"[:2000]
-        close_subjects(db, [id], note=why, but=incident.kind)
-    at = db.now
+        note = f"now: {prepare_error(incident.description)}"[:2000]
+        close_subjects(db, [id], note=note, but=incident.kind)
+    now = db.now
     new_id = db.new_id()
     statement = insert_into(db.conn, incidents).values(
         incident_id=new_id,
@@ -103,9 +103,9 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
         severity=incident.severity,
         owner=incident.owner,
         description=prepare_error(incident.description)[:2000],
-        opened_at=at,
+        opened_at=now,
     )
-    opened = db.conn.execute(
+    opened_row = db.conn.execute(
         statement.on_conflict_do_update(
             index_elements=[incidents.c.subject_id, incidents.c.kind],
             index_where=IS_OPEN,
@@ -117,7 +117,7 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
             where=incidents.c.state == "retrying",
         ).returning(incidents.c.incident_id)
     ).first()
-    if opened is None:
+    if opened_row is None:
         return False
     if not incident.is_known:
         _enqueue_alert(db, incident, new_id)
@@ -126,18 +126,18 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
 
 def is_open(conn: Connection, *, kind: str, subject_id: str) -> bool:
     """Return whether an event, effect or job has an open incident of this kind."""
-    found = conn.execute(
+    rows = conn.execute(
         select(incidents.c.incident_id).where(
             IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == subject_id
         )
     )
-    return found.first() is not None
+    return rows.first() is not None
 
 
 def age_us(db: AppConnection, subject_id: UUID, kind: str) -> int:
     """Return how long a subject's incident of this kind has been open, or 0 if it has none."""
-    is_it = IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == str(subject_id)
-    return int(db.conn.scalar(select(db.now - incidents.c.opened_at).where(*is_it)) or 0)
+    conditions = IS_OPEN, incidents.c.kind == kind, incidents.c.subject_id == str(subject_id)
+    return int(db.conn.scalar(select(db.now - incidents.c.opened_at).where(*conditions)) or 0)
 
 
 def mark_retrying(conn: Connection, subject_ids: Collection[UUID], decision_id: UUID) -> None:
@@ -170,9 +170,9 @@ def leave_other_group(db: AppConnection, subject_id: UUID, kind: str, cause: str
     The caller opens a new one. A row that was moved instead would keep its time, so an operator's
     decision about the group would include it although the operator has not seen it.
     """
-    is_it = IS_OPEN, incidents.c.subject_id == str(subject_id), incidents.c.kind == kind
-    found = db.conn.scalar(select(incidents.c.cause).where(*is_it))
-    if found in (None, cause):
+    conditions = IS_OPEN, incidents.c.subject_id == str(subject_id), incidents.c.kind == kind
+    current_cause = db.conn.scalar(select(incidents.c.cause).where(*conditions))
+    if current_cause in (None, cause):
         return False
     return bool(close_subjects(db, [subject_id], only=kind, note="replaced by a new incident"))
 
@@ -245,18 +245,18 @@ def _was_open(conn: Connection, incident: NewIncident, new_id: UUID) -> bool:
 
 
 def _enqueue_alert(db: AppConnection, incident: NewIncident, new_id: UUID) -> None:
-    at = db.now
+    now = db.now
     key = f"{incident.kind}/{incident.owner}/{incident.cause}"
     # "critical" sorts before "warning". A shared alert keeps the higher severity.
     is_worse = alerts.c.severity > incident.severity
-    is_restarted = is_worse | (alerts.c.last_at < at - _QUIET_US)
+    is_restarted = is_worse | (alerts.c.last_at < now - _QUIET_US)
     count, severity = db.conn.execute(
         insert_into(db.conn, alerts)
-        .values(dedupe_key=key, severity=incident.severity, first_at=at, last_at=at, count=1)
+        .values(dedupe_key=key, severity=incident.severity, first_at=now, last_at=now, count=1)
         .on_conflict_do_update(
             index_elements=["dedupe_key"],
             set_={
-                "last_at": at,
+                "last_at": now,
                 # After an escalation or a quiet period, the count restarts, so the alert is sent
                 # again.
                 "count": case((is_restarted, 1), else_=alerts.c.count + 1),
@@ -302,7 +302,7 @@ def _enqueue_alert(db: AppConnection, incident: NewIncident, new_id: UUID) -> No
 
 NO_KEY: Final = "no_key"
 """The kind of the incident about a missing encryption key."""
-_LATER_US: Final = 60_000_000
+_KEY_RECHECK_US: Final = 60_000_000
 """The delay until the next check for the key."""
 
 
@@ -314,7 +314,7 @@ def wait_for_key(db: AppConnection, claim: claims.Claim, why: str) -> None:
     kind = "effect" if claim.row.kind == "effect" else tasks.TASK
     if kind == tasks.TASK:
         tasks.record_failure(db.conn, claim.task_id, why, attempts=0)
-    claims.requeue(db, claim, delay_us=_LATER_US)
+    claims.requeue(db, claim, delay_us=_KEY_RECHECK_US)
     open_incident(
         db,
         NewIncident(
@@ -345,7 +345,7 @@ def report_unrunnable(db: AppConnection, task_id: UUID, function: str, error: st
     For example, a job's stored arguments no longer match its signature. Tasks of the same function
     share one incident.
     """
-    name = read_setting("LANDED_RELEASE") or None
+    release = read_setting("LANDED_RELEASE") or None
     open_incident(
         db,
         NewIncident(
@@ -353,7 +353,7 @@ def report_unrunnable(db: AppConnection, task_id: UUID, function: str, error: st
             subject_kind=tasks.TASK,
             subject_id=str(task_id),
             severity="warning",
-            description=f"{f'release {name}' if name else 'the application'}: {error}",
+            description=f"{f'release {release}' if release else 'the application'}: {error}",
             cause=cause_digest(UNREADABLE, function),
         ),
     )

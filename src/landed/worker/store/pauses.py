@@ -39,19 +39,19 @@ def parse_scope(scope: str) -> tuple[str, str]:
 def pause(db: AppConnection, scope: str, *, by: str, why: str) -> bool:
     """Pause a scope, so that workers start none of its tasks. Return ``False`` if it was paused before."""
     values = {"pause_reason": why[:1000], "paused_by": by, "paused_at": db.now}
-    paused = db.conn.execute(
+    result = db.conn.execute(
         insert_into(db.conn, queues)
         .values(queue=scope, **values)
         .on_conflict_do_update(index_elements=["queue"], set_=values, where=~_IS_PAUSED)
         .returning(queues.c.queue)
     )
-    return paused.first() is not None
+    return result.first() is not None
 
 
 def resume(conn: Connection, scope: str) -> bool:
     """Resume a scope. Return whether it was paused."""
-    cleared = update(queues).values(pause_reason=None, paused_by=None, paused_at=None)
-    return conn.execute(cleared.where(queues.c.queue == scope, _IS_PAUSED)).rowcount == 1
+    clear_pause = update(queues).values(pause_reason=None, paused_by=None, paused_at=None)
+    return conn.execute(clear_pause.where(queues.c.queue == scope, _IS_PAUSED)).rowcount == 1
 
 
 def count_waiting(conn: Connection, scope: str, *, limit: int) -> int:

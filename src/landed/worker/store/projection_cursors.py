@@ -15,8 +15,8 @@ from sqlalchemy import delete, func, select, update
 
 from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import incidents as incident_rows
-from landed.db.tables import projection_cursors as cursors
-from landed.db.tables import projection_versions as versions
+from landed.db.tables import projection_cursors as projection_cursors
+from landed.db.tables import projection_versions as projection_versions
 from landed.worker.store import incidents
 
 STOPPED: Final = "projection_stopped"
@@ -96,20 +96,26 @@ def queue_of(name: str) -> str:
 
 def load_cursors(db: AppConnection, name: str | None = None) -> list[ProjectionCursor]:
     """Return the cursor of the named projection, if it has one, or of all projections."""
-    query = select(cursors, db.now).order_by(cursors.c.name)
-    rows = db.conn.execute(query if name is None else query.where(cursors.c.name == name))
+    query = select(projection_cursors, db.now).order_by(projection_cursors.c.name)
+    rows = db.conn.execute(
+        query if name is None else query.where(projection_cursors.c.name == name)
+    )
     return [
-        ProjectionCursor(found, revision, msgspec.json.decode(state, type=ProjectionState), *times)
-        for found, revision, state, *times in rows
+        ProjectionCursor(
+            cursor_name, revision, msgspec.json.decode(state, type=ProjectionState), *times
+        )
+        for cursor_name, revision, state, *times in rows
     ]
 
 
 def lock_cursor(db: AppConnection, name: str) -> ProjectionCursor:
     """Lock a projection's cursor until the transaction ends, and return it. Create it if necessary."""
     db.conn.execute(
-        insert_into(db.conn, cursors)
+        insert_into(db.conn, projection_cursors)
         .values(name=name, revision=0, state="{}", behind_since=db.now, checked_at=db.now)
-        .on_conflict_do_update(index_elements=["name"], set_={"revision": cursors.c.revision})
+        .on_conflict_do_update(
+            index_elements=["name"], set_={"revision": projection_cursors.c.revision}
+        )
     )
     return load_cursors(db, name)[0]
 
@@ -144,7 +150,11 @@ def add_definition(
     state = cursor.state
     if state.version not in (None, version):
         return []
-    missed = sorted(one for one, kind in handled.items() if {one, kind} & state.skipped)
+    missed = sorted(
+        event_type
+        for event_type, type_id in handled.items()
+        if {event_type, type_id} & state.skipped
+    )
     merged = msgspec.structs.replace(state, version=version, handled={**state.handled, **handled})
     if not missed and merged != state:
         encoded = msgspec.json.encode(merged).decode()
@@ -189,15 +199,22 @@ def find_stopped(db: AppConnection) -> set[str]:
 
 def remove(db: AppConnection, name: str) -> bool:
     """Delete Landed's rows about a projection, and return whether it had any. Its tables are kept."""
-    found = db.conn.execute(delete(cursors).where(cursors.c.name == name)).rowcount
-    db.conn.execute(delete(versions).where(versions.c.projection == name))
+    deleted_count = db.conn.execute(
+        delete(projection_cursors).where(projection_cursors.c.name == name)
+    ).rowcount
+    db.conn.execute(delete(projection_versions).where(projection_versions.c.projection == name))
     incidents.close_subjects(db, [queue_of(name)], note="The projection was removed.")
-    return bool(found)
+    return bool(deleted_count)
 
 
 def _update(db: AppConnection, cursor: ProjectionCursor, values: Mapping[str, object]) -> bool:
-    is_current = cursors.c.name == cursor.name, cursors.c.revision == cursor.revision
-    return db.conn.execute(update(cursors).where(*is_current).values(values)).rowcount == 1
+    is_current = (
+        projection_cursors.c.name == cursor.name,
+        projection_cursors.c.revision == cursor.revision,
+    )
+    return (
+        db.conn.execute(update(projection_cursors).where(*is_current).values(values)).rowcount == 1
+    )
 
 
 # --- The applied version of each aggregate
@@ -207,14 +224,22 @@ def load_versions(
     db: AppConnection, name: str, keys: Collection[bytes]
 ) -> dict[bytes, AppliedVersion]:
     """Return what a projection has applied of the aggregates with these packed keys."""
-    found = {}
-    wanted = list(keys)
-    columns = versions.c.key, versions.c.version, versions.c.aggregate_id, versions.c.tenant
-    for at in range(0, len(wanted), _KEYS_MAX):
-        is_wanted = versions.c.projection == name, versions.c.key.in_(wanted[at : at + _KEYS_MAX])
+    applied_by_key = {}
+    wanted_keys = list(keys)
+    columns = (
+        projection_versions.c.key,
+        projection_versions.c.version,
+        projection_versions.c.aggregate_id,
+        projection_versions.c.tenant,
+    )
+    for start in range(0, len(wanted_keys), _KEYS_MAX):
+        is_wanted = (
+            projection_versions.c.projection == name,
+            projection_versions.c.key.in_(wanted_keys[start : start + _KEYS_MAX]),
+        )
         for key, *applied in db.conn.execute(select(*columns).where(*is_wanted)):
-            found[bytes(key)] = AppliedVersion(*applied)
-    return found
+            applied_by_key[bytes(key)] = AppliedVersion(*applied)
+    return applied_by_key
 
 
 def save_versions(
@@ -222,14 +247,14 @@ def save_versions(
 ) -> None:
     """Store the applied versions by packed key. ``None`` deletes the row of an erased aggregate."""
     if erased := [key for key, applied in changed.items() if applied is None]:
-        is_erased = versions.c.projection == name, versions.c.key.in_(erased)
-        db.conn.execute(delete(versions).where(*is_erased))
+        is_erased = projection_versions.c.projection == name, projection_versions.c.key.in_(erased)
+        db.conn.execute(delete(projection_versions).where(*is_erased))
     if rows := [
         {"projection": name, "key": key, **applied._asdict()}
         for key, applied in changed.items()
         if applied is not None
     ]:
-        statement = insert_into(db.conn, versions)
+        statement = insert_into(db.conn, projection_versions)
         set_ = {"version": statement.excluded.version}
         db.conn.execute(
             statement.on_conflict_do_update(index_elements=["projection", "key"], set_=set_), rows
@@ -246,13 +271,17 @@ def find_tenants(db: AppConnection, name: str) -> dict[str | None, bool]:
 
     ``None`` stands for no tenant.
     """
-    query = select(versions.c.tenant, func.max(versions.c.version)).group_by(versions.c.tenant)
-    rows = db.conn.execute(query.where(versions.c.projection == name))
+    query = select(projection_versions.c.tenant, func.max(projection_versions.c.version)).group_by(
+        projection_versions.c.tenant
+    )
+    rows = db.conn.execute(query.where(projection_versions.c.projection == name))
     return {tenant: version > 0 for tenant, version in rows}
 
 
 def delete_versions(db: AppConnection, name: str, tenant: str | None) -> None:
     """Delete the applied versions of one tenant, in the transaction that deletes its rows."""
     db.conn.execute(
-        delete(versions).where(versions.c.projection == name, versions.c.tenant == tenant)
+        delete(projection_versions).where(
+            projection_versions.c.projection == name, projection_versions.c.tenant == tenant
+        )
     )

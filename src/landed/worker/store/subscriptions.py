@@ -53,29 +53,31 @@ def select_subscribers(topic: ColumnElement[str]) -> ColumnElement[Sequence[str]
     return func.array(names.correlate_except(functions).scalar_subquery())
 
 
-def register(conn: Connection, declared: Iterable[Subscription]) -> None:
+def register(conn: Connection, subscriptions: Iterable[Subscription]) -> None:
     """Store this process's handler subscriptions, so that every process enqueues tasks for them.
 
     The subscriptions of other releases of the application are kept. A renamed handler is linked to
     its former names, so that it runs only once per event while old and new releases are both
     deployed.
     """
-    known = select(functions.c.shared_name, functions.c.lineage).where(_IS_SUBSCRIPTION)
-    lineages = dict(conn.execute(known).all())
+    query = select(functions.c.shared_name, functions.c.lineage).where(_IS_SUBSCRIPTION)
+    lineages = dict(conn.execute(query).all())
     rows = []
-    for one in sorted(declared):
+    for subscription in sorted(subscriptions):
         related = {
-            lineages[name] for name in (one.shared_name, *one.former_names) if name in lineages
+            lineages[name]
+            for name in (subscription.shared_name, *subscription.former_names)
+            if name in lineages
         }
-        lineage = min(related, default=one.shared_name)
+        lineage = min(related, default=subscription.shared_name)
         if len(related) > 1:  # several functions were merged into one
-            merged = functions.c.lineage.in_(related)
-            conn.execute(update(functions).where(merged).values(lineage=lineage))
+            is_merged = functions.c.lineage.in_(related)
+            conn.execute(update(functions).where(is_merged).values(lineage=lineage))
         rows.append(
             {
-                "topic": one.topic,
-                "function": one.function,
-                "shared_name": one.shared_name,
+                "topic": subscription.topic,
+                "function": subscription.function,
+                "shared_name": subscription.shared_name,
                 "lineage": lineage,
             }
         )
@@ -98,8 +100,10 @@ def remove(conn: Connection, name: str | None = None) -> list[str]:
 
 def find_other_names(conn: Connection, shared_name: str) -> set[str]:
     """Return the earlier and later names of a handler's function."""
-    own = select(functions.c.lineage).where(functions.c.shared_name == shared_name)
-    names = select(functions.c.shared_name).where(functions.c.lineage.in_(own.correlate(None)))
+    own_lineage = select(functions.c.lineage).where(functions.c.shared_name == shared_name)
+    names = select(functions.c.shared_name).where(
+        functions.c.lineage.in_(own_lineage.correlate(None))
+    )
     return set(conn.scalars(names)) - {shared_name}
 
 
@@ -110,10 +114,10 @@ def handlers_by_type(conn: Connection, source: str) -> dict[str, list[str]]:
     """
     prefix = event_topic(source, "")
     query = select(functions).where(functions.c.topic.startswith(prefix, autoescape=True))
-    found: dict[str, list[str]] = {}
+    handlers: dict[str, list[str]] = {}
     for row in conn.execute(query):
-        found.setdefault(row.topic.removeprefix(prefix), []).append(row.function)
-    return found
+        handlers.setdefault(row.topic.removeprefix(prefix), []).append(row.function)
+    return handlers
 
 
 class Subscribers:
@@ -141,13 +145,13 @@ class Subscribers:
             for handler, lineage in self._lineages.get(topic, {}).items()
         }
         covered = {lineages.get(handler) for handler in local}
-        others: dict[str, str] = {}
+        remote_by_lineage: dict[str, str] = {}
         for handler, lineage in sorted(lineages.items()):
             # Prefer the current name to the one that the lineage began with: that release may be gone.
             is_renamed = handler.partition("/")[0] != lineage
-            if lineage not in covered and (is_renamed or lineage not in others):
-                others[lineage] = handler
-        return (*local, *others.values())
+            if lineage not in covered and (is_renamed or lineage not in remote_by_lineage):
+                remote_by_lineage[lineage] = handler
+        return (*local, *remote_by_lineage.values())
 
 
 # --- Display names
@@ -202,11 +206,11 @@ def format_key(subjects: Mapping[str, str], function: str, key: str | None) -> s
     return f"{subjects.get(function, function)}/{key and unscoped(key)}"
 
 
-def display_name(stored: str) -> str:
+def display_name(stored_name: str) -> str:
     """Return the name that operators see and pause: ``stripe.paid`` for ``stripe.paid/invoice.paid``."""
-    return stored.partition("/")[0]
+    return stored_name.partition("/")[0]
 
 
-def function_name(stored: str) -> str:
+def function_name(stored_name: str) -> str:
     """Return the function's own name: ``paid`` for ``stripe.paid/invoice.paid``."""
-    return display_name(stored).rpartition(".")[2]
+    return display_name(stored_name).rpartition(".")[2]

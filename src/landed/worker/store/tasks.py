@@ -145,13 +145,13 @@ all_tasks: Final = union_all(
 # --- Adding and reading ---------------------------------------------------------------------------
 
 
-def add(db: AppConnection, new: Sequence[NewTask], *others: WriteStep) -> list[UUID]:
+def add(db: AppConnection, new_tasks: Sequence[NewTask], *others: WriteStep) -> list[UUID]:
     """Store tasks whose keys are known to be unused, and return their ids in order.
 
     ``others`` are further writes to execute with them, all in one statement on PostgreSQL.
     """
-    rows = _build_rows(db, new)
-    needs_numbers = any(task.order_domain == FIRST_ATTEMPTS for task in new)
+    rows = _build_rows(db, new_tasks)
+    needs_numbers = any(task.order_domain == FIRST_ATTEMPTS for task in new_tasks)
     run_steps(db, *others, WriteStep(_ADD_NUMBERED if needs_numbers else _ADD, rows))
     return [row["task_id"] for row in rows]
 
@@ -162,24 +162,24 @@ def add_once(db: AppConnection, task: NewTask) -> bool:
     return _ADD_ONCE.execute(db, marker=marker, **_values_of(db.new_id(), task)).first() is not None
 
 
-def add_each_once(db: AppConnection, new: Sequence[NewTask]) -> list[bool]:
+def add_each_once(db: AppConnection, new_tasks: Sequence[NewTask]) -> list[bool]:
     """Do what ``add_once`` does for several tasks, with one statement for each page."""
     is_stored = []
-    for page in split_pages(new):
+    for page in split_pages(new_tasks):
         rows = [
             row | {"marker": _marker_digest(db, row["kind"], row["function"], row["key"])}
             for row in _build_rows(db, page)
         ]
-        stored = {row.task_id for row in _ADD_ONCE.run_returning(db, rows)}
-        is_stored += [row["task_id"] in stored for row in rows]
+        stored_ids = {row.task_id for row in _ADD_ONCE.run_returning(db, rows)}
+        is_stored += [row["task_id"] in stored_ids for row in rows]
     return is_stored
 
 
-def split_pages(new: Sequence[NewTask]) -> Iterator[list[NewTask]]:
+def split_pages(new_tasks: Sequence[NewTask]) -> Iterator[list[NewTask]]:
     """Yield the tasks in order, in groups that are small enough for one statement."""
     page: list[NewTask] = []
     page_bytes = 0
-    for task in new:
+    for task in new_tasks:
         page.append(task)
         page_bytes += len(task.body or b"")
         if len(page) == _INSERT_ROWS or page_bytes >= _INSERT_BYTES:
@@ -190,10 +190,10 @@ def split_pages(new: Sequence[NewTask]) -> Iterator[list[NewTask]]:
         yield page
 
 
-def _build_rows(db: AppConnection, new: Sequence[NewTask]) -> list[dict[str, Any]]:
+def _build_rows(db: AppConnection, new_tasks: Sequence[NewTask]) -> list[dict[str, Any]]:
     # A worker starts the tasks of one claim in the order of their ids, which is random within a millisecond.
-    ids = sorted(db.new_id() for _ in new)
-    return [_values_of(task_id, task) for task_id, task in zip(ids, new, strict=True)]
+    ids = sorted(db.new_id() for _ in new_tasks)
+    return [_values_of(task_id, task) for task_id, task in zip(ids, new_tasks, strict=True)]
 
 
 def _values_of(task_id: UUID, task: NewTask) -> dict[str, Any]:
@@ -221,10 +221,10 @@ def find(db: AppConnection, kind: str, function: str, key: str) -> TaskRow | Non
     For a task that retention has deleted, the row is rebuilt from its marker. It then has only the
     state, the times, the attempts and a prefix of the digest.
     """
-    found: Sequence[Any] = _FIND.execute(db.conn, kind=kind, function=function, key=key).all()
-    if found:
+    rows: Sequence[Any] = _FIND.execute(db.conn, kind=kind, function=function, key=key).all()
+    if rows:
         # A running task has both rows in its own transaction. The finished one takes precedence.
-        return TaskRow(*max(found, key=lambda row: row.state in ("done", "cancelled")))
+        return TaskRow(*max(rows, key=lambda row: row.state in ("done", "cancelled")))
     marker = markers.find(db.conn, _marker_digest(db, kind, function, key))
     if marker is None:
         return None
@@ -251,9 +251,9 @@ def has_cause(db: AppConnection, job: TaskRow, cause_digest: str) -> bool:
     """Return whether a cause has enqueued a job, even if retention has deleted the job's row."""
     identity = _marker_digest(db, job.kind, job.function, job.key)
     is_job = has_key(all_tasks, {"kind": job.kind, "function": job.function, "key": job.key})
-    first = db.conn.scalar(select(all_tasks.c.cause_digest).where(is_job))
+    first_digest = db.conn.scalar(select(all_tasks.c.cause_digest).where(is_job))
     call = markers.call_marker(identity, cause_digest)
-    return first == cause_digest or markers.find(db.conn, call.digest) is not None
+    return first_digest == cause_digest or markers.find(db.conn, call.digest) is not None
 
 
 MARKER_COLUMNS: Final = [
@@ -272,10 +272,10 @@ def markers_of(db: AppConnection, row: Row[Any]) -> list[markers.Marker]:
     identity = _marker_digest(db, row.kind, row.function, row.key)
     due_us = row.not_before or row.created_at
     details = {"attempts": row.attempts or None}
-    found = [markers.Marker(identity, row.state, row.arguments_digest, due_us, details)]
+    task_markers = [markers.Marker(identity, row.state, row.arguments_digest, due_us, details)]
     if row.state == "cancelled" and row.cause_digest is not None:
-        found.append(markers.call_marker(identity, row.cause_digest))
-    return found
+        task_markers.append(markers.call_marker(identity, row.cause_digest))
+    return task_markers
 
 
 def _marker_digest(db: AppConnection, kind: str, function: str, key: str) -> bytes:
@@ -304,17 +304,17 @@ def _build_add_numbered(parts: StatementParts) -> Any:
     (domain,) = sql_literals(FIRST_ATTEMPTS)
     if parts.is_postgres:
         # A subquery reads the clock once, so that the handlers of one event get the same number.
-        first = select(parts.now)
+        first_seq = select(parts.now)
     else:
         # SQLite's clock counts milliseconds. Its only writer sees all earlier tasks.
         earlier = tasks.alias("earlier")
-        first = select(func.coalesce(func.max(earlier.c.order_seq), 0) + 1).where(
+        first_seq = select(func.coalesce(func.max(earlier.c.order_seq), 0) + 1).where(
             earlier.c.order_key == parts["order_key"],
             earlier.c.order_domain == domain,
             earlier.c.queue == HANDLE_QUEUE,
         )
-        first = first.correlate_except(earlier)
-    offset = case((parts["order_domain"] == domain, first.scalar_subquery()), else_=0)
+        first_seq = first_seq.correlate_except(earlier)
+    offset = case((parts["order_domain"] == domain, first_seq.scalar_subquery()), else_=0)
     return _build_add(parts, order_seq=parts["order_seq"] + offset)
 
 
@@ -373,19 +373,19 @@ def next_seqs(
     ``counts`` maps each ``(domain, key)`` to how many numbers it needs, at least 1. See
     ``next_seq``.
     """
-    wanted = [
+    reservations = [
         {"order_domain": domain, "order_key": hash_text(key), "last_seq": count}
         for (domain, key), count in sorted(counts.items())  # one lock order prevents deadlocks
     ]
-    heads = {(domain, key): last for domain, key, last in _RESERVE.run_returning(db, wanted)}
+    heads = {(domain, key): last for domain, key, last in _RESERVE.run_returning(db, reservations)}
     return {
         (domain, key): heads[domain, hash_text(key)] - count + 1
         for (domain, key), count in counts.items()
     }
 
 
-def _build_reserve(each: StatementParts) -> Any:
-    statement = each.insert(order_heads)
+def _build_reserve(parts: StatementParts) -> Any:
+    statement = parts.insert(order_heads)
     return statement.on_conflict_do_update(
         index_elements=["order_domain", "order_key"],
         set_={"last_seq": order_heads.c.last_seq + statement.excluded.last_seq},
@@ -514,7 +514,9 @@ def mark_returned(db: AppConnection, task_id: UUID) -> None:
 
 def mark_delivered(db: AppConnection, proofs: Mapping[UUID, str]) -> None:
     """Finish messages. ``proofs`` maps each one's task id to its destination's acknowledgement."""
-    _MARK_DELIVERED.run(db, [{"task_id": id, "proof": proofs[id]} for id in sorted(proofs)])
+    _MARK_DELIVERED.run(
+        db, [{"task_id": task_id, "proof": proofs[task_id]} for task_id in sorted(proofs)]
+    )
     delete_finished(db.conn, proofs)
 
 
@@ -527,7 +529,9 @@ def cancel(db: AppConnection, task_ids: Collection[UUID], *, why: str) -> int:
     count = 0
     why = to_storable(why[:1000])
     for page in _pages(task_ids):
-        count += _MARK_CANCELLED.run(db, [{"task_id": id, "last_error": why} for id in page])
+        count += _MARK_CANCELLED.run(
+            db, [{"task_id": task_id, "last_error": why} for task_id in page]
+        )
         delete_finished(db.conn, page)
     return count
 
@@ -542,12 +546,12 @@ def _prepare_marking(
 ) -> BulkStatement:
     """Return the statement that copies tasks to ``finished_tasks``. ``types`` may name its columns."""
 
-    def build(each: StatementParts) -> Any:
+    def build(parts: StatementParts) -> Any:
         values = {name: tasks.c[name] for name in COMMON_TASK_COLUMNS}
-        values |= {name: each[name] for name in types if name in finished_tasks.c}
-        rows = select(*values.values(), literal_column(f"'{state}'"), each.now)
-        rows = rows.where(each.has_id(tasks.c.task_id, "task_id"), condition(each))
-        insert = (postgresql if each.is_postgres else sqlite).insert(finished_tasks)
+        values |= {name: parts[name] for name in types if name in finished_tasks.c}
+        rows = select(*values.values(), literal_column(f"'{state}'"), parts.now)
+        rows = rows.where(parts.has_id(tasks.c.task_id, "task_id"), condition(parts))
+        insert = (postgresql if parts.is_postgres else sqlite).insert(finished_tasks)
         names = [*values, "state", "finished_at"]
         return insert.from_select(names, rows.with_for_update(of=tasks)).on_conflict_do_nothing()
 
@@ -555,7 +559,7 @@ def _prepare_marking(
 
 
 _MARK_DONE: Final = _prepare_marking(
-    "done", lambda each: tasks.c.lease_token == each["token"], token=ID
+    "done", lambda parts: tasks.c.lease_token == parts["token"], token=ID
 )
 _MARK_RETURNED: Final = _prepare_marking("done", lambda _: IS_TASK)
 _MARK_DELIVERED: Final = _prepare_marking("done", lambda _: _IS_QUEUED, proof=TEXT)
@@ -574,7 +578,7 @@ _DELETE_FINISHED: Final = Prepared(
 # --- Changing unfinished tasks. Each change waits for a task's open transaction ------------------
 
 
-def _change(conn: Connection, is_chosen: Any, *conditions: Any, **values: Any) -> int:
+def _update_when_idle(conn: Connection, is_chosen: Any, *conditions: Any, **values: Any) -> int:
     """Update tasks once no transaction is running them, and return their number."""
     # An UPDATE alone takes a lock that does not conflict with a running task's.
     locked = select(tasks.c.task_id).where(is_chosen).with_for_update().correlate(None)
@@ -589,10 +593,10 @@ def reschedule(db: AppConnection, function: str, key: str, *, after_us: int) -> 
     batch, or a running one with ``atomic=False``, has started, so it is not found.
     """
     job = {"kind": "job", "function": function, "key": key}
-    due = db.now + after_us
-    values = {"not_before": due, "ready_at": due, "expired_leases": 0, **NO_LEASE}
+    due_at = db.now + after_us
+    values = {"not_before": due_at, "ready_at": due_at, "expired_leases": 0, **NO_LEASE}
     has_started = exists().where(has_key(finished_tasks, job)) | ~_HAS_NO_RUN_LOCK
-    return _change(db.conn, has_key(tasks, job), _IS_QUEUED, ~has_started, **values) == 1
+    return _update_when_idle(db.conn, has_key(tasks, job), _IS_QUEUED, ~has_started, **values) == 1
 
 
 def backdate(db: AppConnection, function: str, key: str, since_us: int) -> None:
@@ -600,7 +604,7 @@ def backdate(db: AppConnection, function: str, key: str, since_us: int) -> None:
     is_job = has_key(tasks, {"kind": "job", "function": function, "key": key})
     first_us = tasks.c.created_at + func.coalesce(tasks.c.delay_us, 0)
     is_later = func.coalesce(tasks.c.triggered_at, first_us) > since_us
-    _change(db.conn, is_job, is_later, triggered_at=since_us)
+    _update_when_idle(db.conn, is_job, is_later, triggered_at=since_us)
 
 
 def record_failure(
@@ -623,7 +627,7 @@ def record_failure(
     values = {"attempts": tasks.c.attempts + attempts, **_error_values(error, where)}
     if keeps_place:
         del values["order_key"]
-    return _change(conn, tasks.c.task_id == task_id, _IS_QUEUED, **values) == 1
+    return _update_when_idle(conn, tasks.c.task_id == task_id, _IS_QUEUED, **values) == 1
 
 
 def park(
@@ -642,7 +646,9 @@ def park(
     """
     values = {"ready_at": None, "expired_leases": 0, **NO_LEASE, **_error_values(error, where)}
     values["order_domain"] = case((tasks.c.kind != "job", tasks.c.order_domain))
-    if not _change(db.conn, tasks.c.task_id == task_id, _IS_QUEUED, state="parked", **values):
+    if not _update_when_idle(
+        db.conn, tasks.c.task_id == task_id, _IS_QUEUED, state="parked", **values
+    ):
         return False
     return not is_skipping or cancel(db, [task_id], why=f"skipped: {error}") == 1
 
@@ -672,7 +678,7 @@ def retry(db: AppConnection, task_ids: Collection[UUID]) -> int:
     values = {"state": "queued", "attempts": 0, "ready_at": ready_at, "claims": claims}
     count = 0
     for page in _pages(task_ids):
-        count += _change(db.conn, tasks.c.task_id.in_(page), IS_TASK, **values)
+        count += _update_when_idle(db.conn, tasks.c.task_id.in_(page), IS_TASK, **values)
         _return_to_debounce_order(db, page)
     return count
 
@@ -689,7 +695,9 @@ def _return_to_debounce_order(db: AppConnection, task_ids: Sequence[UUID]) -> No
         if task.kind == "job" and task.order_key is not None and task.order_domain is None:
             domain = debounce_domain(task.function)
             seq = seq_after_last(db, domain, task.order_key)
-            _change(db.conn, tasks.c.task_id == task.task_id, order_domain=domain, order_seq=seq)
+            _update_when_idle(
+                db.conn, tasks.c.task_id == task.task_id, order_domain=domain, order_seq=seq
+            )
 
 
 def find_unlocked(conn: Connection, ids: Collection[UUID]) -> list[UUID]:
@@ -705,8 +713,12 @@ def lock_idle(conn: Connection, ids: Collection[UUID]) -> list[UUID]:
 
 
 def _find_ids(conn: Connection, query: Select[Any], ids: Collection[UUID]) -> list[UUID]:
-    (id,) = query.selected_columns
-    return [found for page in _pages(ids) for found in conn.scalars(query.where(id.in_(page)))]
+    (id_column,) = query.selected_columns
+    return [
+        task_id
+        for page in _pages(ids)
+        for task_id in conn.scalars(query.where(id_column.in_(page)))
+    ]
 
 
 def _pages(task_ids: Collection[UUID]) -> list[list[UUID]]:

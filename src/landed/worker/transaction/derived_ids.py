@@ -87,23 +87,23 @@ class DerivedIds:
                 earlier one, so this call may be the earlier one in another position.
         """
         series = (label, *series)
-        parts = (self._event, self._lineage(db), *series, str(self._counts[series]))
-        id = UUID(bytes=db.context.identity_digest("derived id", *parts)[:16], version=4)
+        parts = (self._event, self._read_lineage(db), *series, str(self._counts[series]))
+        task_id = UUID(bytes=db.context.identity_digest("derived id", *parts)[:16], version=4)
         self._counts[series] += 1
-        if series not in self._changed and add(id):
+        if series not in self._changed and add(task_id):
             self.report.append(f"new {label}")
-            return id, None
-        if (found := find(id)) is None:
+            return task_id, None
+        if (earlier_task := find(task_id)) is None:
             raise PayloadMismatchError(
                 f"This event has already enqueued {label}. The handler now does so more often and "
                 "with other arguments, so Landed cannot determine which calls are new. Make the "
                 "earlier calls first, with their earlier arguments."
             )
-        if not found.has_arguments(digest):
+        if not earlier_task.has_arguments(digest):
             self._changed.add(series)
             self.report.append(f"{label} has other arguments now, and is not enqueued again")
         self._repeated[label.partition(" ")[2]] += 1
-        return id, found
+        return task_id, earlier_task
 
     def record_cancelled(self, db: AppConnection, call: EnqueuedCall) -> None:
         """Remember that this run has cancelled a waiting job or effect.
@@ -117,7 +117,7 @@ class DerivedIds:
                 "has made before, and that adds nothing now. To restart a timer, call cancel first."
             )
         self.cancelled.append(call)
-        self._mark(db, call, "cancelled")
+        self._store_marker(db, call, "cancelled")
         self.report.append(f"would cancel {_describe(call.function, *split_scoped(call.key))}")
 
     def record_rescheduled(
@@ -135,7 +135,7 @@ class DerivedIds:
         if marker is not None and marker.state == "cancelled":
             raise KeyEndedError.of_replay(function, unscoped(key))
 
-    def _mark(self, db: AppConnection, call: EnqueuedCall, state: str) -> None:
+    def _store_marker(self, db: AppConnection, call: EnqueuedCall, state: str) -> None:
         if self._is_replay:
             markers.write(db, [markers.Marker(_marker_digest(db, call.function, call.key), state)])
 
@@ -148,13 +148,15 @@ class DerivedIds:
         Raises:
             PayloadMismatchError: The cancelled job may or may not be related to this call.
         """
-        candidates = [one for one in self.cancelled if one.function == call.function]
-        for one in candidates:
-            if one.key == call.key or one.arguments == call.arguments:
-                self.cancelled.remove(one)
+        candidates = [
+            cancelled for cancelled in self.cancelled if cancelled.function == call.function
+        ]
+        for cancelled in candidates:
+            if cancelled.key == call.key or cancelled.arguments == call.arguments:
+                self.cancelled.remove(cancelled)
                 self._repeated[call.function] -= 1
-                self._mark(db, one, "replaced")
-                self.report.append(f"new {one.function}, in place of one that is cancelled")
+                self._store_marker(db, cancelled, "replaced")
+                self.report.append(f"new {cancelled.function}, in place of one that is cancelled")
                 return True
         if candidates:
             raise PayloadMismatchError(
@@ -164,13 +166,13 @@ class DerivedIds:
             )
         return False
 
-    def _lineage(self, db: AppConnection) -> str:
+    def _read_lineage(self, db: AppConnection) -> str:
         """Return the handler's first name, which a rename with ``aliases=`` does not change."""
-        known: dict[str, str] = db.context.cache.setdefault("handler lineages", {})
-        if self._handler not in known:
+        lineages: dict[str, str] = db.context.cache.setdefault("handler lineages", {})
+        if self._handler not in lineages:
             query = select(*functions.c["function", "lineage"]).where(functions.c.topic != "")
-            known.update(db.conn.execute(query).all())
-        return known.get(self._handler) or self._handler.partition("/")[0]
+            lineages.update(db.conn.execute(query).all())
+        return lineages.get(self._handler) or self._handler.partition("/")[0]
 
 
 def _describe(function: str, key: str, tenant: str | None) -> str:

@@ -18,9 +18,9 @@ FROM_TEST_CLIENT: Final = ContextVar("landed_from_test_client", default=False)
 _pools_with_tables: Final[WeakSet[Pool]] = WeakSet()
 
 
-def is_other_database(bind: Any, own: Any) -> bool:
+def is_other_database(bind: Any, own_bind: Any) -> bool:
     """Return whether two engines or connections have different addresses. ``own`` may be ``None``."""
-    url = getattr(getattr(own, "engine", None), "url", None)
+    url = getattr(getattr(own_bind, "engine", None), "url", None)
     return url is not None and _address(bind.engine.url) != _address(url)
 
 

@@ -67,11 +67,11 @@ _PROJECTION: Final[ContextVar[str | None]] = ContextVar("landed_projection", def
 @contextmanager
 def running_projection(name: str) -> Iterator[None]:
     """Make ``check_outside_projection`` raise in the block, also in ``on_commit`` and other sessions."""
-    before = _PROJECTION.set(name)
+    token = _PROJECTION.set(name)
     try:
         yield
     finally:
-        _PROJECTION.reset(before)
+        _PROJECTION.reset(token)
 
 
 def check_outside_projection(action: str) -> None:
@@ -89,11 +89,11 @@ _IS_DRY_RUN: Final = ContextVar("landed_dry_run", default=False)
 @contextmanager
 def running_dry() -> Iterator[None]:
     """Make ``check_may_commit`` raise in the block."""
-    before = _IS_DRY_RUN.set(True)
+    token = _IS_DRY_RUN.set(True)
     try:
         yield
     finally:
-        _IS_DRY_RUN.reset(before)
+        _IS_DRY_RUN.reset(token)
 
 
 def check_may_commit(action: str) -> None:
@@ -151,11 +151,11 @@ _RUNNING: Final = ContextVar("landed_running", default=_RunningWork())  # noqa: 
 
 @contextmanager
 def _set_running(running: _RunningWork) -> Iterator[None]:
-    before = _RUNNING.set(running)
+    token = _RUNNING.set(running)
     try:
         yield
     finally:
-        _RUNNING.reset(before)
+        _RUNNING.reset(token)
 
 
 def running_task(cause: Cause) -> AbstractContextManager[None]:
@@ -188,13 +188,13 @@ def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
     if cause is None or not running.is_item:
         return work
 
-    def caused(tx: Tx) -> R:
+    def work_with_cause(tx: Tx) -> R:
         tx = copy.copy(tx)
         tx.cause = cause
         tx.event = running.event
         return work(tx)
 
-    return caused
+    return work_with_cause
 
 
 def reject_iterator(call: str, items: object) -> None:
@@ -283,7 +283,7 @@ class Tx:
         Return ``None`` unless that time precedes a restore, so that the task may have run.
         """
         due_us = self.cause.delayed_since_us(after_us)
-        if due_us is not None and any(due_us < one.at for one in read_restores(self.conn)):
+        if due_us is not None and any(due_us < restore.at for restore in read_restores(self.conn)):
             return due_us
         return None
 
@@ -326,28 +326,28 @@ class OuterTransaction:
             self._transaction.rollback()
 
 
-def session_factory(sessions: Any, kind: type | None) -> Any:
+def session_factory(sessions: Any, session_class: type | None) -> Any:
     """Return a sessionmaker that creates instances of ``kind``, such as SQLModel's ``Session``.
 
     The result is a copy of ``sessions`` with another session class. ``sessions`` is returned
     unchanged if it already creates such sessions, or if its class is incompatible with ``kind``.
     """
-    if kind is None or issubclass(sessions.class_, kind):
+    if session_class is None or issubclass(sessions.class_, session_class):
         return sessions
-    if isinstance(sessions, sessionmaker) and issubclass(kind, Session):
+    if isinstance(sessions, sessionmaker) and issubclass(session_class, Session):
         derived = copy.copy(sessions)
-        derived.class_ = _combined_class(cast("Any", sessions.class_), cast("Any", kind))
+        derived.class_ = _combine_classes(cast("Any", sessions.class_), cast("Any", session_class))
         return derived
-    if issubclass(kind, sessions.class_):
+    if issubclass(session_class, sessions.class_):
         derived = copy.copy(sessions)
-        derived.class_ = kind
+        derived.class_ = session_class
         return derived
     return sessions
 
 
 @functools.cache
-def _combined_class(own: Any, kind: Any) -> Any:
-    return type(kind.__name__, (own, kind), {})
+def _combine_classes(base: Any, session_class: Any) -> Any:
+    return type(session_class.__name__, (base, session_class), {})
 
 
 def call_in_session(
@@ -356,10 +356,10 @@ def call_in_session(
     """Call a function in a session that joins ``tx``, and commit that session unless it is a dry run."""
     conn = tx.conn
     finish = tx.finish
-    own = handler.own_bind()
+    own_bind = handler.own_bind()
     session.bind = conn
     session.join_transaction_mode = "rollback_only" if finish is None else "control_fully"
-    pin_connection(session, conn, own)
+    pin_connection(session, conn, own_bind)
     session.info[HANDLER_TX] = tx
     if not session.in_transaction():
         session.begin()
@@ -385,7 +385,7 @@ def call_in_session(
 
         # As the last listener, so that Landed's checks also cover what the application's listeners do.
         event.listen(session, "before_commit", before_commit)
-        session.info[_OWN_BIND] = own
+        session.info[_OWN_BIND] = own_bind
         try:
             session.commit()
         except (Exception, SystemExit) as e:
@@ -406,13 +406,13 @@ def _detach(session: Session) -> None:
         session.info[COMMITTED] = True
 
 
-def _detaching(sessions: Any) -> Any:
+def _add_detach_listener(sessions: Any) -> Any:
     """Return a copy of a session factory, whose sessions call ``_detach`` first after a commit."""
     if isinstance(sessions, type):
-        return _detaching_class(sessions)
+        return _create_detaching_class(sessions)
     if isinstance(sessions, sessionmaker | async_sessionmaker):
         derived = copy.copy(sessions)
-        derived.class_ = _detaching_class(cast("Any", sessions.class_))
+        derived.class_ = _create_detaching_class(cast("Any", sessions.class_))
         return derived
 
     def create(*args: Any, **options: Any) -> Any:  # sync_session_class may be any callable
@@ -424,7 +424,7 @@ def _detaching(sessions: Any) -> Any:
 
 
 @functools.cache
-def _detaching_class(base: Any) -> Any:
+def _create_detaching_class(base: Any) -> Any:
     # A subclass, because the listeners of a class or a sessionmaker precede all of an instance's.
     derived: Any = type(base.__name__, (base,), {})
     if issubclass(base, Session):
@@ -433,7 +433,7 @@ def _detaching_class(base: Any) -> Any:
         return derived
 
     def initialize(self: Any, *args: Any, sync_session_class: Any = None, **options: Any) -> None:
-        create = _detaching(sync_session_class or base.sync_session_class)
+        create = _add_detach_listener(sync_session_class or base.sync_session_class)
         base.__init__(self, *args, sync_session_class=create, **options)
 
     derived.__init__ = initialize
@@ -454,24 +454,24 @@ def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
     return f"{fixes} Or pass atomic=False, take no session and open your own, to run at least once."
 
 
-def pin_connection(session: Session, conn: Connection, own: Engine | Connection) -> None:
+def pin_connection(session: Session, conn: Connection, own_bind: Engine | Connection) -> None:
     """Make a session run its statements on ``conn``, even if its class overrides ``get_bind``.
 
     ``own`` is the engine for the session's writes. The session may read from another engine. A write
     to one raises ``ConfigurationError``.
     """
-    chosen = session.get_bind
-    engines = (conn.engine, own.engine)
+    original_get_bind = session.get_bind
+    engines = (conn.engine, own_bind.engine)
     # Applications expect an engine from get_bind(), as in `db.get_bind().name == "sqlite"`.
     vars(conn).update(name=conn.engine.name, driver=conn.engine.driver, url=conn.engine.url)
 
-    def get_bind(*given: Any, **named: Any) -> Engine | Connection:
-        if not (given or named):
+    def get_bind(*args: Any, **kwargs: Any) -> Engine | Connection:
+        if not (args or kwargs):
             return conn
-        if (bind := chosen(*given, **named)).engine in engines:
+        if (bind := original_get_bind(*args, **kwargs)).engine in engines:
             return conn
-        mapper = given[0] if given else named.get("mapper")
-        clause = named.get("clause")
+        mapper = args[0] if args else kwargs.get("mapper")
+        clause = kwargs.get("clause")
         is_dml = getattr(clause, "is_dml", False) or WRITES.match(getattr(clause, "text", ""))
         if is_dml or is_flushing(session):
             raise ConfigurationError(
@@ -479,7 +479,9 @@ def pin_connection(session: Session, conn: Connection, own: Engine | Connection)
                 "Make that write in an effect, or move its table to the first database."
             )
         # A replica cannot see what the function has written, because it has not been committed.
-        is_replica = mapper is not None and write_bind(session, mapper, chosen).engine in engines
+        is_replica = (
+            mapper is not None and write_bind(session, mapper, original_get_bind).engine in engines
+        )
         return conn if is_replica else bind
 
     vars(session)["get_bind"] = get_bind
@@ -496,17 +498,17 @@ def in_managed_transaction() -> Iterator[None]:
 
     ``is_in_managed_transaction()`` returns ``True`` there.
     """
-    before = _OPEN.set(True)
+    token = _OPEN.set(True)
     try:
         yield
     finally:
-        _OPEN.reset(before)
+        _OPEN.reset(token)
 
 
 def attached_tx(session: Session) -> Tx | None:
     """Return the ``Tx`` of a handler's session, whose cause its jobs and effects get, or else ``None``."""
-    found = session.info.get(HANDLER_TX)
-    return found if isinstance(found, Tx) else None
+    tx = session.info.get(HANDLER_TX)
+    return tx if isinstance(tx, Tx) else None
 
 
 @dataclass(frozen=True)
@@ -563,7 +565,7 @@ def wrap_in_transaction(
     Raises:
         ConfigurationError: The function is async and the sessions are not, or the reverse.
     """
-    sessions = _detaching(session_factory(sessions, function.session_class))
+    sessions = _add_detach_listener(session_factory(sessions, function.session_class))
     if isinstance(sessions, async_sessionmaker):
         if not function.is_async:
             raise _mismatch_error(function, "an async", "async def")
@@ -573,28 +575,24 @@ def wrap_in_transaction(
     return SyncHandler(call, function, sessions, tenants)
 
 
-async def await_result(returned: object) -> object:
+async def await_result(result: object) -> object:
     """Await what an ``async def`` has returned, including ``return helper(db)`` without ``await``."""
-    while inspect.isawaitable(returned):
-        returned = await returned
-    check_finished(returned)
-    return returned
+    while inspect.isawaitable(result):
+        result = await result
+    check_finished(result)
+    return result
 
 
-def check_finished(returned: object) -> None:
+def check_finished(result: object) -> None:
     """Raise ``TypeError`` if a handler returned an awaitable or a generator.
 
     Its code has not run in that case, so the task must not be marked as done.
     """
-    if inspect.iscoroutine(returned):
-        returned.close()
-    if (
-        inspect.isawaitable(returned)
-        or inspect.isgenerator(returned)
-        or inspect.isasyncgen(returned)
-    ):
+    if inspect.iscoroutine(result):
+        result.close()
+    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
         raise TypeError(
-            f"The function returned an unfinished {type(returned).__name__}, so its work was not done. "
+            f"The function returned an unfinished {type(result).__name__}, so its work was not done. "
             "Remove `yield`. With a synchronous session, write the function and its helpers with `def`."
         )
 
