@@ -365,7 +365,7 @@ def slots_not_shared(swap: Swap) -> None:
 
 @_rule("Workers share a rate limit", "each ignores the calls of the others", "limits_are_kept")
 def rate_not_shared(swap: Swap) -> None:
-    swap.edit(shared_limits.RateLimit._request, "grants[:place]]", "()]")
+    swap.edit(shared_limits.RateLimit._request_grant, "grants[:place]]", "()]")
 
 
 # --- Operators
@@ -516,7 +516,7 @@ def ended_effect_joined(swap: Swap) -> None:
 
 @_rule("Enqueuing a cancelled job raises", "the call does nothing", "no_call_is_dropped")
 def cancelled_job_joined(swap: Swap) -> None:
-    swap.edit(jobs._NewJob.add_with_key, 'found.state == "cancelled" and', "False and")
+    swap.edit(jobs._NewJob.add_with_key, 'stored_job.state == "cancelled"', "False")
 
 
 # --- Ordinary days

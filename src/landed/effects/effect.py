@@ -291,7 +291,7 @@ class Effect(Task[Result], Generic[P]):
         if self._call_options.wait is not None:
             raise TypeError(f"{self.name}.later does not wait. Remove wait=, or call now.")
         key, document = self._arguments.encode(args, kwargs)
-        tenant = self._tenant("later", db)
+        tenant = self._resolve_tenant("later", db)
         order = self._order_of(document, tenant)
         enqueue = partial(self._enqueue, key=key, document=document, tenant=tenant, order=order)
         return self._runtime.run_within(db, enqueue)
@@ -379,7 +379,7 @@ class Effect(Task[Result], Generic[P]):
                 f"Use `{self.name}.later(db, ...)`, or call it outside the transaction."
             )
         key, document = self._arguments.encode(args, kwargs)
-        tenant = self._tenant("now")
+        tenant = self._resolve_tenant("now")
         runtime = self._runtime
         order = self._order_of(document, tenant)
 
@@ -401,7 +401,7 @@ class Effect(Task[Result], Generic[P]):
         A worker must be running in another thread or process to execute the effect.
         """
         call = partial(self.now, *args, **kwargs)
-        return block_on(self._runtime, f"{self.name}.now", self._tenant("now_sync"), call)
+        return block_on(self._runtime, f"{self.name}.now", self._resolve_tenant("now_sync"), call)
 
     async def wait(self, key: object, /, *, timeout: timedelta | float = 10.0) -> Result:
         """Wait until a committed effect and its ``done`` functions have finished, and return the result.
@@ -417,14 +417,14 @@ class Effect(Task[Result], Generic[P]):
         """
         check_no_transaction(f"{self.name}.wait")
         stored_key = self._stored_key(key)
-        tenant = self._tenant("wait")
+        tenant = self._resolve_tenant("wait")
         timeout_s = parse_wait_s(f"{self.name}.wait", "timeout", timeout)
         return await self._wait(stored_key, tenant, timeout_s)
 
     def wait_sync(self, key: object, /, *, timeout: timedelta | float = 10.0) -> Result:
         """Block until a committed effect and its ``done`` functions have finished. See ``wait``."""
         call = partial(self.wait, key, timeout=timeout)
-        return block_on(self._runtime, f"{self.name}.wait", self._tenant("wait_sync"), call)
+        return block_on(self._runtime, f"{self.name}.wait", self._resolve_tenant("wait_sync"), call)
 
     async def _wait(
         self, key: str, tenant: str | None, timeout_s: float, *, call_id: str | None = None

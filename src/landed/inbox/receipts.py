@@ -611,7 +611,7 @@ def close_quarantine(db: AppConnection, receipt_id: UUID, *, to: str, by: str, w
     if result.rowcount != 1:
         return False
     claims.drop(db.conn, claims.placeholder_id(receipt_id))
-    incidents.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", but=_CONFLICT)
+    incidents.close_subjects(db, [receipt_id], by=by, note=f"{to}: {why}", except_kind=_CONFLICT)
     return True
 
 

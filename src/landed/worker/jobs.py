@@ -143,10 +143,8 @@ class Task(ABC, Generic[S]):
         overrides: Any = {
             name: value for name, value in options._asdict().items() if value is not None
         }
-        other.__dict__, other._call_options = (
-            self.__dict__,
-            self._call_options._replace(**overrides),
-        )
+        other.__dict__ = self.__dict__
+        other._call_options = self._call_options._replace(**overrides)
         return other
 
     @overload
@@ -175,7 +173,8 @@ class Task(ABC, Generic[S]):
         tenant = self._resolve_tenant("cancel", db)
 
         def cancel(tx: Tx) -> bool:
-            if is_cancelled := self._cancel(tx, stored_key, tenant):
+            is_cancelled = self._cancel(tx, stored_key, tenant)
+            if is_cancelled:
                 tx.cause.cancelled.add((self.name, stored_key))
             return is_cancelled
 
@@ -335,8 +334,10 @@ class Job(Task[JobStatus], Generic[P]):
         spec = runtime.inspect_task(function, self._names[0], options)
         parameters = spec.parameters
         if cron is not None:
-            timezone = runtime.default_timezone() if timezone is None else timezone
-            run_missed = bool(parameters) if run_missed is None else run_missed
+            if timezone is None:
+                timezone = runtime.default_timezone()
+            if run_missed is None:
+                run_missed = bool(parameters)
         schedule = CronSchedule.parse(spec.name, cron, timezone, run_missed=bool(run_missed))
         self.schedule = schedule
         if debounce and (key is not None or schedule is not None):
@@ -416,9 +417,8 @@ class Job(Task[JobStatus], Generic[P]):
         tenant = self._resolve_tenant("later", db)
 
         def enqueue(tx: Tx) -> Enqueued:
-            return tx.run(
-                partial(self._add, _NewJob(tx, self.name, arguments, after_us, tenant), key)
-            )
+            job = _NewJob(tx, self.name, arguments, after_us, tenant)
+            return tx.run(partial(self._add, job, key))
 
         return self._runtime.run_within(db, enqueue)
 
@@ -464,11 +464,11 @@ class Job(Task[JobStatus], Generic[P]):
 
         def enqueue(tx: Tx) -> list[Enqueued]:
             # By key, so that concurrent transactions lock their keys in one order.
-            order = sorted(range(len(encoded)), key=lambda at: encoded[at][0])
-            jobs = [
-                (encoded[at][0], _NewJob(tx, self.name, encoded[at][1], after_us, tenant))
-                for at in order
-            ]
+            order = sorted(range(len(encoded)), key=lambda index: encoded[index][0])
+            jobs = []
+            for index in order:
+                key, arguments = encoded[index]
+                jobs.append((key, _NewJob(tx, self.name, arguments, after_us, tenant)))
             ended_keys: dict[str, str] = {}
             handles = tx.run(partial(self._add_all, tx, jobs, ended_keys))
             if ended_keys:
@@ -498,7 +498,7 @@ class Job(Task[JobStatus], Generic[P]):
     def _add_all(
         self, tx: Tx, calls: Sequence[tuple[str, _NewJob]], ended_keys: dict[str, str]
     ) -> list[Enqueued]:
-        """Enqueue jobs and return their handles. Keys that have ended are added to ``ended`` instead."""
+        """Enqueue jobs and return their handles. Keys that have ended are added to ``ended_keys`` instead."""
         db = tx.db
         if self._is_debounced or tx.cause.ids is not None:  # each call depends on the earlier ones
             are_stored = [False] * len(calls)
@@ -512,12 +512,11 @@ class Job(Task[JobStatus], Generic[P]):
             are_stored = [True] * len(calls)
         handles = []
         for (key, job), is_stored in zip(calls, are_stored, strict=True):
+            if is_stored:
+                handles.append(Enqueued(key=key, created=True, state="pending"))
+                continue
             try:
-                handles.append(
-                    Enqueued(key=key, created=True, state="pending")
-                    if is_stored
-                    else self._add(job, key)
-                )
+                handles.append(self._add(job, key))
             except KeyEndedError as e:
                 ended_keys |= e.states
         return handles
@@ -536,9 +535,12 @@ class Job(Task[JobStatus], Generic[P]):
 
         def move() -> bool:
             is_moved = tasks.reschedule(tx.db, self.name, stored_key, after_us=after_us)
-            if is_moved and (lost_us := tx.find_lost_due_us(after_us)) is not None:
+            if not is_moved:
+                return False
+            lost_us = tx.find_lost_due_us(after_us)
+            if lost_us is not None:
                 tasks.backdate(tx.db, self.name, stored_key, lost_us)
-            return is_moved
+            return True
 
         return tx.run(move)
 
@@ -581,8 +583,10 @@ class Job(Task[JobStatus], Generic[P]):
         if row is None:
             return None
         scheduled_at = datetime.fromtimestamp((row.not_before or row.created_at) / 1_000_000, UTC)
+        failures = row.attempts
         # The attempt that parks a job is not in its counter, unless it killed the worker.
-        failures = row.attempts + (row.state == "parked" and row.last_error != WORKER_DIED)
+        if row.state == "parked" and row.last_error != WORKER_DIED:
+            failures += 1
         state: JobState = _STATES[row.state]
         timeout_s = self.function.limits.timeout_s or TIMEOUT_S
         if state == "pending" and is_running(
@@ -658,19 +662,15 @@ class _NewJob:
                 find=lambda derived_id: self._find(_ID_PREFIX + derived_id.hex),
                 add=lambda derived_id: self._store(_ID_PREFIX + derived_id.hex, digest),
             )
-            if (
-                earlier_job is None
-                or earlier_job.state in ("queued", "parked")
-                or not ids.replaces_cancelled(
-                    db, EnqueuedCall(self.name, earlier_job.key, self.arguments)
-                )
-            ):
-                state = "pending" if earlier_job is None else _STATES[earlier_job.state]
-                if earlier_job is not None and earlier_job.state == "cancelled":
+            derived_key = _ID_PREFIX + job_id.hex
+            if earlier_job is None:
+                return Enqueued(key=derived_key, created=True, state="pending")
+            is_waiting = earlier_job.state in ("queued", "parked")
+            call = EnqueuedCall(self.name, earlier_job.key, self.arguments)
+            if is_waiting or not ids.replaces_cancelled(db, call):
+                if earlier_job.state == "cancelled":
                     ids.check_not_lost(db, self.name, earlier_job.key)
-                return Enqueued(
-                    key=_ID_PREFIX + job_id.hex, created=earlier_job is None, state=state
-                )
+                return Enqueued(key=derived_key, created=False, state=_STATES[earlier_job.state])
         key = _ID_PREFIX + db.new_id().hex
         self._store(key, digest=None)
         return Enqueued(key=key, created=True, state="pending")
@@ -693,12 +693,12 @@ class _NewJob:
         stored_job = self._find(key)
         assert stored_job is not None, "the row or marker that prevented the insert is visible"
         cause_digest = tx.cause.digest_as_repeat(self.name, key)
-        if stored_job.state == "cancelled" and not (
-            cause_digest and tasks.has_cause(tx.db, stored_job, cause_digest)
-        ):
-            raise KeyEndedError.of_keys(self.name, {key: stored_job.state})
-        if stored_job.state == "cancelled" and tx.cause.ids is not None:
-            tx.cause.ids.check_not_lost(tx.db, self.name, stored_job.key)
+        if stored_job.state == "cancelled":
+            is_repeated_call = cause_digest and tasks.has_cause(tx.db, stored_job, cause_digest)
+            if not is_repeated_call:
+                raise KeyEndedError.of_keys(self.name, {key: stored_job.state})
+            if tx.cause.ids is not None:
+                tx.cause.ids.check_not_lost(tx.db, self.name, stored_job.key)
         if not stored_job.has_arguments(digest):
             changed = changed_arguments(if_readable(stored_job.body), self.arguments)
             raise PayloadMismatchError.of_key(self.name, key, changed)
@@ -719,13 +719,12 @@ class _NewJob:
         order_key = db.context.identity_digest(
             "debounce", self.tenant or "", self.arguments.decode()
         ).hex()
-        if (
-            found := tasks.lock_last_idle(db, domain, order_key, after_us=self.after_us)
-        ) is not None:
-            stored, is_too_late = found
+        pending_job = tasks.lock_last_idle(db, domain, order_key, after_us=self.after_us)
+        if pending_job is not None:
+            stored_key, is_too_late = pending_job
             if is_too_late:
-                tasks.reschedule(db, self.name, stored, after_us=self.after_us)
-            return Enqueued(key=unscoped(stored), created=False, state="pending")
+                tasks.reschedule(db, self.name, stored_key, after_us=self.after_us)
+            return Enqueued(key=unscoped(stored_key), created=False, state="pending")
         key = _ID_PREFIX + db.new_id().hex
         seq = None if is_numbered_later else tasks.seq_after_last(db, domain, order_key)
         task = replace(
@@ -765,9 +764,13 @@ def merge_followers(db: AppConnection, claim: Claim) -> None:
     lost, another worker may have started it, so nothing is cancelled.
     """
     job = claim.row
-    if lock_held(db.conn, [claim]) and (ids := tasks.lock_followers(db.conn, job.task_id)):
-        tasks.cancel(db, ids, why=f"merged into {unscoped(job.key)}, which has the same arguments")
-        incidents.close_subjects(db, ids)
+    if not lock_held(db.conn, [claim]):
+        return
+    follower_ids = tasks.lock_followers(db.conn, job.task_id)
+    if follower_ids:
+        why = f"merged into {unscoped(job.key)}, which has the same arguments"
+        tasks.cancel(db, follower_ids, why=why)
+        incidents.close_subjects(db, follower_ids)
 
 
 def _reject_another_time(tx: Tx, stored_job: tasks.TaskRow, after_us: int) -> None:
@@ -777,10 +780,9 @@ def _reject_another_time(tx: Tx, stored_job: tasks.TaskRow, after_us: int) -> No
     """
     now_us = tx.db.now_us()
     requested_us = now_us + max(0, after_us)
-    for due_us in (
-        stored_job.created_at + (stored_job.delay_us or 0),
-        stored_job.not_before or stored_job.created_at,
-    ):
+    first_due_us = stored_job.created_at + (stored_job.delay_us or 0)
+    current_due_us = stored_job.not_before or stored_job.created_at
+    for due_us in (first_due_us, current_due_us):
         if abs(max(due_us, now_us) - requested_us) <= _SAME_TIME_US:
             return
     raise ScheduleMismatchError(
@@ -803,7 +805,7 @@ def _cancel(tx: Tx, job: str, key: str) -> bool:
     if stored_job is None or stored_job.state == "done":
         return False
     if stored_job.state == "queued":
-        # A lost run may have sent effects. Only running the job again brings them to light.
+        # A run that a restore has lost may have sent effects. Only running the job again reveals them.
         due_us = max(stored_job.created_at, stored_job.not_before or 0)
         if any(due_us < restore.at for restore in read_restores(tx.db.conn)):
             return False

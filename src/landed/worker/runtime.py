@@ -173,7 +173,8 @@ class Runtime:
         self._pool_size = pool_size
         self._bind: object = None
         """The application's engine at the time when ``engine`` was derived from it."""
-        self._is_open = self._is_prepared = False
+        self._is_open = False
+        self._is_prepared = False
         self._startups: dict[int, Startup] = {}
 
     # --- Startup and shutdown ---------------------------------------------------------------------
@@ -249,7 +250,8 @@ class Runtime:
         """Warn if ``worker_engine`` is too small for synchronous handlers that hold ``count`` connections."""
         if self.is_in_harness or self._worker_engine is None:
             return
-        if (limit := pool_limit(self.engine)) is not None and limit <= count:
+        limit = pool_limit(self.engine)
+        if limit is not None and limit <= count:
             message = (
                 f"Handlers and jobs can hold {count} connections at once, but worker_engine allows {limit}. "
                 f"They will delay all other work. Allow at least {count + 1}, or lower their concurrency."
@@ -447,10 +449,12 @@ class Runtime:
             yield
         finally:
             self._reset()
-            self._test_database = self.run_queue = None
+            self._test_database = None
+            self.run_queue = None
 
     def _reset(self) -> None:
-        self._is_open = self._is_prepared = False
+        self._is_open = False
+        self._is_prepared = False
         self._bind = None
         for name in ("registry", "engine", "notifier", "app_context"):
             vars(self).pop(name, None)
@@ -634,11 +638,12 @@ class Runtime:
         if handler_tx is not None:
             write_connection(session)  # otherwise the session's rollback would not cover the write
             return handler_tx
-        is_foreign = not self.is_in_harness and is_other_database(
+        is_other_bind = not self.is_in_harness and is_other_database(
             write_bind(session), self.sessions.kw.get("bind")
         )
-        if is_foreign and is_test_running():
-            return self.begin(self._open_test_database(write_connection(session)), "local", session)
+        if is_other_bind and is_test_running():
+            db = self._open_test_database(write_connection(session))
+            return self.begin(db, "local", session)
         try:
             self.prepare_for(session)
         except StorageError as e:
@@ -650,7 +655,7 @@ class Runtime:
             ) from e
         conn = write_connection(session)
         reject_autocommit(conn)
-        if is_foreign:
+        if is_other_bind:
             check_has_tables(conn)
         self._notify_after_commit(session)
         return self.begin(self.app_context.on(conn), "local", session)
@@ -687,7 +692,8 @@ class Runtime:
 
     def use_running_loop(self) -> None:
         """Make other threads run an async engine's I/O on the caller's event loop."""
-        if isinstance(engine := self._worker_engine or self.sessions.kw.get("bind"), AsyncEngine):
+        engine = self._worker_engine or self.sessions.kw.get("bind")
+        if isinstance(engine, AsyncEngine):
             use_running_loop(engine)
 
     def begin(self, db: AppConnection, cause: str, session: Session | None = None) -> Tx:

@@ -45,7 +45,9 @@ class StartupAttempt:
 
         Any other error of the startup is raised.
         """
-        if not create_waiter(self.result)(max(self._patient_until_s - time.monotonic(), 0)):
+        has_ended_within = create_waiter(self.result)
+        remaining_s = max(self._patient_until_s - time.monotonic(), 0)
+        if not has_ended_within(remaining_s):
             return False
         if is_outage(self.result.exception()):
             return False

@@ -557,7 +557,7 @@ def open_incident(
     )
     is_new = incidents.open_incident(db, incident)
     if is_new and is_only:
-        incidents.close_subjects(db, [id], note=f"now: {kind}", but=kind)
+        incidents.close_subjects(db, [id], note=f"now: {kind}", except_kind=kind)
     return is_new
 
 

@@ -289,7 +289,7 @@ class DjangoRuntime(_ProjectRuntime):
     @property
     def database(self) -> Database:
         """The database for Landed's own transactions, which also sees a ``TestCase``'s rows."""
-        return self._borrowed or _DjangoDatabase(self)
+        return self._test_database or _DjangoDatabase(self)
 
     @contextmanager
     def _connection(self) -> Iterator[Connection]:

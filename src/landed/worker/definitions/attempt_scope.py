@@ -83,7 +83,7 @@ def parse_hook(function: Callable[..., Any]) -> AroundHook:
 
 
 class AttemptScope:
-    """Runs the hooks around one attempt, and lends their context to what Landed logs about it.
+    """Runs the hooks around one attempt, and logs the attempt's outcome in their context.
 
     The outcome is known only after the hooks have ended, and often in another thread. Sentry and
     structlog keep their scopes in context variables, so a copy of those connects the two.

@@ -63,9 +63,8 @@ class Batch(Sequence[T_co]):
             ValueError: The item is not in this batch.
         """
         places = [index for index, candidate in enumerate(self._items) if candidate is item]
-        places = places or [
-            index for index, candidate in enumerate(self._items) if candidate == item
-        ]
+        if not places:
+            places = [index for index, candidate in enumerate(self._items) if candidate == item]
         if not places:
             raise ValueError(
                 f"This {type(item).__name__} is not in the batch. Pass one of the batch's own items: "
@@ -111,4 +110,5 @@ def filter_items(argument: Any, is_wanted: Callable[[Any], object]) -> Any:
     if not isinstance(argument, Batch):
         return argument if is_wanted(argument) else None
     members = zip(argument, argument._causes, strict=True)
-    return create_batch([one for one in members if is_wanted(one[0])]) or None
+    wanted = [(item, cause) for item, cause in members if is_wanted(item)]
+    return create_batch(wanted) if wanted else None

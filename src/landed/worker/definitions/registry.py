@@ -91,7 +91,7 @@ def _parse_timezone(job: str, timezone: str | tzinfo | None) -> tzinfo:
 
 # --- Received events
 
-if TYPE_CHECKING:  # whose default makes `event: ReceivedEvent` enough for type checkers
+if TYPE_CHECKING:  # the default lets type checkers accept a bare `event: ReceivedEvent`
     import typing_extensions
 
     T = typing_extensions.TypeVar("T", default=Any)

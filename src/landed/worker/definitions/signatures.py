@@ -74,9 +74,8 @@ class ArgumentCodec:
         for omit_defaults in (False, True):
             try:
                 encoded = self.dump(value, omit_defaults=omit_defaults)
-                restored = self.decode(
-                    EncodedArgument(json.loads(canonical_json(encoded.value)), encoded.unset)
-                )
+                stored_value = json.loads(canonical_json(encoded.value))
+                restored = self.decode(EncodedArgument(stored_value, encoded.unset))
             except NameError as e:
                 raise TypeError(
                     f"The types of the fields in this {type(value).__name__} are needed to store it, but "
@@ -88,7 +87,9 @@ class ArgumentCodec:
             lost_enum = self._annotation is Any and isinstance(value, Enum)
             if is_same(value, restored) and not lost_enum:
                 return encoded
-            problem = problem or f"would not arrive unchanged. {self._advice(value, restored)}"
+            problem = (
+                problem or f"would not arrive unchanged. {self._format_advice(value, restored)}"
+            )
         raise TypeError(f"This {type(value).__name__} {problem}")
 
     def decode(self, encoded: EncodedArgument) -> Any:
@@ -114,14 +115,8 @@ class ArgumentCodec:
                 value, str_keys=True, order=self._order, enc_hook=to_plain
             )
             return EncodedArgument(builtins)
-        unset = [
-            {n: f for n, f in type(model).model_fields.items() if n not in model.model_fields_set}
-            for model in _nested_models(value)
-        ]
-        constant = (None, list, dict, set)
-        if omit_defaults and any(
-            f.default_factory not in constant for u in unset for f in u.values()
-        ):
+        unset = [_unset_fields(model) for model in _nested_models(value)]
+        if omit_defaults and any(map(_has_variable_default, unset)):
             raise ValueError("A field that has a default factory cannot be omitted from storage.")
         dumped = self._adapter.dump_python(
             value,
@@ -136,8 +131,10 @@ class ArgumentCodec:
     def example(self) -> str:
         """Return an empty string that has the annotated type's fields, with which to check a template."""
         bases = getattr(self._annotation, "__mro__", ())
-        fields = {name: "" for base in bases for name in annotations_of(base)}
-        example: str = type("Example", (str,), {n: "" for n in fields if n[0] != "_"})()
+        field_names = [name for base in bases for name in annotations_of(base)]
+        attributes = {name: "" for name in field_names if not name.startswith("_")}
+        example_class = type("Example", (str,), attributes)
+        example: str = example_class()
         return example
 
     def _format_advice(self, value: Any, restored: Any) -> str:
@@ -162,12 +159,28 @@ class ArgumentCodec:
         return TypeAdapter(self._annotation)
 
 
+def _unset_fields(model: Any) -> dict[str, Any]:
+    """Return the fields of a Pydantic model that have their default value, by name."""
+    fields = type(model).model_fields
+    return {name: field for name, field in fields.items() if name not in model.model_fields_set}
+
+
+def _has_variable_default(fields: Mapping[str, Any]) -> bool:
+    """Return whether one of these Pydantic fields may get another default value next time."""
+    constant_factories = (None, list, dict, set)
+    return any(field.default_factory not in constant_factories for field in fields.values())
+
+
 def describe_conversion_error(error: Exception) -> str:
     """Format an error from converting an argument to or from JSON, omitting the argument's value."""
     errors = getattr(error, "errors", None)
     if not callable(errors):
         return str(error)
-    return "; ".join(f"{'.'.join(map(str, one['loc']))}: {one['msg']}" for one in errors()[:3])
+    problems = []
+    for problem in errors()[:3]:
+        location = ".".join(map(str, problem["loc"]))
+        problems.append(f"{location}: {problem['msg']}")
+    return "; ".join(problems)
 
 
 def is_same(passed: Any, restored: Any) -> bool:
@@ -209,7 +222,10 @@ def _read_fields(value: Any) -> Mapping[str, Any] | None:
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if isinstance(value, msgspec.Struct):
         return msgspec.structs.asdict(value)
-    return value._asdict() if isinstance(value, tuple) and hasattr(value, "_asdict") else None
+    if isinstance(value, tuple) and hasattr(value, "_asdict"):
+        fields: Mapping[str, Any] = value._asdict()
+        return fields
+    return None
 
 
 def _nested_models(value: Any) -> Iterator[Any]:
@@ -335,9 +351,8 @@ class FunctionLimits:
         """Return the delay before the next retry in microseconds, or ``None`` if ``backoff`` is not set."""
         if self.backoff_s is None:
             return None
-        step_s = min(
-            self.backoff_s * (1 << min(previous_retries, 32)), max(self.backoff_s, BACKOFF_MAX_S)
-        )
+        doubled_s = self.backoff_s * (1 << min(previous_retries, 32))
+        step_s = min(doubled_s, max(self.backoff_s, BACKOFF_MAX_S))
         return int(step_s * (1 + _JITTER * rng.random()) * 1_000_000)
 
 
@@ -397,7 +412,7 @@ class FunctionSpec:
         """Call the application's function and return its result.
 
         ``session`` is the database session, which is passed only if the function takes one.
-        ``first`` and ``given`` are the other positional and keyword arguments.
+        ``args`` and ``kwargs`` are the other positional and keyword arguments.
         """
         names = (parameter.name for parameter in self.parameters)
         arguments = {**dict(zip(names, args, strict=False)), **kwargs}
@@ -437,14 +452,10 @@ def inspect_function(
         )
     # A decorator's synchronous wrapper may return the coroutine of an `async def`.
     is_async = inspect.iscoroutinefunction(function) or (
-        inspect.iscoroutinefunction(inner)
-        and any(
-            issubclass(session_class(parameter.annotation) or Session, AsyncSession)
-            for parameter in sessions
-        )
+        inspect.iscoroutinefunction(inner) and any(map(_is_async_session, sessions))
     )
     for session in sessions:
-        if issubclass(session_class(session.annotation) or Session, AsyncSession) != is_async:
+        if _is_async_session(session) != is_async:
             raise ConfigurationError(
                 f"{function.__name__} is {'async' if is_async else 'synchronous'}, so its session must be too. "
                 f"Write `{session.name}: {'AsyncSession' if is_async else 'Session'}`."
@@ -458,6 +469,10 @@ def inspect_function(
         parameters=tuple(parameter for parameter in parameters if parameter not in sessions),
         limits=FunctionLimits.parse(name or function.__name__, limits or {}),
     )
+
+
+def _is_async_session(parameter: inspect.Parameter) -> bool:
+    return issubclass(session_class(parameter.annotation) or Session, AsyncSession)
 
 
 def _resolve_parameters(
@@ -580,12 +595,12 @@ def uses_parameter(function: Callable[..., Any], name: str) -> bool:
     code = getattr(inspect.unwrap(function), "__code__", None)
     if code is None or name in code.co_cellvars:
         return True
-    loads = [
-        instruction.argval
-        for instruction in dis.get_instructions(code)
-        if "LOAD_FAST" in instruction.opname
-    ]
-    return any(name in (names if isinstance(names, tuple) else (names,)) for names in loads)
+    for instruction in dis.get_instructions(code):
+        if "LOAD_FAST" in instruction.opname:
+            loaded = instruction.argval  # from Python 3.13, one instruction may load two variables
+            if name in (loaded if isinstance(loaded, tuple) else (loaded,)):
+                return True
+    return False
 
 
 class Arguments:
@@ -623,10 +638,12 @@ class Arguments:
 
     def describe(self) -> dict[str, str]:
         """Return each parameter's type name, followed by ``=`` if it has a default."""
-        return {
-            name: getattr(one.annotation, "__name__", "") + "=" * (one.default is not one.empty)
-            for name, one in self._signature.parameters.items()
-        }
+        descriptions = {}
+        for name, parameter in self._signature.parameters.items():
+            type_name = getattr(parameter.annotation, "__name__", "")
+            has_default = parameter.default is not parameter.empty
+            descriptions[name] = f"{type_name}=" if has_default else type_name
+        return descriptions
 
     def parse_template(self, option: str, template: object) -> list[str]:
         """Return the parameter names in a template such as ``"{order}/{part}"``.
@@ -673,7 +690,7 @@ class Arguments:
         try:
             bound = self._signature.bind(*args, **kwargs).arguments
         except TypeError as e:
-            signature = f"{self._name}({', '.join(self._types)})"
+            signature = f"{self._name}({', '.join(self._codecs)})"
             raise TypeError(
                 f"{signature}: {e}. Pass the session first, then these arguments. Pass an option "
                 f"as in {self._name}.options(after=…).later(…)."
@@ -716,7 +733,7 @@ class Arguments:
             self._signature.bind(**self.decode(json.loads(stored)))
         except TypeError as e:
             return (
-                f"The stored arguments do not match {self._name}({', '.join(self._types)}): {e}. Give a new "
+                f"The stored arguments do not match {self._name}({', '.join(self._codecs)}): {e}. Give a new "
                 "parameter a default value, and keep an old one until the waiting work is done"
             )
         return None

@@ -164,7 +164,8 @@ def activate_tenant(tenants: Tenants | None, tenant: str | None) -> Iterator[Non
     try:
         if tenant is not None:
             hook = _enter_hook(tenants, tenant)
-            if (current_tenant := tenants._read(None)) not in (None, tenant):
+            current_tenant = tenants._read(None)
+            if current_tenant not in (None, tenant):
                 raise ActivationError(
                     f"After activate({tenant!r}), current() returns {current_tenant!r}. Make both functions "
                     "of Tenants use the same name for a tenant."

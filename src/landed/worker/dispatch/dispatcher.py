@@ -37,8 +37,8 @@ from landed.worker.dispatch.loops import (
 )
 from landed.worker.dispatch.shared_limits import ConcurrencyLimit, ConcurrencyLimits
 from landed.worker.dispatch.tenant_turns import TenantTurns
-from landed.worker.store import claims as queue
-from landed.worker.store.claims import Claim, ClaimRequest, ClaimResult
+from landed.worker.store import claims as claim_store
+from landed.worker.store.claims import Claim, ClaimRequest, ClaimRequests, ClaimResult
 
 T = TypeVar("T")
 
@@ -106,7 +106,7 @@ class QueueRunner(ABC, Generic[T]):
         self.takeover_wait_s = 0.0
         """How long a running worker leaves a task whose lease has expired to its previous worker."""
         self._taking_over: set[str] = set()
-        """The functions with ``batch=`` whose lost tasks no longer wait, since the first of them has."""
+        """The functions with ``batch=`` whose lost tasks skip that wait, because the first one has waited."""
         self.held: Counter[str] = Counter()
         """The tasks that are loaded and not finished, by ``function``."""
         self._scopes = scopes or {}
@@ -210,7 +210,7 @@ class QueueRunner(ABC, Generic[T]):
 
     async def record_cut_off(self, item: T) -> None:
         """Store that a shutdown has cancelled an item. By default, its lease only expires."""
-        excuse = partial(queue.excuse_expiry, claims=self.claims_of(item))
+        excuse = partial(claim_store.excuse_expiry, claims=self.claims_of(item))
         await self.database.transact(excuse, is_atomic=False)
 
     def paused_for_s(self) -> float | None:
@@ -236,9 +236,9 @@ class QueueRunner(ABC, Generic[T]):
         claimed = await _claim(self.database, {self.name: request}, self.owner)
         if self._set_paused(claimed.paused) and not claimed.claims:
             return await self.take(limit)
-        return await self._load(
-            await self._select_runnable(self._tenant_turns.record(request, claimed.claims))
-        )
+        ordered_claims = self._tenant_turns.record(request, claimed.claims)
+        runnable_claims = await self._select_runnable(ordered_claims)
+        return await self._load(runnable_claims)
 
     async def run_once(self) -> int:
         """Take one batch of due tasks from the queue, run them, and return how many there were."""
@@ -252,7 +252,9 @@ class QueueRunner(ABC, Generic[T]):
 
     async def release(self, claims: Sequence[Claim]) -> None:
         """Put claimed tasks that have not started back in the queue."""
-        await self.database.transact(lambda db: queue.release(db.conn, claims), is_atomic=False)
+        await self.database.transact(
+            lambda db: claim_store.release(db.conn, claims), is_atomic=False
+        )
 
     def abandon(self, claims: Iterable[Claim], error: BaseException) -> None:
         """Give up tasks whose results could not be written to the database.
@@ -267,7 +269,7 @@ class QueueRunner(ABC, Generic[T]):
         """Extend the leases of the tasks that this worker holds, in one statement."""
         if self._leases:
             lease_us = int(self._lease_s * 1_000_000)
-            renew = partial(queue.renew, claims=list(self._leases), lease_us=lease_us)
+            renew = partial(claim_store.renew, claims=list(self._leases), lease_us=lease_us)
             await self.database.transact(renew, is_atomic=False)
 
     # --- Internals, shared with the dispatcher ----------------------------------------------------
@@ -313,11 +315,10 @@ class QueueRunner(ABC, Generic[T]):
 
     def _can_refill(self) -> bool:
         """Return whether tasks may still be waiting and this worker has room to take more."""
-        if (
-            self._is_claiming
-            or self._backlog == set()
-            or (request := self._build_request()) is None
-        ):
+        if self._is_claiming or self._backlog == set():
+            return False
+        request = self._build_request()
+        if request is None:
             return False
         return self._backlog is None or any(request.limits.get(name) for name in self._backlog)
 
@@ -367,7 +368,7 @@ class QueueRunner(ABC, Generic[T]):
         """Wait for an item until its grace period ends, and then cut it off."""
         remaining_s = stopped_s + self.grace_for(item, grace) - asyncio.get_running_loop().time()
         if remaining_s > grace.short_s:
-            # Said now, because a supervisor may kill the process before the wait ends.
+            # Logged now, because a supervisor may kill the process before the wait ends.
             message = "The shutdown waits up to %.0f s for %s. If it is cut off: %s"
             consequence = self.explain_cut_off(item, grace)
             with suppress(Exception):  # a log filter's error must not cut off the work
@@ -418,12 +419,12 @@ class QueueRunner(ABC, Generic[T]):
 
     async def _release_abandoned(self) -> None:
         claims = list(self._abandoned)
-        release = partial(queue.release_abandoned, claims=claims)
+        release = partial(claim_store.release_abandoned, claims=claims)
         self._abandoned[: len(claims)] = await self.database.transact(release, is_atomic=False)
 
 
-async def _claim(database: Database, requests: queue.ClaimRequests, owner: str) -> ClaimResult:
-    claim_all = partial(queue.claim_all, requests=requests, owner=owner)
+async def _claim(database: Database, requests: ClaimRequests, owner: str) -> ClaimResult:
+    claim_all = partial(claim_store.claim_all, requests=requests, owner=owner)
     if database.is_postgres:
         claimed = await database.transact(claim_all, is_atomic=False)
         if not database.is_recovering:
@@ -432,7 +433,7 @@ async def _claim(database: Database, requests: queue.ClaimRequests, owner: str) 
         claims = [replace(claim, expired_leases=0) for claim in claimed.claims]
         return claimed._replace(claims=claims)
     # An idle worker must not take SQLite's write lock.
-    idle_result = await database.read(partial(queue.peek, requests=requests))
+    idle_result = await database.read(partial(claim_store.peek, requests=requests))
     if idle_result is not None:
         return idle_result
     return await database.transact(claim_all)
@@ -523,7 +524,8 @@ class Dispatcher:
             while not self._run.is_stopping:
                 wakeup = self._run.dispatcher.next
                 with self._run.round("dispatcher"):
-                    await self._run.sleep(await self._dispatch(), until=wakeup)
+                    wait_s = await self._dispatch()
+                    await self._run.sleep(wait_s, until=wakeup)
             for runner in self._runners:
                 runner.set_stopping(is_stopping=True)
                 stack.callback(runner.set_stopping, is_stopping=False)
@@ -577,10 +579,14 @@ class Dispatcher:
             # A worker without capacity still has to learn of a pause.
             if requests or started_s - self._claimed_at_s > self._run.poll_s / 2:
                 await self._plan_turns(requests)
-                self._claimed_at_s, owner = started_s, self._runners[0].owner
+                self._claimed_at_s = started_s
+                owner = self._runners[0].owner
                 claims, next_due_s, paused = await _claim(self._database, requests, owner)
-                resumed = [runner for runner in self._runners if runner._set_paused(paused)]
-                waits.append(0 if resumed else next_due_s)
+                wait_for_due_s = next_due_s
+                for runner in self._runners:
+                    if runner._set_paused(paused):  # a resumed scope may have due tasks
+                        wait_for_due_s = 0
+                waits.append(wait_for_due_s)
         except Exception as e:  # noqa: BLE001  # the next poll follows
             report_failure(self._on_event, "dispatcher", e)
         finally:
@@ -604,10 +610,10 @@ class Dispatcher:
                 self._refill(runner)  # tasks may have finished during the claim
         if by_queue:
             await asyncio.sleep(0)  # a runner that loads without a query can join the next claim
-        elif clock() - started_s > _SLOW_CLAIM_S and not any(
-            runner._can_refill() for runner in self._runners
-        ):
-            await self._run.sleep(min(clock() - started_s, self._run.poll_s) / 2)
+        elif clock() - started_s > _SLOW_CLAIM_S:
+            can_refill = any(runner._can_refill() for runner in self._runners)
+            if not can_refill:  # pause, so that slow and empty claims do not follow each other
+                await self._run.sleep(min(clock() - started_s, self._run.poll_s) / 2)
         return min(wait_s for wait_s in waits if wait_s is not None)
 
     async def _plan_turns(self, requests: dict[str, ClaimRequest]) -> None:

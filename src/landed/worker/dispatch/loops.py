@@ -29,9 +29,9 @@ DEBOUNCE_S: Final = 0.02
 GRACE_S: Final = 10.0
 """How long work that can be rolled back or safely repeated may continue after a stop."""
 EMBEDDED_GRACE_S: Final = 60.0
-"""The most that a function with ``atomic=False`` delays the end of a web process, which serves nobody then."""
+"""The longest that a function with ``atomic=False`` delays the exit of a web process, which serves no requests then."""
 GROUP_WAIT_WRITES: Final = 3
-"""A group of results waits for the calls in progress for as long as this many writes take."""
+"""A group of results waits for the calls in progress for this multiple of the previous write's duration."""
 GROUP_WAIT_MAX_S: Final = 0.1
 """The limit of that wait, since the previous write may have waited for a lock or an outage."""
 
@@ -169,10 +169,9 @@ class GroupWindow:
         """Wait for the calls in progress, and then measure the block that stores the group."""
         clock = asyncio.get_running_loop().time
         if self._calls and not (is_full or self._is_stopping):
+            wait_s = min(GROUP_WAIT_WRITES * self._write_s, GROUP_WAIT_MAX_S)
             with suppress(TimeoutError):
-                async with asyncio.timeout(
-                    min(GROUP_WAIT_WRITES * self._write_s, GROUP_WAIT_MAX_S)
-                ):
+                async with asyncio.timeout(wait_s):
                     await self._closed.next.wait()
         started_s = clock()
         yield
@@ -223,8 +222,9 @@ class WorkerRun:
 
     def create_signal(self) -> Signal:
         """Return a new ``Signal`` for a loop to wait on, which also fires when the worker stops."""
-        self._signals.append(Signal())
-        return self._signals[-1]
+        signal = Signal()
+        self._signals.append(signal)
+        return signal
 
     def stop(self) -> None:
         """Ask the worker to shut down and take no more tasks from the queue.
@@ -249,7 +249,8 @@ class WorkerRun:
         if not self.is_stopping:
             with suppress(TimeoutError):
                 async with asyncio.timeout(seconds):
-                    await (until or self.stopping).wait()
+                    event = until or self.stopping
+                    await event.wait()
 
     async def wait_for(self, task: asyncio.Future[Any]) -> None:
         """Wait for an asyncio task, and cancel it if it outlasts the shutdown grace period."""

@@ -88,11 +88,13 @@ def check_for_restore(
     identity = lineage.read_identity(db.conn, stored)
     sidecar = lineage.sidecar_of(db.conn)
     in_file = None if sidecar is None else lineage.read_sidecar(sidecar)
+    # A restore that was recorded after a sighting already accounts for it.
     witnesses = [
-        seen
-        for seen in (in_memory, in_file)
-        # A restore that was recorded after a sighting already accounts for it.
-        if seen and seen.installation == read_installation_id(db) and seen.at >= row.restored_at
+        witness
+        for witness in (in_memory, in_file)
+        if witness
+        and witness.installation == read_installation_id(db)
+        and witness.at >= row.restored_at
     ]
     ahead_us = [witness.at for witness in witnesses if witness.marks > row.marks]
     loss = None
@@ -122,7 +124,7 @@ def check_for_restore(
     sighting = Sighting(
         installation=read_installation_id(db),
         at=now_us,
-        marks=marks + is_marking,
+        marks=marks + 1 if is_marking else marks,
         server=identity.server,
         restores=latest.restores,
         is_paused=latest.is_paused,
@@ -148,20 +150,21 @@ def check_at_startup(db: AppConnection, *, is_detecting: bool) -> None:
 def _find_loss(
     conn: Connection,
     stored: DatabaseIdentity,
-    found: DatabaseIdentity,
+    current: DatabaseIdentity,
     now_us: int,
     *,
     is_behind: bool,
 ) -> _Loss | None:
     def differs(name: str) -> bool:
-        values = getattr(stored, name), getattr(found, name)
-        return None not in values and values[0] != values[1]
+        stored_value = getattr(stored, name)
+        current_value = getattr(current, name)
+        return None not in (stored_value, current_value) and stored_value != current_value
 
     if differs("cluster"):
         return _Loss("The database is in another PostgreSQL cluster")
     if differs("objects"):
         return _Loss("The tables were recreated, as by pg_restore")
-    if differs("timeline") or (differs("server") and None in (stored.timeline, found.timeline)):
+    if differs("timeline") or (differs("server") and None in (stored.timeline, current.timeline)):
         streamed_us = lineage.read_last_streamed_us(conn)
         if streamed_us is not None and now_us - streamed_us <= FAILOVER_US:
             if environment_flag("LANDED_LOSSLESS_FAILOVER") and not is_behind:
@@ -169,7 +172,9 @@ def _find_loss(
             return _Loss("A standby was promoted", streamed_us)
         if streamed_us is not None or differs("timeline"):
             return _Loss("PostgreSQL is on a new timeline, as after a point-in-time recovery")
-    return _Loss("The database is older than it was at an earlier check") if is_behind else None
+    if is_behind:
+        return _Loss("The database is older than it was at an earlier check")
+    return None
 
 
 def _find_copy(conn: Connection, sidecar: str) -> _Loss | None:
@@ -241,10 +246,8 @@ def report_lost_events(db: AppConnection, restore: Restore) -> None:
     is_external = topic.startswith("event/"), ~topic.startswith("event/aggregates/")
     if not db.conn.scalar(select(exists().where(*is_external))):
         return
-    since, until = (
-        datetime.fromtimestamp(second, UTC).isoformat()
-        for second in (restore.lost_from // 1_000_000, restore.at // 1_000_000 + 1)
-    )
+    since = datetime.fromtimestamp(restore.lost_from // 1_000_000, UTC).isoformat()
+    until = datetime.fromtimestamp(restore.at // 1_000_000 + 1, UTC).isoformat()
     text = f"Events that arrived between {since} and {until} may be lost"
     if positions := _read_last_positions(db.conn, restore):
         text += f". The last stored positions are {', '.join(positions)}"
@@ -272,11 +275,11 @@ def _read_last_positions(conn: Connection, restore: Restore) -> list[str]:
     is_older = receipts.c.receipt_id < UUID(int=(restore.lost_from // 1000 + 1) << 80)
     query = select(*receipts.c["source", "transport_ref"]).where(is_older)
     positions: dict[tuple[str, str], str] = {}
-    for source, position in conn.execute(
-        query.order_by(receipts.c.receipt_id.desc()).limit(_POSITIONS_READ)
-    ):
+    newest_first = query.order_by(receipts.c.receipt_id.desc()).limit(_POSITIONS_READ)
+    for source, position in conn.execute(newest_first):
         if position and "@" in position:
-            positions.setdefault((source, position.rpartition("@")[0]), f"{source}: {position}")
+            partition = position.rpartition("@")[0]
+            positions.setdefault((source, partition), f"{source}: {position}")
     return sorted(positions.values())
 
 
@@ -294,9 +297,9 @@ def read_recoveries(conn: Connection) -> list[Recovery]:
     for restore in lineage.read_restores(conn):
         is_of_restore = incident_rows.c.subject_id == _subject_of(restore)
         ends = conn.scalars(select(incident_rows.c.closed_at).where(is_of_restore)).all()
-        recoveries += [
-            Recovery(restore.lost_from, end) for end in (*ends, *[None] * restore.is_pending)
-        ]
+        recoveries += [Recovery(restore.lost_from, ended_at) for ended_at in ends]
+        if restore.is_pending:
+            recoveries.append(Recovery(restore.lost_from, None))
     return recoveries
 
 
@@ -326,7 +329,7 @@ def store_restores(db: AppConnection, restores: Sequence[Restore]) -> None:
 class RestoreWatcher(ConditionalLoop):
     """The worker loop that notices a restore or a failover, and advances the database's counter.
 
-    The statement that starts an attempt fails its condition until this loop has seen the change.
+    After such a change, the statement that starts an effect's attempt does nothing until this loop has run.
     """
 
     name = "restores"

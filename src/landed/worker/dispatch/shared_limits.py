@@ -67,7 +67,9 @@ class _Usage(Generic[T]):
                 now_us, old = row
                 items, result = decide(db, now_us, self._decoder.decode(old or "[]"))
                 new = msgspec.json.encode(items).decode()
-                if new == old or self._swap.execute(db, queue=scope, old=old, new=new).first():
+                if new == old:
+                    return result
+                if self._swap.execute(db, queue=scope, old=old, new=new).first():
                     return result
 
         return await database.transact(work, is_atomic=False)
@@ -150,9 +152,11 @@ class ConcurrencyLimit:
     async def admit(self, claims: Sequence[Claim]) -> Sequence[Claim]:
         """Take a slot for as many of the claimed tasks as possible, and return those tasks."""
         admitted = await self._add_holders(claims)
-        if len(admitted) < len(claims) and (running := self._count_running()) < self._slots:
-            self._share = running
-            self._share_until_ms = self._database.monotonic_ms() + _RECHECK_MS
+        if len(admitted) < len(claims):
+            running_count = self._count_running()
+            if running_count < self._slots:
+                self._share = running_count
+                self._share_until_ms = self._database.monotonic_ms() + _RECHECK_MS
         return admitted
 
     async def wait_for_slot(self, claim: Claim, *, wait_max_s: float) -> bool:
@@ -176,41 +180,65 @@ class ConcurrencyLimit:
             return False
 
     def _count_running(self) -> int:
-        own = self._own_holders.items()
-        return len(
-            {holder.slot for claim, holder in own if not holder.host and self._is_running(claim)}
-        )
+        running_slots = {
+            holder.slot
+            for claim, holder in self._own_holders.items()
+            if not holder.host and self._is_running(claim)
+        }
+        return len(running_slots)
 
     async def _add_holders(
         self, claims: Sequence[Claim], *, host: int = 0, is_queuing: bool = False
     ) -> Sequence[Claim]:
-        """Return the claims that are among the first holders of ``host``, after adding them."""
-        wanted = {claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims}
+        """Add the claims to the holders of ``host``, and return those that have got a slot."""
+        candidates = {
+            claim: _Holder(claim.task_id, claim.token, host, claim.slot) for claim in claims
+        }
         # The runner knows about its own tasks, so only those of other workers need a query.
-        own = {holder.lease: self._is_running(claim) for claim, holder in self._own_holders.items()}
+        own_leases = {
+            holder.lease: self._is_running(claim) for claim, holder in self._own_holders.items()
+        }
+
+        def has_ended_here(holder: _Holder) -> bool:
+            return not own_leases.get(holder.lease, True)
 
         def decide(db: AppConnection, _: int, stored: list[_Holder]) -> tuple[list[_Holder], Any]:
-            holders = [one for one in stored if own.get(one.lease, True)]
-            known = set(holders)
-            added = [one for one in wanted.values() if one not in known]
-            if len({one.slot for one in (*holders, *added)}) > self._slots:
-                leases = find_leases(db, [one.id for one in holders if one.lease not in own])
-                holders = [one for one in holders if one.lease in own or one.lease in leases]
-            waiting = [one for one in (*holders, *added) if one.host == host]
-            slots = set(list(dict.fromkeys(one.slot for one in waiting))[: self._slots])
-            first = {one for one in waiting if one.slot in slots}
-            added = [one for one in added if is_queuing or one in first]
-            moved = {one.id for one in added}
-            return [*(one for one in holders if one.id not in moved), *added], first
+            holders = [holder for holder in stored if not has_ended_here(holder)]
+            known_holders = set(holders)
+            new_holders = [holder for holder in candidates.values() if holder not in known_holders]
 
-        first = await _HOLDERS.change(self._database, self._scope, decide)
-        admitted = {claim: holder for claim, holder in wanted.items() if holder in first}
-        kept = {
+            # If the slots do not suffice, drop the holders of other workers whose leases have ended.
+            needed_slots = {holder.slot for holder in (*holders, *new_holders)}
+            if len(needed_slots) > self._slots:
+                foreign_ids = [holder.id for holder in holders if holder.lease not in own_leases]
+                live_leases = find_leases(db, foreign_ids)
+                holders = [
+                    holder
+                    for holder in holders
+                    if holder.lease in own_leases or holder.lease in live_leases
+                ]
+
+            # The first holders in the host's line get its slots.
+            line = [holder for holder in (*holders, *new_holders) if holder.host == host]
+            slots_in_order = list(dict.fromkeys(holder.slot for holder in line))
+            granted_slots = set(slots_in_order[: self._slots])
+            with_slot = {holder for holder in line if holder.slot in granted_slots}
+            if not is_queuing:
+                new_holders = [holder for holder in new_holders if holder in with_slot]
+
+            # A new entry replaces the task's earlier one, which may be for another host.
+            new_ids = {holder.id for holder in new_holders}
+            unchanged = [holder for holder in holders if holder.id not in new_ids]
+            return [*unchanged, *new_holders], with_slot
+
+        with_slot = await _HOLDERS.change(self._database, self._scope, decide)
+        admitted = {claim: holder for claim, holder in candidates.items() if holder in with_slot}
+        still_running = {
             claim: holder
             for claim, holder in self._own_holders.items()
-            if own.get(holder.lease, True)
+            if not has_ended_here(holder)
         }
-        self._own_holders = kept | admitted
+        self._own_holders = still_running | admitted
         return list(admitted)
 
 
@@ -237,10 +265,10 @@ class ConcurrencyLimits:
         rooms = {scope: limit.room() for scope, limit in self.by_scope.items()}
         limits = dict(request.limits)
         for name in names:
-            if scope_rooms := [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]:
-                limits[name] = min(
-                    request.limit_of(name), min(scope_rooms) * request.batches.get(name, 1)
-                )
+            scope_rooms = [rooms[scope] for scope in self._scopes_of(name) if scope in rooms]
+            if scope_rooms:
+                task_room = min(scope_rooms) * request.batches.get(name, 1)
+                limits[name] = min(request.limit_of(name), task_room)
         return replace(
             request, limit=min(request.limit, rooms.get(queue, request.limit)), limits=limits
         )
@@ -253,7 +281,8 @@ class ConcurrencyLimits:
         """Return the claimed tasks that have no limit, or have taken a slot of each of their limits."""
         for scope, limit in self.by_scope.items():
             if limited := [claim for claim in claims if scope in self._scopes_of(claim.function)]:
-                denied_claims = {*limited} - {*await limit.admit(limited)}
+                admitted = await limit.admit(limited)
+                denied_claims = set(limited) - set(admitted)
                 claims = [claim for claim in claims if claim not in denied_claims]
         return claims
 
@@ -272,7 +301,10 @@ MARGIN_US: Final = 120_000
 """A call counts for this much longer than a second, because it reaches the API after it was permitted."""
 _WAIT_MAX_S: Final = 30.0
 _FRESH_MS: Final = 40
-"""A call that is later than this counts from its own time. The rest of the margin is for the network."""
+"""A call that is sent later than this after its permit counts from the time at which it is sent.
+
+The rest of ``MARGIN_US`` is for the network.
+"""
 
 
 class _Grant(msgspec.Struct, frozen=True, array_like=True):
@@ -355,16 +387,17 @@ class RateLimit:
         grant_id = self._database.context.new_id()
         now_ms = self._database.monotonic_ms
         until_ms = now_ms() + patience * max(_WAIT_MAX_S, 2 * self._window_us / _US) * 1000
-        while (permit := await self._request_grant(grant_id, 1, is_queuing=True)).wait_s:
+        while True:
+            permit = await self._request_grant(grant_id, 1, is_queuing=True)
+            if not permit.wait_s:
+                return permit
             due_ms = now_ms() + permit.wait_s * 1000
             for waited_s in range(math.ceil(permit.wait_s)):
                 if self.is_stopping or due_ms > until_ms:
                     await self._request_grant(grant_id, 0, is_queuing=False)
-                    raise NoPermitError(
-                        0 if self.is_stopping else max(1, (due_ms - until_ms) / 1000)
-                    )
+                    retry_s = 0 if self.is_stopping else max(1, (due_ms - until_ms) / 1000)
+                    raise NoPermitError(retry_s)
                 await asyncio.sleep(min(1, permit.wait_s - waited_s))
-        return permit
 
     async def confirm(self, permit: Permit, calls: int) -> int:
         """Return how many of ``calls`` may be made now, and give the rest of the permit back."""
@@ -401,7 +434,8 @@ class RateLimit:
 
     async def _extend_if_late(self, permit: Permit, written: asyncio.Event) -> None:
         await written.wait()
-        if (written_ms := self._database.monotonic_ms()) - permit.at_ms <= _FRESH_MS:
+        written_ms = self._database.monotonic_ms()
+        if written_ms - permit.at_ms <= _FRESH_MS:
             return
         self._late.append((permit.id, written_ms))
         async with self._extending:  # calls that are written meanwhile share the next statement

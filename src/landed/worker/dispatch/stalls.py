@@ -29,7 +29,7 @@ _ROUND: Final[ContextVar[_Round | None]] = ContextVar("landed_round", default=No
 @contextmanager
 def excluding_from_round() -> Iterator[None]:
     """Exclude the block from the current round, because it calls application code with its own timeout."""
-    current = _ROUND.get() or _Round("", bool, 0.0)
+    current = _ROUND.get() or _Round("", lambda: False, 0.0)
     current.started_s = math.inf
     try:
         yield
@@ -45,8 +45,9 @@ class Progress:
 
     def start(self, name: str, is_excused: Callable[[], bool] = lambda: False) -> _Round:
         """Record the start of a round. While ``is_excused()`` is true, its time does not count."""
-        self._rounds.add(started := _Round(name, is_excused, time.monotonic()))
-        return started
+        round_ = _Round(name, is_excused, time.monotonic())
+        self._rounds.add(round_)
+        return round_
 
     @contextmanager
     def round(self, name: str, is_excused: Callable[[], bool] = lambda: False) -> Iterator[None]:

@@ -42,20 +42,25 @@ class TenantTurns:
     async def plan(self, database: Database, request: ClaimRequest) -> ClaimRequest:
         """Return the request with the tenants whose turn it is."""
         tenants = {}
-        for function, last in self._last_tenant.items():
-            if limit := request.limit_of(function):
-                size = request.batches.get(function, 1)  # a turn is one task, or up to one batch
-                probed = await database.read(partial(self._probe, function, last, size))
-                if probed and probed[0].is_oldest_unowned and function not in self._oldest_first:
-                    self._oldest_first.add(function)
-                    continue
-                self._oldest_first.discard(function)
-                due = {tenant: count for tenant, count, _ in probed if count}
-                fitting = max(1, sum(total <= limit for total in accumulate(due.values())))
-                tenants[function] = list(due)[:fitting]
-                self._last_tenant[function] = probed[-1][0] if len(probed) == _PROBES else ""
-                if len(due) > fitting:
-                    self._last_tenant[function] = tenants[function][-1]
+        for function, last_tenant in self._last_tenant.items():
+            limit = request.limit_of(function)
+            if not limit:
+                continue
+            size = request.batches.get(function, 1)  # a turn is one task, or up to one batch
+            rows = await database.read(partial(self._probe, function, last_tenant, size))
+            if rows and rows[0].is_oldest_unowned and function not in self._oldest_first:
+                self._oldest_first.add(function)
+                continue
+            self._oldest_first.discard(function)
+            due_counts = {tenant: count for tenant, count, _ in rows if count}
+            fitting_count = max(1, sum(total <= limit for total in accumulate(due_counts.values())))
+            tenants[function] = list(due_counts)[:fitting_count]
+            if len(due_counts) > fitting_count:
+                self._last_tenant[function] = tenants[function][-1]
+            elif len(rows) == _PROBES:  # more tenants may follow
+                self._last_tenant[function] = rows[-1].tenant
+            else:
+                self._last_tenant[function] = ""
         return replace(request, tenants=tenants) if tenants else request
 
     def record(self, request: ClaimRequest, claims: Sequence[Claim]) -> Sequence[Claim]:
@@ -72,12 +77,9 @@ class TenantTurns:
             # Other functions may have taken the places of the last tenants, who are then next.
             planned = request.tenants.get(function, ())
             served = {claim.row.tenant for claim in claims if claim.function == function}
-            if (
-                planned
-                and planned[-1] not in served
-                and (had := [t for t in planned if t in served])
-            ):
-                self._last_tenant[function] = had[-1]
+            served_in_order = [tenant for tenant in planned if tenant in served]
+            if served_in_order and planned[-1] not in served:
+                self._last_tenant[function] = served_in_order[-1]
         places: Counter[tuple[str, str | None]] = Counter()
 
         def next_place(claim: Claim) -> int:

@@ -92,7 +92,8 @@ class Waiters:
         self, subject: Hashable, find_unfinished: FindUnfinished, *, deadline: float
     ) -> None:
         """Return when ``find_unfinished`` omits ``subject``, or at ``deadline``, a time like ``now_s``."""
-        waiter = (_WaitingThread if blocking.is_blocking() else _WaitingTask)(subject, deadline)
+        waiter_class = _WaitingThread if blocking.is_blocking() else _WaitingTask
+        waiter = waiter_class(subject, deadline)
         with self._lock:
             self._waiters.append(waiter)
         self.wake()
@@ -102,7 +103,7 @@ class Waiters:
             while waiter.is_waiting():
                 await self._query(find_unfinished)
                 if waiter.is_waiting():
-                    await blocking.sleep(DEBOUNCE_S)  # a busy worker reports all the time
+                    await blocking.sleep(DEBOUNCE_S)  # a busy worker would wake it continuously
                     await waiter.sleep(self._choose_pause_s() - DEBOUNCE_S)
         finally:
             with self._lock:

@@ -50,8 +50,8 @@ def inbox_queue(name: str) -> str:
 def record(db: AppConnection, queue: str, status: BrokerStatus) -> None:
     """Store whether a broker connection works, and how many messages wait at the broker.
 
-    Open an incident if it is misconfigured or has been failing for ``INCIDENT_AFTER_S``, and close the incident on
-    success.
+    Open an incident if it is misconfigured, or has been failing for ``INCIDENT_AFTER_S``. Close that
+    incident when it works again.
     """
     is_failing = status.error is not None
     if not is_failing and not queue.startswith(_INBOX) and not _has_status(db.conn, queue):

@@ -98,7 +98,7 @@ class Claim(Struct, frozen=True, gc=False, eq=False):
     They may be outdated, so a write must still check the state.
     """
     slot: UUID | None = None
-    """The same for the tasks of a function with ``batch=`` that together take one slot."""
+    """An id that the tasks of one batch share, because together they take one slot."""
 
     def __eq__(self, other: object) -> bool:
         """Compare the leases, so that a claim with a newer row still holds its slot."""
@@ -190,8 +190,8 @@ _PUT: Final = BulkStatement(
 def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> ClaimResult:
     """Reserve due tasks from several queues for one worker, and return them.
 
-    Each function's oldest tasks are claimed first, apart from the shares of tenants. Among tasks that must run in order, only the
-    first can be claimed.
+    Each function's oldest tasks are claimed first, apart from the shares of tenants. Among tasks that
+    must run in order, only the first can be claimed.
 
     Write nothing else in the same transaction. On PostgreSQL the transaction commits
     asynchronously, so a server crash may lose its writes.
@@ -205,6 +205,7 @@ def claim_all(db: AppConnection, requests: ClaimRequests, *, owner: str) -> Clai
     if is_postgres(db.conn.dialect):
         encoded = msgspec.json.encode(requests).decode()
         rows: list[Any] = list(_CLAIM.execute(db, requests=encoded, owner=owner, token=token))
+        # Two kinds of rows have no task: one carries the time until the next is due, and others a pause.
         next_due_s = next((row.ready_at / 1_000_000 for row in rows if row.queue is None), None)
         paused = frozenset(row.queue for row in rows if row.ready_at is None)
         rows = [row for row in rows if row.task_id is not None]
@@ -231,7 +232,8 @@ _EFFECT: Final = slice(_EVENT.stop, _EVENT.stop + len(effects.c))
 def _claim_of(values: Sequence[Any], token: UUID) -> Claim:
     _, queue, claims, expired_leases, *fields = values[: len(_CLAIMED_COLUMNS)]
     row = TaskRow(*fields)
-    if (body := check_row(tasks.c.body, row.task_id, row.body)) is not row.body:
+    body = check_row(tasks.c.body, row.task_id, row.body)
+    if body is not row.body:
         row = replace(row, body=body)
     subject_values = values[_EVENT if row.kind == "handler" else _EFFECT]
     subject = subject_values if subject_values and subject_values[0] is not None else None
@@ -271,7 +273,8 @@ def _claim_on_sqlite(
     rows: list[Any] = []
     for queue, ranked in candidates.items():
         request = requests[queue]
-        ids = [task_id for *_, task_id in sorted(ranked, key=itemgetter(0, 1))[: request.limit]]
+        ranked.sort(key=itemgetter(0, 1))
+        ids = [task_id for _rank, _ready_at, task_id in ranked[: request.limit]]
         leased = _LEASE.execute(db, ids=ids, owner=owner, token=token, lease_us=request.lease_us)
         by_id = {row.task_id: row for row in leased}
         rows += [by_id[task_id] for task_id in ids]
@@ -294,7 +297,9 @@ def _rank_due(
         ranks |= {row: held + place for row, place in zip(due.all(), places, strict=False)}
     oldest = _DUE.execute(db, queue=queue, function=function, limit=limit).all()
     unranked = [row for row in oldest if row not in ranks][: limit - len(ranks)]
-    ranks |= {row: rank for rank, row in enumerate(unranked, held + limit * bool(tenants))}
+    # The oldest tasks fill the rest of the limit, and rank behind the tenants' shares.
+    first_rank = held + limit if tenants else held
+    ranks |= {row: rank for rank, row in enumerate(unranked, first_rank)}
     return [(rank, row.ready_at, row.task_id) for row, rank in ranks.items()]
 
 
@@ -462,11 +467,10 @@ def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Cla
     of a released task would count it again.
     """
     expired_ids = lock_held(db.conn, [claim for claim in claims if claim.expired_leases])
-    counted_ids = {
-        task_id
-        for task_id in expired_ids
-        if record_failure(db.conn, task_id, WORKER_DIED, keeps_place=True)
-    }
+    counted_ids = set()
+    for task_id in expired_ids:
+        if record_failure(db.conn, task_id, WORKER_DIED, keeps_place=True):
+            counted_ids.add(task_id)
     for task_id in counted_ids:
         now_ms = db.context.clock.monotonic_ms()
         lost_attempt = failed_attempts.FailedAttempt(
@@ -474,11 +478,13 @@ def count_expired_leases(db: AppConnection, claims: Sequence[Claim]) -> list[Cla
         )
         failed_attempts.record(db, task_id, lost_attempt)
     return [
-        replace(one, row=replace(one.row, attempts=one.row.attempts + 1, last_error=WORKER_DIED))
-        if one.task_id in counted_ids
-        else one
-        for one in claims
+        _with_lost_attempt(claim) if claim.task_id in counted_ids else claim for claim in claims
     ]
+
+
+def _with_lost_attempt(claim: Claim) -> Claim:
+    row = replace(claim.row, attempts=claim.row.attempts + 1, last_error=WORKER_DIED)
+    return replace(claim, row=row)
 
 
 def release(conn: Connection, claims: Sequence[Claim]) -> None:
@@ -502,7 +508,7 @@ def release_abandoned(db: AppConnection, claims: Sequence[Claim]) -> list[Claim]
 
 
 def find_leases(db: AppConnection, task_ids: list[UUID]) -> set[tuple[UUID, UUID]]:
-    """Return the id and the lease token of those of these tasks that a worker holds now."""
+    """Return the id and the lease token of each of these tasks that a worker holds now."""
     rows: Sequence[Any] = _LEASES.execute(db, ids=task_ids).all() if task_ids else ()
     # A run lock replaces a lease. So does an open transaction, which above READ COMMITTED blocks renewals.
     expired_ids = [
@@ -647,7 +653,11 @@ def move(
     ``False`` resets the count, and ``None`` leaves it unchanged.
     """
     now = db.now
-    expired_leases = {None: tasks.c.expired_leases, True: _EXPIRED_LEASES, False: 0}[is_crash]
+    expired_leases: ColumnElement[int] | int
+    if is_crash is None:
+        expired_leases = tasks.c.expired_leases
+    else:
+        expired_leases = _EXPIRED_LEASES if is_crash else 0
     values = {"queue": queue, "ready_at": None if delay_us is None else now + delay_us, **NO_LEASE}
     schedule_update = update(tasks).where(tasks.c.task_id == effect_id)
     if (

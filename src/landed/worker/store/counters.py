@@ -54,7 +54,7 @@ RETAINED_S: Final = {MINUTE_S: 2 * 86_400, HOUR_S: 35 * 86_400}
 ALL_FUNCTIONS: Final = ""
 
 FLUSH_S: Final = 5.0
-"""The longest time that a count stays in memory, and so the counts that a killed process loses."""
+"""The longest time that a count stays in memory. A killed process loses the counts of that period."""
 _CLOSE_S: Final = 2.0
 _LOCK_WAIT_S: Final = 1.0
 _PRUNE_EVERY_MINUTES: Final = 10
@@ -203,8 +203,8 @@ on_fork(discard_all)
 
 
 def _accumulate(counts: dict[K, tuple[int, int]], key: K, count: int, duration_us: int) -> None:
-    before = counts.get(key, (0, 0))
-    counts[key] = (before[0] + count, before[1] + duration_us)
+    previous_count, previous_us = counts.get(key, (0, 0))
+    counts[key] = (previous_count + count, previous_us + duration_us)
 
 
 def write(conn: Connection, counts: Counts) -> None:
@@ -212,7 +212,9 @@ def write(conn: Connection, counts: Counts) -> None:
     merged: dict[tuple[int, str, int, str, str, int], tuple[int, int]] = {}
     for (kind, function, outcome, bucket_ms, minute), values in counts.items():
         _accumulate(merged, (TOTAL, function, 0, kind, outcome, bucket_ms), *values)
-        for period_s in RETAINED_S if minute else ():
+        if not minute:
+            continue
+        for period_s in RETAINED_S:
             start_us = minute * MINUTE_S // period_s * period_s * _US
             for name in (function, ALL_FUNCTIONS):
                 _accumulate(merged, (period_s, name, start_us, kind, outcome, UNTIMED), *values)

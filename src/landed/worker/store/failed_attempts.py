@@ -38,7 +38,8 @@ def record(db: AppConnection, task_id: UUID, attempt: FailedAttempt) -> None:
     last_number = select(func.max(attempts.c.attempt_no)).where(is_of_task).scalar_subquery()
     query = select(last_number).select_from(tasks).where(tasks.c.task_id == task_id)
     # A weaker lock would block the commit of a running task, for which the caller's next write waits.
-    if (row := db.conn.execute(query.with_for_update(of=tasks)).first()) is None:
+    row = db.conn.execute(query.with_for_update(of=tasks)).first()
+    if row is None:
         return
     number = (row[0] or 0) + 1
     # The database's clock orders a timeline, and this transaction may have waited.

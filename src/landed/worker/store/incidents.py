@@ -89,9 +89,8 @@ def open_incident(db: AppConnection, incident: NewIncident) -> bool:
     Return ``True`` if the incident is new, or if it was reopened because a retry failed.
     """
     if incident.subject_kind == tasks.TASK:  # a task waits for one reason at a time
-        id = incident.subject_id
         note = f"now: {prepare_error(incident.description)}"[:2000]
-        close_subjects(db, [id], note=note, but=incident.kind)
+        close_subjects(db, [incident.subject_id], note=note, except_kind=incident.kind)
     now = db.now
     new_id = db.new_id()
     statement = insert_into(db.conn, incidents).values(
@@ -167,8 +166,8 @@ def regroup(conn: Connection, subject_ids: Collection[UUID], cause: str) -> None
 def leave_other_group(db: AppConnection, subject_id: UUID, kind: str, cause: str) -> bool:
     """Close a subject's incident of this kind if it has another cause, and return whether it had.
 
-    The caller opens a new one. A row that was moved instead would keep its time, so an operator's
-    decision about the group would include it although the operator has not seen it.
+    The caller then opens a new one. Moving the row instead would keep its time, so an operator's earlier
+    decision about the new group would cover a subject that the operator has not seen.
     """
     conditions = IS_OPEN, incidents.c.subject_id == str(subject_id), incidents.c.kind == kind
     current_cause = db.conn.scalar(select(incidents.c.cause).where(*conditions))
@@ -202,7 +201,7 @@ def close_subjects(
     *,
     by: str = "",
     note: str = "",
-    but: str = "",
+    except_kind: str = "",
     only: str | None = None,
 ) -> int:
     """Close the open incidents of several events, effects or jobs, and return how many were closed.
@@ -212,12 +211,13 @@ def close_subjects(
         subject_ids: The ids of the events, effects or jobs.
         by: The operator's name. Empty if the application resolved the incidents.
         note: The reason for closing them.
-        but: A kind of incident to leave open. Ignored if ``only`` is given.
+        except_kind: A kind of incident to leave open. Ignored if ``only`` is given.
         only: The only kind of incident to close. ``None`` closes all kinds.
     """
-    is_chosen = incidents.c.kind != but if only is None else incidents.c.kind == only
-    return sum(
-        db.conn.execute(
+    is_chosen = incidents.c.kind != except_kind if only is None else incidents.c.kind == only
+    closed_count = 0
+    for page in _pages(subject_ids):
+        result = db.conn.execute(
             update(incidents)
             .where(IS_OPEN, incidents.c.subject_id.in_(page), is_chosen)
             .values(
@@ -226,9 +226,9 @@ def close_subjects(
                 closed_at=db.now,
                 resolution_note=note or "resolved",
             )
-        ).rowcount
-        for page in _pages(subject_ids)
-    )
+        )
+        closed_count += result.rowcount
+    return closed_count
 
 
 def _pages(subject_ids: Collection[UUID | str]) -> list[list[str]]:
@@ -270,32 +270,30 @@ def _enqueue_alert(db: AppConnection, incident: NewIncident, new_id: UUID) -> No
         is_due = count == 1 or not _was_open(db.conn, incident, new_id)
     else:
         # These are separate incidents of one kind. Only the 1st, 10th, 100th and so on alert.
-        is_due = str(count).rstrip("0") == "1"
+        is_due = _is_power_of_ten(count)
     if not is_due:
         return
     # Alerts leave the system, so they omit the description, which may quote a payload.
-    tasks.add(
-        db,
-        [
-            tasks.NewTask(
-                kind="alert",
-                function="alerts",
-                key=f"{key}/{count}/{db.new_id()}",
-                type=incident.kind,
-                body=json.dumps(
-                    {
-                        "kind": incident.kind,
-                        "severity": severity,
-                        "owner": incident.owner,
-                        "subject": f"{incident.subject_kind}/{incident.subject_id}",
-                        "cause": incident.cause,
-                        "count": count,
-                    },
-                    ensure_ascii=False,
-                ).encode(),
-            )
-        ],
+    body = {
+        "kind": incident.kind,
+        "severity": severity,
+        "owner": incident.owner,
+        "subject": f"{incident.subject_kind}/{incident.subject_id}",
+        "cause": incident.cause,
+        "count": count,
+    }
+    alert = tasks.NewTask(
+        kind="alert",
+        function="alerts",
+        key=f"{key}/{count}/{db.new_id()}",
+        type=incident.kind,
+        body=json.dumps(body, ensure_ascii=False).encode(),
     )
+    tasks.add(db, [alert])
+
+
+def _is_power_of_ten(number: int) -> bool:
+    return str(number).rstrip("0") == "1"
 
 
 # --- Tasks that cannot run in this process
@@ -345,7 +343,8 @@ def report_unrunnable(db: AppConnection, task_id: UUID, function: str, error: st
     For example, a job's stored arguments no longer match its signature. Tasks of the same function
     share one incident.
     """
-    release = read_setting("LANDED_RELEASE") or None
+    release = read_setting("LANDED_RELEASE")
+    deployment = f"release {release}" if release else "the application"
     open_incident(
         db,
         NewIncident(
@@ -353,7 +352,7 @@ def report_unrunnable(db: AppConnection, task_id: UUID, function: str, error: st
             subject_kind=tasks.TASK,
             subject_id=str(task_id),
             severity="warning",
-            description=f"{f'release {release}' if release else 'the application'}: {error}",
+            description=f"{deployment}: {error}",
             cause=cause_digest(UNREADABLE, function),
         ),
     )

@@ -15,8 +15,7 @@ from sqlalchemy import delete, func, select, update
 
 from landed.db.connection import AppConnection, insert_into
 from landed.db.tables import incidents as incident_rows
-from landed.db.tables import projection_cursors as projection_cursors
-from landed.db.tables import projection_versions as projection_versions
+from landed.db.tables import projection_cursors, projection_versions
 from landed.worker.store import incidents
 
 STOPPED: Final = "projection_stopped"
@@ -178,7 +177,8 @@ def report_stop(
     db: AppConnection, cursor: ProjectionCursor, reason: str, behind_since: int | None
 ) -> bool:
     """Open an incident about a projection. Return ``False`` if another process has advanced it."""
-    if is_current := _update(db, cursor, {"behind_since": behind_since or cursor.behind_since}):
+    is_current = _update(db, cursor, {"behind_since": behind_since or cursor.behind_since})
+    if is_current:
         incident = incidents.NewIncident(
             kind=STOPPED,
             subject_kind=SUBJECT_KIND,
@@ -249,11 +249,12 @@ def save_versions(
     if erased := [key for key, applied in changed.items() if applied is None]:
         is_erased = projection_versions.c.projection == name, projection_versions.c.key.in_(erased)
         db.conn.execute(delete(projection_versions).where(*is_erased))
-    if rows := [
+    rows = [
         {"projection": name, "key": key, **applied._asdict()}
         for key, applied in changed.items()
         if applied is not None
-    ]:
+    ]
+    if rows:
         statement = insert_into(db.conn, projection_versions)
         set_ = {"version": statement.excluded.version}
         db.conn.execute(
@@ -262,7 +263,7 @@ def save_versions(
 
 
 def remember_tenant(tenant: str | None) -> dict[bytes, AppliedVersion]:
-    """Return the entry by which a rebuild finds a tenant after all of its aggregates were erased."""
+    """Return the entry that lets a rebuild find a tenant whose aggregates have all been erased."""
     return {f"erased/{tenant or ''}".encode(): AppliedVersion(0, "", tenant)}
 
 

@@ -64,11 +64,8 @@ def register(conn: Connection, subscriptions: Iterable[Subscription]) -> None:
     lineages = dict(conn.execute(query).all())
     rows = []
     for subscription in sorted(subscriptions):
-        related = {
-            lineages[name]
-            for name in (subscription.shared_name, *subscription.former_names)
-            if name in lineages
-        }
+        names = (subscription.shared_name, *subscription.former_names)
+        related = {lineages[name] for name in names if name in lineages}
         lineage = min(related, default=subscription.shared_name)
         if len(related) > 1:  # several functions were merged into one
             is_merged = functions.c.lineage.in_(related)
@@ -139,15 +136,13 @@ class Subscribers:
         ``local`` lists this process's handlers. The other subscribers exist only in other deployed
         releases of the application. A renamed handler appears once.
         """
-        lineages = {
-            handler: lineage
-            for topic in topics
-            for handler, lineage in self._lineages.get(topic, {}).items()
-        }
+        lineages: dict[str, str] = {}
+        for topic in topics:
+            lineages |= self._lineages.get(topic, {})
         covered = {lineages.get(handler) for handler in local}
         remote_by_lineage: dict[str, str] = {}
         for handler, lineage in sorted(lineages.items()):
-            # Prefer the current name to the one that the lineage began with: that release may be gone.
+            # Prefer the current name to the lineage's first name, whose release may be gone.
             is_renamed = handler.partition("/")[0] != lineage
             if lineage not in covered and (is_renamed or lineage not in remote_by_lineage):
                 remote_by_lineage[lineage] = handler
@@ -203,7 +198,9 @@ def format_key(subjects: Mapping[str, str], function: str, key: str | None) -> s
 
     ``subjects`` maps function names to prefixes. The default prefix is the function's name.
     """
-    return f"{subjects.get(function, function)}/{key and unscoped(key)}"
+    prefix = subjects.get(function, function)
+    shown_key = unscoped(key) if key else key
+    return f"{prefix}/{shown_key}"
 
 
 def display_name(stored_name: str) -> str:

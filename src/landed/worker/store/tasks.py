@@ -1,7 +1,7 @@
 """Tasks: the durable record of each job, handler call, ``done`` call, message and alert.
 
 A task is written in the transaction that causes it. Its row is in ``tasks`` until it finishes, and then
-in ``finished_tasks``. ``queue.py`` assigns the unfinished rows to workers.
+in ``finished_tasks``. ``claims.py`` assigns the unfinished rows to workers.
 """
 
 from __future__ import annotations
@@ -159,7 +159,8 @@ def add(db: AppConnection, new_tasks: Sequence[NewTask], *others: WriteStep) -> 
 def add_once(db: AppConnection, task: NewTask) -> bool:
     """Store a task unless its key has a row or a marker, and return whether it was stored."""
     marker = _marker_digest(db, task.kind, task.function, task.key)
-    return _ADD_ONCE.execute(db, marker=marker, **_values_of(db.new_id(), task)).first() is not None
+    result = _ADD_ONCE.execute(db, marker=marker, **_values_of(db.new_id(), task))
+    return result.first() is not None
 
 
 def add_each_once(db: AppConnection, new_tasks: Sequence[NewTask]) -> list[bool]:
@@ -191,7 +192,8 @@ def split_pages(new_tasks: Sequence[NewTask]) -> Iterator[list[NewTask]]:
 
 
 def _build_rows(db: AppConnection, new_tasks: Sequence[NewTask]) -> list[dict[str, Any]]:
-    # A worker starts the tasks of one claim in the order of their ids, which is random within a millisecond.
+    # A worker starts the tasks of one claim in the order of their ids. New ids are in random order within
+    # a millisecond, so they are sorted.
     ids = sorted(db.new_id() for _ in new_tasks)
     return [_values_of(task_id, task) for task_id, task in zip(ids, new_tasks, strict=True)]
 
@@ -402,7 +404,8 @@ def seq_after_last(db: AppConnection, domain: str, key: str) -> int:
         tasks.c.order_domain == domain,
         tasks.c.queue == HANDLE_QUEUE,
     )
-    return (db.conn.scalar(select(func.max(tasks.c.order_seq)).where(*is_same)) or 0) + 1
+    last_seq = db.conn.scalar(select(func.max(tasks.c.order_seq)).where(*is_same))
+    return (last_seq or 0) + 1
 
 
 def lock_last_idle(
@@ -413,14 +416,18 @@ def lock_last_idle(
     Return its key, and whether it is scheduled for more than ``after_us`` from now. Return ``None`` if
     there is none, or if it is parked, claimed or locked. On PostgreSQL, this never waits.
     """
-    if not is_postgres(db.conn.dialect):
+    if is_postgres(db.conn.dialect):
+        idle_limit = limit_idle_time(db.conn)
+    else:
         # SQLite has no FOR UPDATE, and its driver begins a transaction only to write.
         db.conn.execute(delete(tasks).where(false()))
-    statement = _prepare_last_idle(
-        limit_idle_time(db.conn) if is_postgres(db.conn.dialect) else "NULL"
-    )
+        idle_limit = "NULL"
+    statement = _prepare_last_idle(idle_limit)
     row: Any = statement.execute(db, domain=domain, key=key, after_us=after_us).first()
-    return None if row is None else (row[0], bool(row[1]))
+    if row is None:
+        return None
+    job_key, is_scheduled_later, _ = row
+    return job_key, bool(is_scheduled_later)
 
 
 def _build_last_idle(idle_limit: str, parts: StatementParts) -> Select[*tuple[Any, ...]]:
@@ -430,7 +437,8 @@ def _build_last_idle(idle_limit: str, parts: StatementParts) -> Select[*tuple[An
         other.c.order_domain == parts["domain"],
         other.c.queue == sql_literals(HANDLE_QUEUE)[0],
     )
-    # Only the last, so that a busy key cannot keep the first locked. A row without a number yet sorts first.
+    # Only the last job is locked, or calls with a busy key could keep the first from ever starting.
+    # A row that has no number yet sorts first.
     last = last.order_by(other.c.order_seq.desc()).limit(literal_column("1"))
     return (
         select(tasks.c.key, tasks.c.not_before > parts.now + parts["after_us"])
@@ -507,7 +515,7 @@ def mark_done(db: AppConnection, task_id: UUID, token: UUID) -> bool:
 
 
 def mark_returned(db: AppConnection, task_id: UUID) -> None:
-    """Finish a task whose function with ``atomic=False`` has returned, whoever has its lease by now."""
+    """Finish a task whose function with ``atomic=False`` has returned, even if its lease is lost."""
     _MARK_RETURNED.run(db, [{"task_id": task_id}])
     delete_finished(db.conn, [task_id])
 
@@ -650,7 +658,9 @@ def park(
         db.conn, tasks.c.task_id == task_id, _IS_QUEUED, state="parked", **values
     ):
         return False
-    return not is_skipping or cancel(db, [task_id], why=f"skipped: {error}") == 1
+    if is_skipping:
+        return cancel(db, [task_id], why=f"skipped: {error}") == 1
+    return True
 
 
 def _error_values(error: str, where: str | None) -> dict[str, Any]:
@@ -673,7 +683,7 @@ def retry(db: AppConnection, task_ids: Collection[UUID]) -> int:
         (tasks.c.not_before > db.now, tasks.c.not_before),
         else_=db.now,
     )
-    # Claims without an attempt count as outages. One remains, to show that the task has started before.
+    # Claims without an attempt count as outages, so they are reset. A count of 1 shows that it has started.
     claims = case((tasks.c.state == "parked", 1), else_=tasks.c.claims)
     values = {"state": "queued", "attempts": 0, "ready_at": ready_at, "claims": claims}
     count = 0
@@ -689,7 +699,7 @@ def debounce_domain(function: str) -> str:
 
 
 def _return_to_debounce_order(db: AppConnection, task_ids: Sequence[UUID]) -> None:
-    """Put the debounced jobs that ``park`` took out of their order behind the jobs with equal arguments."""
+    """Put each debounced job that ``park`` took out of its order behind the jobs with equal arguments."""
     query = select(*tasks.c["task_id", "kind", "function", "order_domain", "order_key"])
     for task in db.conn.execute(query.where(tasks.c.task_id.in_(task_ids))).all():
         if task.kind == "job" and task.order_key is not None and task.order_domain is None:
@@ -714,11 +724,10 @@ def lock_idle(conn: Connection, ids: Collection[UUID]) -> list[UUID]:
 
 def _find_ids(conn: Connection, query: Select[Any], ids: Collection[UUID]) -> list[UUID]:
     (id_column,) = query.selected_columns
-    return [
-        task_id
-        for page in _pages(ids)
-        for task_id in conn.scalars(query.where(id_column.in_(page)))
-    ]
+    task_ids: list[UUID] = []
+    for page in _pages(ids):
+        task_ids += conn.scalars(query.where(id_column.in_(page)))
+    return task_ids
 
 
 def _pages(task_ids: Collection[UUID]) -> list[list[UUID]]:

@@ -93,7 +93,8 @@ class DerivedIds:
         if series not in self._changed and add(task_id):
             self.report.append(f"new {label}")
             return task_id, None
-        if (earlier_task := find(task_id)) is None:
+        earlier_task = find(task_id)
+        if earlier_task is None:
             raise PayloadMismatchError(
                 f"This event has already enqueued {label}. The handler now does so more often and "
                 "with other arguments, so Landed cannot determine which calls are new. Make the "
@@ -102,7 +103,8 @@ class DerivedIds:
         if not earlier_task.has_arguments(digest):
             self._changed.add(series)
             self.report.append(f"{label} has other arguments now, and is not enqueued again")
-        self._repeated[label.partition(" ")[2]] += 1
+        _kind, _, name = label.partition(" ")
+        self._repeated[name] += 1
         return task_id, earlier_task
 
     def record_cancelled(self, db: AppConnection, call: EnqueuedCall) -> None:
@@ -143,7 +145,7 @@ class DerivedIds:
         """Return whether a repeated call replaces a job or effect that this run has cancelled.
 
         A handler that postpones a job by ``cancel`` and ``later`` would otherwise lose it in a replay.
-        ``call`` has the key that the call got the first time, and that work is no longer waiting.
+        ``call`` has the key that it got in the first run. The work under that key is no longer waiting.
 
         Raises:
             PayloadMismatchError: The cancelled job may or may not be related to this call.

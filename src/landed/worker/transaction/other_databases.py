@@ -19,7 +19,7 @@ _pools_with_tables: Final[WeakSet[Pool]] = WeakSet()
 
 
 def is_other_database(bind: Any, own_bind: Any) -> bool:
-    """Return whether two engines or connections have different addresses. ``own`` may be ``None``."""
+    """Return whether two engines or connections have different addresses. ``own_bind`` may be ``None``."""
     url = getattr(getattr(own_bind, "engine", None), "url", None)
     return url is not None and _address(bind.engine.url) != _address(url)
 

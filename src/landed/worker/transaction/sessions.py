@@ -123,7 +123,10 @@ class Cause(Struct, frozen=True, kw_only=True):
     """The name and key of each job or effect that this run has cancelled."""
 
     def digest_as_repeat(self, function: str, key: str) -> str | None:
-        """Return ``digest`` if a call of ``later`` may only be repeating one of an earlier run."""
+        """Return this cause's digest, or ``None`` if this run has cancelled the key.
+
+        The digest shows whether a call of ``later`` only repeats a call of an earlier run.
+        """
         return None if (function, key) in self.cancelled else self.digest
 
     @property
@@ -172,14 +175,15 @@ def running_item(cause: Cause, event: ReceivedEvent[Any] | None) -> AbstractCont
 
 
 def with_item_cause(work: Callable[[Tx], R]) -> Callable[[Tx], R]:
-    """Return ``work`` with the cause that a batch function has stated now, since it may run later.
+    """Return ``work`` bound to the batch item that is the current cause, because it may run later.
 
     Raises:
         MisuseError: A batch function is running, and has not stated a cause.
     """
     running = _RUNNING.get()
+    cause = running.task
     # A commit's listeners cannot state a cause, and after the commit an error would lose their work.
-    if (cause := running.task) is not None and cause.kind == BATCH and is_in_managed_transaction():
+    if cause is not None and cause.kind == BATCH and is_in_managed_transaction():
         raise MisuseError(
             f"{cause.id} handles a batch, so Landed cannot tell which item this call belongs to. Write "
             "`with batch.cause(item):` around it, where `batch` is the function's parameter. With "
@@ -213,7 +217,7 @@ def reject_iterator(call: str, items: object) -> None:
 
 def running_non_atomic(cause: Cause) -> AbstractContextManager[None]:
     """Make a task with ``atomic=False`` the cause of the work that the block enqueues."""
-    # No derived ids. A retry may skip what it has committed, so its first call can be another one.
+    # It gets no derived ids. A retry may skip work that it has committed, which shifts its calls' positions.
     return _set_running(_RunningWork(cause.since_us, replace(cause, ids=None), is_repeatable=True))
 
 
@@ -223,18 +227,19 @@ def running_effect(since_us: int | None) -> AbstractContextManager[None]:
 
 
 def is_repeatable() -> bool:
-    """Return whether the caller's function may run again after what it enqueues has committed."""
+    """Return whether the running function may run again after the work that it enqueues has committed."""
     # Within such a function, an open transaction is that of landed.run, whose key commits once.
     return _RUNNING.get().is_repeatable and not is_in_managed_transaction()
 
 
 def local_cause(kind: str, id: UUID) -> Cause:
     """Return the cause of work that is enqueued in a transaction of the application's own."""
-    since_us, task, is_repeated, *_ = _RUNNING.get()
+    running = _RUNNING.get()
+    task = running.task
     # A call of `now` keeps its own cause, which shows that a caller is waiting for the result.
-    if task is not None and (kind == "local" or is_repeated):
+    if task is not None and (kind == "local" or running.is_repeatable):
         return task
-    return Cause(kind=kind, id=str(id), since_us=since_us, ids=task.ids if task else None)
+    return Cause(kind=kind, id=str(id), since_us=running.since_us, ids=task.ids if task else None)
 
 
 class Tx:
@@ -278,9 +283,9 @@ class Tx:
             raise (as_retry(e) or e) from e.__cause__
 
     def find_lost_due_us(self, after_us: int) -> int | None:
-        """Return when a lost run of this work may have made a task due with this delay.
+        """Return when a run that a restore has lost may have scheduled a task with this delay.
 
-        Return ``None`` unless that time precedes a restore, so that the task may have run.
+        Return ``None`` unless that time precedes a restore. Only then may the task have run already.
         """
         due_us = self.cause.delayed_since_us(after_us)
         if due_us is not None and any(due_us < restore.at for restore in read_restores(self.conn)):
@@ -327,10 +332,10 @@ class OuterTransaction:
 
 
 def session_factory(sessions: Any, session_class: type | None) -> Any:
-    """Return a sessionmaker that creates instances of ``kind``, such as SQLModel's ``Session``.
+    """Return a sessionmaker that creates instances of ``session_class``, such as SQLModel's ``Session``.
 
     The result is a copy of ``sessions`` with another session class. ``sessions`` is returned
-    unchanged if it already creates such sessions, or if its class is incompatible with ``kind``.
+    unchanged if it already creates such sessions, or if its class is incompatible with ``session_class``.
     """
     if session_class is None or issubclass(sessions.class_, session_class):
         return sessions
@@ -402,7 +407,8 @@ def _detach(session: Session) -> None:
     """Make a handler's committed session an ordinary one, before the application's listeners see it."""
     if _OWN_BIND in session.info and not session.in_nested_transaction():
         session.bind = session.info.pop(_OWN_BIND)
-        del session.info[HANDLER_TX], vars(session)["get_bind"]
+        del session.info[HANDLER_TX]
+        del vars(session)["get_bind"]
         session.info[COMMITTED] = True
 
 
@@ -442,7 +448,8 @@ def _create_detaching_class(base: Any) -> Any:
 
 def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
     db = handler.function.session or "db.session"
-    connection = f"{'await ' * handler.function.is_async}{db}.connection()"
+    prefix = "await " if handler.function.is_async else ""
+    connection = f"{prefix}{db}.connection()"
     inner = f'sessions(bind={connection}, join_transaction_mode="create_savepoint")'
     fixes = (
         f"Landed commits when the function returns, so use {db}.flush() instead of {db}.commit(). "
@@ -457,8 +464,8 @@ def _format_fixes(handler: SessionHandler, tx: Tx) -> str:
 def pin_connection(session: Session, conn: Connection, own_bind: Engine | Connection) -> None:
     """Make a session run its statements on ``conn``, even if its class overrides ``get_bind``.
 
-    ``own`` is the engine for the session's writes. The session may read from another engine. A write
-    to one raises ``ConfigurationError``.
+    ``own_bind`` is the engine for the session's writes. The session may read from another engine, but
+    a write to it raises ``ConfigurationError``.
     """
     original_get_bind = session.get_bind
     engines = (conn.engine, own_bind.engine)
@@ -468,7 +475,8 @@ def pin_connection(session: Session, conn: Connection, own_bind: Engine | Connec
     def get_bind(*args: Any, **kwargs: Any) -> Engine | Connection:
         if not (args or kwargs):
             return conn
-        if (bind := original_get_bind(*args, **kwargs)).engine in engines:
+        bind = original_get_bind(*args, **kwargs)
+        if bind.engine in engines:
             return conn
         mapper = args[0] if args else kwargs.get("mapper")
         clause = kwargs.get("clause")
