@@ -153,14 +153,14 @@ async def door(
     *,
     landed: Landed | None = None,
     on_event: EventCallback = ignore_event,
-    bounds: ReceiverLimits | None = None,
+    limits: ReceiverLimits | None = None,
     **options: Any,
 ) -> AsyncIterator[Door]:
     """Start ``landed``, or else ``application(db, provider, **options)``, and connect a client."""
     landed = landed or application(db, provider, **options)
     prepare(landed)
     runtime = landed.runtime
-    intake = Receiver(runtime.database, runtime.registry, on_event=on_event, bounds=bounds)
+    intake = Receiver(runtime.database, runtime.registry, on_event=on_event, limits=limits)
     transport = httpx.ASGITransport(app=WebhookApp(intake))
     try:
         async with httpx.AsyncClient(transport=transport, base_url="http://landed") as client:

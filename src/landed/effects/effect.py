@@ -818,7 +818,7 @@ class Effect(Task[Result], Generic[P]):
 
         def return_late(value: Any) -> None:
             if not inspect.isawaitable(value):
-                on_late(conclude(returned=value, error=None))
+                on_late(conclude(return_value=value, error=None))
 
         timeout = asyncio.timeout(deadline.left_s * _TIMEOUT_SHARE)
         error: BaseException | None = None
@@ -862,7 +862,7 @@ class Effect(Task[Result], Generic[P]):
         slot.is_api_at_fault = has_api_failed(
             recorder, error, is_declared=is_declared, uses_api=uses_api
         )
-        outcome = conclude(returned=return_value, error=error, declared=declared_outcome)
+        outcome = conclude(return_value=return_value, error=error, declared=declared_outcome)
         if isinstance(outcome, states.RejectedByApi) and not outcome.is_expected:
             message = "%s %s was rejected with the unexpected status %s"
             with suppress(Exception):  # a log filter's error must not lose the outcome

@@ -251,7 +251,7 @@ class WebhookApp:
         return path.removeprefix("/")
 
     def _read_headers(self, scope: AsgiMessage) -> dict[str, list[str]] | RejectedDelivery:
-        limits = self.receiver.bounds
+        limits = self.receiver.limits
         lines = scope["headers"]
         if len(lines) > limits.headers:
             return _bad_request(f"more than {limits.headers} headers")
@@ -272,7 +272,7 @@ class WebhookApp:
             return too_large(limit)
         body = bytearray()
         try:
-            async with asyncio.timeout(self.receiver.bounds.body_s):
+            async with asyncio.timeout(self.receiver.limits.body_s):
                 while True:
                     message = await receive()
                     if message["type"] == "http.disconnect":

@@ -642,10 +642,10 @@ def _with_headers(event: DeliveredEvent, headers: Mapping[str, str]) -> Delivere
 
     Each CloudEvents extension attribute is added as a ``ce-NAME`` header.
     """
-    stored = {**headers, **{f"ce-{name}": value for name, value in event.extensions.items()}}
+    all_headers = {**headers, **{f"ce-{name}": value for name, value in event.extensions.items()}}
     if event.content_type is not None:
-        stored["content-type"] = event.content_type
-    return replace(event, headers=stored)
+        all_headers["content-type"] = event.content_type
+    return replace(event, headers=all_headers)
 
 
 class _StandInProvider(Provider):

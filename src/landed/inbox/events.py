@@ -95,12 +95,12 @@ class RejectedDelivery:
     retry_after_s: int | None = None
 
 
-def split_query(stored: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
+def split_query(stored_headers: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
     """Return a stored webhook's HTTP headers and its query parameters as two dicts.
 
-    In ``stored``, the request's query string is kept as an extra header.
+    In ``stored_headers``, the request's query string is kept as an extra header.
     """
-    headers = dict(stored)
+    headers = dict(stored_headers)
     query = headers.pop(QUERY, "")
     return headers, dict(parse_qsl(query, keep_blank_values=True))
 

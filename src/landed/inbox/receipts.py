@@ -478,7 +478,7 @@ def order_domain(source: str) -> str:
     return f"source:{source}"
 
 
-def take_positions(db: AppConnection, stored: _ReceiptsWithIds) -> dict[UUID, OrderPosition]:
+def take_positions(db: AppConnection, new_receipts: _ReceiptsWithIds) -> dict[UUID, OrderPosition]:
     """Assign sequence numbers to events within each ordering key, such as a customer id.
 
     Returns the positions by the events' row ids. A quarantined event is numbered too, so later
@@ -487,7 +487,7 @@ def take_positions(db: AppConnection, stored: _ReceiptsWithIds) -> dict[UUID, Or
     """
     positions: dict[UUID, OrderPosition] = {}
     keys: dict[UUID, tuple[str, str]] = {}
-    for receipt_id, arrival in stored:
+    for receipt_id, arrival in new_receipts:
         if arrival.order_key is None or isinstance(arrival.disposition, IgnoredEvent):
             continue
         if _reason(arrival.disposition) == QuarantineReason.UNSUPPORTED_TYPE:
@@ -506,7 +506,7 @@ def take_positions(db: AppConnection, stored: _ReceiptsWithIds) -> dict[UUID, Or
 
 
 def first_attempt_positions(
-    db: AppConnection, stored: _ReceiptsWithIds
+    db: AppConnection, new_receipts: _ReceiptsWithIds
 ) -> dict[UUID, OrderPosition]:
     """Return the positions of events in the default order, by their row ids.
 
@@ -514,7 +514,7 @@ def first_attempt_positions(
     """
     positions = {}
     counts: Counter[str] = Counter()
-    for receipt_id, arrival in stored:
+    for receipt_id, arrival in new_receipts:
         if arrival.object_id is not None:
             parts = arrival.verified.source, arrival.tenant or "", to_storable(arrival.object_id)
             key = db.context.identity_digest("object", *parts)[:_OBJECT_KEY_BYTES].hex()
@@ -576,11 +576,11 @@ def _store_quarantined(
 
 
 def enqueue(
-    db: AppConnection, stored: _ReceiptsWithIds, positions: Mapping[UUID, OrderPosition]
+    db: AppConnection, new_receipts: _ReceiptsWithIds, positions: Mapping[UUID, OrderPosition]
 ) -> list[UUID]:
     """Create one task per handler for each accepted event, and return the task ids."""
     new_tasks = []
-    for receipt_id, arrival in stored:
+    for receipt_id, arrival in new_receipts:
         if not isinstance(arrival.disposition, AcceptedEvent):
             continue
         for handler in arrival.handlers:
@@ -624,9 +624,9 @@ def enqueue_released(db: AppConnection, receipt_id: UUID, arrival: NewReceipt) -
         update(receipts).where(receipts.c.receipt_id == receipt_id).values(disposition="released")
     )
     position = held_position(db.conn, receipt_id, arrival.verified.source)
-    stored = [(receipt_id, arrival)]
-    positions = take_positions(db, stored) if position is None else {receipt_id: position}
-    return enqueue(db, stored, positions)
+    new_receipts = [(receipt_id, arrival)]
+    positions = take_positions(db, new_receipts) if position is None else {receipt_id: position}
+    return enqueue(db, new_receipts, positions)
 
 
 def held_position(conn: Connection, receipt_id: UUID, source: str) -> OrderPosition | None:
@@ -692,8 +692,12 @@ def _handle_resent(db: AppConnection, arrival: NewReceipt, existing: _ExistingRe
             return True
     elif existing.reason in _REVERSIBLE_REASONS and accept_ignored(db.conn, id):
         store_payload(db.conn, id, arrival)
-        stored = [(id, arrival)]
-        enqueue(db, stored, take_positions(db, stored) | first_attempt_positions(db, stored))
+        new_receipts = [(id, arrival)]
+        enqueue(
+            db,
+            new_receipts,
+            take_positions(db, new_receipts) | first_attempt_positions(db, new_receipts),
+        )
         return True
     return False
 

@@ -105,7 +105,7 @@ class ReceiverLimits:
 
     A slow validator blocks one of them.
     """
-    sizes: GroupLimits = field(default_factory=GroupLimits)
+    groups: GroupLimits = field(default_factory=GroupLimits)
 
 
 class Receiver:
@@ -115,7 +115,7 @@ class Receiver:
         database: The application's database.
         registry: The registered sources and handlers.
         on_event: The callback for log events and metrics.
-        bounds: The request limits.
+        limits: The request limits.
         is_grouping: Whether concurrent requests share one commit.
         notify: Wakes this process's workers after an event was stored.
         progress: Records each commit, for the probes.
@@ -127,12 +127,12 @@ class Receiver:
         registry: Registry,
         *,
         on_event: EventCallback = ignore_event,
-        bounds: ReceiverLimits | None = None,
+        limits: ReceiverLimits | None = None,
         is_grouping: bool = True,
         notify: Notify = notify_nobody,
         progress: Progress | None = None,
     ) -> None:
-        self.bounds = bounds or ReceiverLimits()
+        self.limits = limits or ReceiverLimits()
         self.registry = registry
         self.database = database
         self._progress = progress or Progress()
@@ -140,13 +140,13 @@ class Receiver:
         self._app_context = database.context
         self._verifier: DeliveryVerifier | None = None
         self._verifier_pool = ThreadPoolExecutor(
-            self.bounds.verifier_threads, thread_name_prefix="landed-intake"
+            self.limits.verifier_threads, thread_name_prefix="landed-intake"
         )
         self._groups = ReceiptGroups(
             database,
             progress=self._progress,
             on_event=on_event,
-            limits=self.bounds.sizes,
+            limits=self.limits.groups,
             is_grouping=is_grouping,
             notify=notify,
         )

@@ -378,7 +378,7 @@ async def test_a_receipt_does_not_store_the_signature_authorization_or_cookie_he
 
 
 async def test_a_webhook_whose_body_never_arrives_times_out_with_400(app_db: AppDb):
-    async with door(app_db, bounds=ReceiverLimits(body_s=0.01)) as at:
+    async with door(app_db, limits=ReceiverLimits(body_s=0.01)) as at:
         sent = []
 
         async def send(message):

@@ -143,8 +143,8 @@ async def test_receiver_returns_503_without_its_database(app_db: AppDb):
 
 
 async def test_receiver_returns_503_when_its_queue_is_full(app_db: AppDb):
-    bounds = ReceiverLimits(sizes=GroupLimits(waiting=2))
-    async with door(app_db, bounds=bounds) as at:
+    limits = ReceiverLimits(groups=GroupLimits(waiting=2))
+    async with door(app_db, limits=limits) as at:
         await ready(at)
         gate = Gate(at.runtime.engine)
         posting = [asyncio.create_task(at.post(at.webhook(INVOICE, id="m0")))]

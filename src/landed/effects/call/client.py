@@ -628,7 +628,7 @@ def conclude_attempt(
     is_declared: bool,
     expected_statuses: frozenset[str],
     declared: NotSent | RejectedByApi | None = None,
-    returned: Any,
+    return_value: Any,
     error: BaseException | None,
 ) -> AttemptOutcome:
     """Return the outcome of one call of an effect function, such as ``Success`` or ``NotSent``.
@@ -641,14 +641,14 @@ def conclude_attempt(
         is_declared: Whether the application set ``on_unknown``.
         expected_statuses: The status codes that the application treats as business refusals.
         declared: The meaning of ``error`` according to ``retry_on`` and ``fail_on``.
-        returned: The function's return value.
+        return_value: The function's return value.
         error: The exception that the function raised, or the timeout error.
     """
     sends = recorder.close()
     contract = recorder.contract
     first_unknown = effect.first_unknown_attempt
-    is_found = isinstance(returned, Found)
-    returned = returned.value if is_found else returned
+    is_found = isinstance(return_value, Found)
+    return_value = return_value.value if is_found else return_value
     is_chained = error is not None and (error.__cause__ or error.__context__) is not None
     # At most once with a client that is not recorded: the write may have come before the read.
     is_unobserved = is_declared and not (recorder.via or contract.is_same_key_safe)
@@ -658,9 +658,9 @@ def conclude_attempt(
     needs_status = is_declared or (
         read is not None and read.is_sdk and not contract.is_same_key_safe
     )
-    is_read_outage = _is_ended_by_outage(read, error, returned, needs_status=needs_status)
+    is_read_outage = _is_ended_by_outage(read, error, return_value, needs_status=needs_status)
     expects_write = not (is_found or is_read_outage)
-    statuses = [*map(status_of_error, iter_causes(error)), status_of(returned)]
+    statuses = [*map(status_of_error, iter_causes(error)), status_of(return_value)]
     outcome = classify_attempt(
         ObservedAttempt(
             contract=contract,
@@ -686,15 +686,15 @@ def conclude_attempt(
             is_lost=has_lost_response(error),
             is_network_error=is_network_error(error),
             error_status=next(filter(None, statuses), None),
-            doubt="" if sends else find_doubt(returned),
+            doubt="" if sends else find_doubt(return_value),
             other_host=recorder.other_host,
         )
     )
-    if not isinstance(outcome, Success) or returned is None:
+    if not isinstance(outcome, Success) or return_value is None:
         return outcome
-    if (body := body_of(returned)) is not None:
+    if (body := body_of(return_value)) is not None:
         return outcome if sends else outcome._replace(result=_limit_body(body))
-    return outcome._replace(result=encode_result(returned, outcome.result if sends else b""))
+    return outcome._replace(result=encode_result(return_value, outcome.result if sends else b""))
 
 
 def has_api_failed(
@@ -777,7 +777,7 @@ def _read_claim(error: BaseException | None) -> AttemptOutcome | None:
 
 
 def _is_ended_by_outage(
-    read: Exchange | None, error: BaseException | None, returned: Any, *, needs_status: bool
+    read: Exchange | None, error: BaseException | None, return_value: Any, *, needs_status: bool
 ) -> bool:
     """Return whether an effect function failed because its last read request met an outage."""
     if read is None or not isinstance(read.outcome, NOT_EXECUTED + UNKNOWN):
@@ -795,7 +795,7 @@ def _is_ended_by_outage(
     if 300 <= read.status < 400 or has_lost_response(error):
         return False
     if error is None:
-        return status_of(returned) == read.status
+        return status_of(return_value) == read.status
     statuses = [
         status_of_error(cause)
         for cause in iter_causes(error)

@@ -133,14 +133,14 @@ def body_of(value: Any) -> bytes | None:
     return None
 
 
-def find_doubt(returned: Any) -> str:
+def find_doubt(return_value: Any) -> str:
     """Return why a return value looks like an unchecked error response, or ``""``."""
-    status = status_of(returned)
+    status = status_of(return_value)
     with suppress(Exception):  # a return value may be anything
         # Mail libraries that hide their errors return an SMTP code, or none.
-        if 300 <= (status or 0) < 600 or getattr(returned, "status_code", 0) is None:
+        if 300 <= (status or 0) < 600 or getattr(return_value, "status_code", 0) is None:
             return f"the function returned a response with status {status}"
-        if status and returned.history:
+        if status and return_value.history:
             return "the function returned the response to a redirect"
     return ""
 

@@ -245,7 +245,7 @@ class Reconciler(ApiLoop[claims.Claim]):
         evidence: lookups.Evidence,
         *,
         keeps_lease: bool,
-    ) -> lookups.CheckResult:
+    ) -> lookups.ReconciliationResult:
         """Store what the API reported about an effect, and update the effect's state."""
         worker_context = self._worker_context
         certainty = Certainty.PROVEN
@@ -256,7 +256,7 @@ class Reconciler(ApiLoop[claims.Claim]):
                 so_far=None if previous_certainty is None else Certainty(previous_certainty),
             )
 
-        def _work(db: AppConnection) -> lookups.CheckResult:
+        def _work(db: AppConnection) -> lookups.ReconciliationResult:
             check = lookups.record_lookup(
                 db,
                 unresolved.effect,
@@ -314,7 +314,7 @@ class Reconciler(ApiLoop[claims.Claim]):
         outcome = await self._run_tombstone(unresolved)
         worker_context.crash_point("after_tombstone_request")
 
-        def _work(db: AppConnection) -> lookups.CheckResult:
+        def _work(db: AppConnection) -> lookups.ReconciliationResult:
             return lookups.record_tombstone(
                 db,
                 unresolved.effect,
@@ -348,7 +348,7 @@ class Reconciler(ApiLoop[claims.Claim]):
         unresolved: UnresolvedEffect,
         method: Method,
         outcome: str,
-        check: lookups.CheckResult,
+        check: lookups.ReconciliationResult,
     ) -> None:
         self._worker_context.on_event(
             "effect.checked",

@@ -60,7 +60,7 @@ class Evidence:
     actor: str | None = None
 
 
-class CheckResult(NamedTuple):
+class ReconciliationResult(NamedTuple):
     """An effect's state after a status check with the API, and whether that state is final."""
 
     state: EffectState
@@ -77,7 +77,7 @@ def record_lookup(
     delays: state_changes.Delays,
     certainty: Certainty = Certainty.PROVEN,
     keeps_lease: bool = False,
-) -> CheckResult:
+) -> ReconciliationResult:
     """Store the API's report on whether an effect was executed, and return the effect's state.
 
     If the report is inconclusive, schedule another check. "Not found" is conclusive only if a
@@ -97,7 +97,7 @@ def record_lookup(
     _store_check(db, effect, evidence, outcome, decision)
     if transition.kind is not TransitionKind.MOVE:
         _schedule_next_check(db, effect, contract, None if keeps_lease else delays)
-        return CheckResult(effect.state, is_terminal=effect.state in TERMINAL)
+        return ReconciliationResult(effect.state, is_terminal=effect.state in TERMINAL)
     values: dict[str, object] = {"reason": None, "first_unknown_attempt": None, "lookup_count": 0}
     if isinstance(outcome, Present | AlreadyCompleted):
         if outcome.api_ref is not None:
@@ -113,9 +113,9 @@ def record_lookup(
         assert current is not None, (
             "an effect outlives its attempts and lookups by the retention period"
         )
-        return CheckResult(current.state, is_terminal=current.state in TERMINAL)
+        return ReconciliationResult(current.state, is_terminal=current.state in TERMINAL)
     state_changes.after_move(db, effect, contract, to, delays=delays)
-    return CheckResult(to, is_terminal=to in TERMINAL)
+    return ReconciliationResult(to, is_terminal=to in TERMINAL)
 
 
 def record_tombstone(
@@ -126,7 +126,7 @@ def record_tombstone(
     *,
     is_cancelling: bool,
     delays: state_changes.Delays,
-) -> CheckResult:
+) -> ReconciliationResult:
     """Store the API's response to a tombstone request.
 
     Update the effect accordingly, and return its new state.
@@ -143,7 +143,7 @@ def record_tombstone(
     )
     _store_check(db, effect, evidence, outcome, transition.to.value, finality="tombstone")
     if transition.kind is not TransitionKind.MOVE:
-        return CheckResult(effect.state, is_terminal=effect.state in TERMINAL)
+        return ReconciliationResult(effect.state, is_terminal=effect.state in TERMINAL)
     values = {
         "reason": EffectReason.TOMBSTONED.value,
         "first_unknown_attempt": None,
@@ -151,7 +151,7 @@ def record_tombstone(
     }
     if try_transition(db.conn, effect, transition.to, values):
         state_changes.after_move(db, effect, contract, transition.to, delays=delays)
-    return CheckResult(transition.to, is_terminal=True)
+    return ReconciliationResult(transition.to, is_terminal=True)
 
 
 def _trigger_of(outcome: LookupOutcome) -> EffectTrigger:
