@@ -63,17 +63,17 @@ class CommitGuard:
         self._session = session
         self._fixes = fixes
         self._is_single_engine = is_single_engine
-        self._begun = conn.get_nested_transaction() or conn.get_transaction()
-        self._session_begun = None if session is None else session.get_transaction()
+        self._transaction = conn.get_nested_transaction() or conn.get_transaction()
+        self._session_transaction = None if session is None else session.get_transaction()
         self._is_sqlite = conn.dialect.name == "sqlite"
         self._was_open = False
         self._listeners = ExitStack()
-        self._mistake: ConfigurationError | None = None
+        self._error: ConfigurationError | None = None
 
     @property
     def has_tried_commit(self) -> bool:
         """Whether the function tried to commit, even if it caught the error."""
-        return isinstance(self._mistake, EarlyCommitError)
+        return isinstance(self._error, EarlyCommitError)
 
     @property
     def has_ended(self) -> bool:
@@ -81,11 +81,15 @@ class CommitGuard:
 
         Read it before your own commit or rollback, which ends the transaction too.
         """
-        if self._begun is not None and not self._begun.is_active:
+        if self._transaction is not None and not self._transaction.is_active:
             return True
         session = self._session
-        begun = self._session_begun
-        return session is not None and begun is not None and session.get_transaction() is not begun
+        session_transaction = self._session_transaction
+        return (
+            session is not None
+            and session_transaction is not None
+            and session.get_transaction() is not session_transaction
+        )
 
     def __enter__(self) -> Self:
         self._check_sqlite()
@@ -110,13 +114,13 @@ class CommitGuard:
                 del session.commit
         if error is None:
             self._check_active()
-        elif self._mistake is not None:
-            if isinstance(error, Exception) and error is not self._mistake:
-                raise self._mistake
+        elif self._error is not None:
+            if isinstance(error, Exception) and error is not self._error:
+                raise self._error
         elif isinstance(error, InvalidRequestError):
-            self._explain(str(error))
+            self._explain_error(str(error))
 
-    def _explain(self, message: str) -> None:
+    def _explain_error(self, message: str) -> None:
         """Replace the errors that SQLAlchemy raises before any event, because they name no fix."""
         if "already begun" in message or "already initialized a SQLAlchemy Transaction" in message:
             self._reject_commit("begin a transaction of its own")
@@ -124,8 +128,8 @@ class CommitGuard:
             self._check_active()
 
     def _check_active(self) -> None:
-        if self._mistake is not None:
-            raise self._mistake
+        if self._error is not None:
+            raise self._error
         if self.has_ended:
             self._reject(
                 ConfigurationError,
@@ -173,11 +177,11 @@ class CommitGuard:
     def _reject_commit(self, action: str = "commit") -> NoReturn:
         self._reject(EarlyCommitError, f"The function tried to {action}, so nothing is saved.")
 
-    def _reject(self, kind: type[ConfigurationError], problem: str) -> NoReturn:
+    def _reject(self, error_class: type[ConfigurationError], problem: str) -> NoReturn:
         if not self.has_tried_commit:
-            self._mistake = kind(f"{problem} {self._fixes}")
-        assert self._mistake is not None
-        raise self._mistake
+            self._error = error_class(f"{problem} {self._fixes}")
+        assert self._error is not None
+        raise self._error
 
 
 def is_guarded(session: Session) -> bool:
@@ -202,6 +206,6 @@ def _check_commit(session: Session) -> None:
         session.info[_GUARD]._reject_commit()
 
 
-def _check_begin(session: Session, _begun: SessionTransaction, conn: Connection) -> None:
+def _check_begin(session: Session, _transaction: SessionTransaction, conn: Connection) -> None:
     if is_guarded(session):
         session.info[_GUARD]._check_begin(conn)

@@ -63,14 +63,14 @@ def forbid_use_after_fork(engine: Engine) -> None:
     SQLite would believe that the child holds the parent's file locks, which can damage the file. An engine
     without connections stays usable, because servers often load the application and then fork.
     """
-    owned = _ForkGuard(engine, is_usable_in_child=False)
-    event.listen(engine, "connect", lambda *_: owned.own())
+    guard = _ForkGuard(engine, is_usable_in_child=False)
+    event.listen(engine, "connect", lambda *_: guard.own())
 
 
 def reconnect_after_fork(engine: Engine) -> None:
     """Make an engine open new connections in a forked child. This is not safe with SQLite."""
-    owned = _ForkGuard(engine, is_usable_in_child=True)
-    event.listen(engine, "connect", lambda *_: owned.own())
+    guard = _ForkGuard(engine, is_usable_in_child=True)
+    event.listen(engine, "connect", lambda *_: guard.own())
 
 
 class _ForkGuard(OwnedByProcess):
@@ -205,9 +205,9 @@ class AppContext:
 
         These are ordered by time, so that new rows are adjacent in an index.
         """
-        stamp = (self.now_us() // _MICROS) & ((1 << 48) - 1)
-        bits = int.from_bytes(os.urandom(10), "big")
-        number = stamp << 80 | bits
+        timestamp_ms = (self.now_us() // _MICROS) & ((1 << 48) - 1)
+        random_bits = int.from_bytes(os.urandom(10), "big")
+        number = timestamp_ms << 80 | random_bits
         number = number & ~(0xF << 76) | 7 << 76
         number = number & ~(0x3 << 62) | 2 << 62
         return UUID(int=number)
@@ -294,7 +294,7 @@ def _add_dashes(column: ColumnElement[UUID]) -> ColumnElement[str]:
 
 
 def is_among(
-    conn: Connection, column: ColumnElement[Any], chosen: Select[Any]
+    conn: Connection, column: ColumnElement[Any], subquery: Select[Any]
 ) -> ColumnElement[bool]:
     """Return the SQL condition ``column IN (subquery)``, with the subquery evaluated only once.
 
@@ -302,8 +302,8 @@ def is_among(
     its LIMIT again for each row.
     """
     if is_postgres(conn.dialect):
-        return column == any_(func.array(chosen.scalar_subquery()))
-    return column.in_(chosen)
+        return column == any_(func.array(subquery.scalar_subquery()))
+    return column.in_(subquery)
 
 
 def discard_read_only_connections(engine: Engine) -> None:
@@ -312,11 +312,13 @@ def discard_read_only_connections(engine: Engine) -> None:
     After a failover they may still be connected to the demoted server, which a ping does not
     detect.
     """
-    if is_postgres(engine.dialect) and not event.contains(engine.dialect, "handle_error", _recycle):
-        event.listen(engine.dialect, "handle_error", _recycle)
+    if is_postgres(engine.dialect) and not event.contains(
+        engine.dialect, "handle_error", _replace_read_only_connections
+    ):
+        event.listen(engine.dialect, "handle_error", _replace_read_only_connections)
 
 
-def _recycle(context: ExceptionContext) -> None:
+def _replace_read_only_connections(context: ExceptionContext) -> None:
     error = context.original_exception
     conn = context.connection
     state = sqlstate_of(error)
@@ -423,22 +425,22 @@ def check_durability(conn: Connection) -> None:
     Raises:
         ConfigurationError: A setting weakens durability.
     """
-    weak: list[str] = []
+    weak_settings: list[str] = []
     if is_postgres(conn.dialect):
         for setting, losing in (("fsync", {"off"}), ("full_page_writes", {"off"})):
             value = conn.exec_driver_sql(f"SHOW {setting}").scalar_one()
             if value in losing:
-                weak.append(f"{setting}={value}")
+                weak_settings.append(f"{setting}={value}")
     else:
         level = conn.exec_driver_sql("PRAGMA synchronous").scalar_one()
         if int(level) < 2:
-            weak.append(f"synchronous={level}")
+            weak_settings.append(f"synchronous={level}")
         journal = read_journal(conn)
         if journal is not None and journal[1] in ("off", "memory"):
-            weak.append(f"journal_mode={journal[1]}")
-    if weak:
+            weak_settings.append(f"journal_mode={journal[1]}")
+    if weak_settings:
         raise ConfigurationError(
-            f"This database may lose acknowledged commits ({', '.join(weak)}). Restore the "
+            f"This database may lose acknowledged commits ({', '.join(weak_settings)}). Restore the "
             "default of each setting. For a test database, set LANDED_ACCEPT_DATA_LOSS=1 instead."
         )
 
@@ -492,9 +494,9 @@ def is_outage(error: BaseException | None) -> bool:
     attempt. Errors are followed to their causes, since Landed and the frameworks wrap the driver's.
     """
     is_storage = False
-    seen = set()
-    while error is not None and id(error) not in seen:  # `raise e from e` makes a cycle
-        seen.add(id(error))
+    seen_ids = set()
+    while error is not None and id(error) not in seen_ids:  # `raise e from e` makes a cycle
+        seen_ids.add(id(error))
         is_storage = is_storage or isinstance(error, StorageError | DBAPIError)
         if isinstance(error, PoolTimeoutError) or getattr(error, "connection_invalidated", False):
             return True

@@ -89,7 +89,7 @@ def reporting_unavailability() -> Iterator[None]:
         raise Problem("temporarily_unavailable", detail, status=503, retryable=True) from e
 
 
-class Options(TypedDict, total=False):
+class TransactionOptions(TypedDict, total=False):
     """The options of a transaction. All of them apply only to PostgreSQL."""
 
     lock_wait_s: float
@@ -180,10 +180,10 @@ class Database:
     def _with_access(self, allowance: Allowance | None, priority: Priority) -> Self:
         if self._task_allowance is None or self.is_shared_connection:
             return self
-        other = copy.copy(self)
-        other._allowance = allowance
-        other._priority = priority
-        return other
+        database = copy.copy(self)
+        database._allowance = allowance
+        database._priority = priority
+        return database
 
     def reserving_connection(self, since_s: float | None = None) -> AbstractContextManager[None]:
         """Return a context manager that waits until the caller may take a connection from the pool.
@@ -224,12 +224,12 @@ class Database:
         """Return the monotonic time in milliseconds, for measuring durations."""
         return float(self.context.clock.monotonic_ms())
 
-    async def transact(self, work: Work[T], **options: Unpack[Options]) -> T:
+    async def transact(self, work: Work[T], **options: Unpack[TransactionOptions]) -> T:
         """Run ``work`` in a durable transaction, commit it, and return the result."""
         async with self.write_lock:
             return await self._run_async(partial(self._run, work, **options))
 
-    def transact_sync(self, work: Work[T], **options: Unpack[Options]) -> T:
+    def transact_sync(self, work: Work[T], **options: Unpack[TransactionOptions]) -> T:
         """Run ``work`` like ``transact``, and block until it has committed."""
         return self._run_sync(work, **options)
 
@@ -393,7 +393,10 @@ class Database:
             # A machine that disappears would otherwise hold its locks for hours.
             "idle_in_transaction_session_timeout": min(self._statement_s, self.server.idle_s),
         }
-        settings = {name: 0 if s == math.inf else round(s * 1000) for name, s in limits_s.items()}
+        settings = {
+            name: 0 if seconds == math.inf else round(seconds * 1000)
+            for name, seconds in limits_s.items()
+        }
         # JIT compilation takes far longer than any of Landed's statements.
         disabled = ["jit", *(("enable_seqscan", "enable_hashjoin", "enable_mergejoin") * by_key)]
         return f"SELECT {DURABLE}" + "".join(

@@ -97,7 +97,7 @@ class ServerState:
 
         def on_checkout(connection: object, entry: ConnectionPoolEntry, *_: object) -> None:
             self._entries[entry] = None
-            _attach(connection)
+            _attach_to_deadline(connection)
 
         def on_checkin(_connection: object, entry: ConnectionPoolEntry) -> None:
             self._entries[entry] = object()
@@ -105,7 +105,7 @@ class ServerState:
         event.listen(engine.pool, "connect", on_checkout, insert=True)
         event.listen(engine.pool, "checkout", on_checkout, insert=True)
         event.listen(engine.pool, "checkin", on_checkin, insert=True)
-        event.listen(engine.pool, "close", _attach, insert=True)
+        event.listen(engine.pool, "close", _attach_to_deadline, insert=True)
 
     def _list_entries(self) -> list[ConnectionPoolEntry]:
         # Iterating over the dictionary itself would fail if another thread added an entry.
@@ -139,15 +139,15 @@ class ServerState:
         ``has_failed_within`` then also knows about a database that has gone silent.
         """
         pending = [
-            (one, one.expires_at_s)
-            for one in _WATCHDOG.deadlines.copy()
-            if one.server is self and one.seconds <= self.timeout_s
+            (deadline, deadline.expires_at_s)
+            for deadline in _WATCHDOG.deadlines.copy()
+            if deadline.server is self and deadline.seconds <= self.timeout_s
         ]
         while pending:
             pending = [
-                (one, at_s)
-                for one, at_s in pending
-                if one in _WATCHDOG.deadlines and one.expires_at_s == at_s
+                (deadline, at_s)
+                for deadline, at_s in pending
+                if deadline in _WATCHDOG.deadlines and deadline.expires_at_s == at_s
             ]
             await asyncio.sleep(_TICK_S)  # an expiry restarts its deadline before it is recorded
 
@@ -170,7 +170,7 @@ def server_of(engine: Engine) -> ServerState:
     return server
 
 
-def _attach(connection: object, *_: object) -> None:
+def _attach_to_deadline(connection: object, *_: object) -> None:
     deadline = _CURRENT.get()
     if deadline is not None and not deadline.is_fixed:
         deadline.connection = connection
@@ -178,10 +178,10 @@ def _attach(connection: object, *_: object) -> None:
 
 def restart_at_each_statement(engine: Engine) -> None:
     """Make deadlines on one of Landed's own engines apply to a statement instead of a transaction."""
-    event.listen(engine, "before_cursor_execute", _restart)
+    event.listen(engine, "before_cursor_execute", _restart_deadline)
 
 
-def _restart(*_: object) -> None:
+def _restart_deadline(*_: object) -> None:
     if (deadline := _CURRENT.get()) is not None:
         deadline.restart()
 
@@ -210,7 +210,7 @@ class Deadline:
         self.is_waiting: Callable[[], bool] = lambda: True
         """Whether the block still waits for the database. A commit's listeners may take any time."""
         self.has_expired = self._is_extended = False
-        self._suspects: set[object] = set()
+        self._previous_pings: set[object] = set()
         self.created_at_s = time.monotonic()
         self.restart()
 
@@ -262,11 +262,11 @@ class Deadline:
     def _may_wait_for_pool(self, pings: set[object]) -> bool:
         """Return whether the pool is fully used, with no ping that has lasted since the last call."""
         pool = self._engine.pool
-        suspects = self._suspects
-        self._suspects = pings
-        if not isinstance(pool, QueuePool) or pool.overflow() < 0 or suspects & pings:
+        previous_pings = self._previous_pings
+        self._previous_pings = pings
+        if not isinstance(pool, QueuePool) or pool.overflow() < 0 or previous_pings & pings:
             return False
-        if pings and not suspects:
+        if pings and not previous_pings:
             self.expires_at_s = time.monotonic() + _PING_S
         return True
 

@@ -18,7 +18,7 @@ R = TypeVar("R")
 
 CANCEL_S: Final = 1.0
 """How long ``cancel`` waits for an interrupted statement. After that, its own thread closes it."""
-_AGAIN_S: Final = 0.05
+_INTERRUPT_EVERY_S: Final = 0.05
 """How often the interrupt is repeated, because one sent just before a statement starts is lost."""
 
 _OPEN: Final[WeakValueDictionary[str, OpenFiles]] = WeakValueDictionary()
@@ -51,8 +51,8 @@ class CancellableConnection(sqlite3.Connection):
         """Start checking at each commit that the SQLite files have not been deleted or replaced."""
         if self._path:
             self.execute("SELECT count(*) FROM sqlite_schema").fetchone()  # opens all of them
-            known = _OPEN.get(self._path) or OpenFiles(self._path, is_sole=False)
-            self._files = _OPEN.setdefault(self._path, known)
+            files = _OPEN.get(self._path) or OpenFiles(self._path, is_sole=False)
+            self._files = _OPEN.setdefault(self._path, files)
 
     def cancel(self) -> None:
         """Interrupt this SQLite connection, roll back its transaction, and close it.
@@ -62,15 +62,15 @@ class CancellableConnection(sqlite3.Connection):
         connection later.
         """
         self._is_cancelled = True
-        until = time.monotonic() + CANCEL_S
+        until_s = time.monotonic() + CANCEL_S
         while True:
             with suppress(sqlite3.ProgrammingError):  # the other thread has just closed it
                 self.interrupt()
-            if self._lock.acquire(timeout=_AGAIN_S):
+            if self._lock.acquire(timeout=_INTERRUPT_EVERY_S):
                 self._lock.release()
-                self._end()
+                self._roll_back_and_close()
                 return
-            if time.monotonic() >= until:
+            if time.monotonic() >= until_s:
                 return  # the other thread closes it when its call returns
 
     def call(self, work: Callable[..., R], *args: Any) -> R:
@@ -93,9 +93,9 @@ class CancellableConnection(sqlite3.Connection):
         finally:
             # After the lock was released: either this sees the flag, or ``cancel`` finds the lock free.
             if self._is_cancelled:
-                self._end()
+                self._roll_back_and_close()
 
-    def _end(self) -> None:
+    def _roll_back_and_close(self) -> None:
         """Roll back and close the connection. It is safe to call this more than once.
 
         If another thread is using the connection, that thread closes it when its call returns.

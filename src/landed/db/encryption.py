@@ -47,19 +47,19 @@ BATCH: Final = 200
 
 def count_by_key(conn: Connection, metadata: MetaData) -> Counter[str]:
     """Count the stored payload values per encryption key. This scans every row."""
-    found: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     for table, columns in _payload_columns(metadata):
         for column in columns:
-            part, _ = _key_prefixes(column)
+            prefix, _ = _key_prefixes(column)
             mark = TEXT_MARK if isinstance(column.type, PayloadText) else MARK
-            is_protected = func.substr(part, 1, len(mark), type_=part.type) == literal(
-                mark, part.type
+            is_protected = func.substr(prefix, 1, len(mark), type_=prefix.type) == literal(
+                mark, prefix.type
             )
-            name = case((is_protected, part)).label("name")
+            name = case((is_protected, prefix)).label("name")
             query = select(name, func.count()).select_from(table).where(_has_value(column))
             for beginning, count in conn.execute(query.group_by(name)):
-                found[PLAIN if beginning is None else key_named(beginning)] += count
-    return found
+                counts[PLAIN if beginning is None else key_named(beginning)] += count
+    return counts
 
 
 def reencrypt_stored(
@@ -78,15 +78,15 @@ def reencrypt_stored(
         StorageError: The database failed.
     """
     for table, columns in _payload_columns(metadata):
-        last: Sequence[Any] | None = ()
-        while last is not None:
-            work = partial(_reencrypt_batch, table=table, columns=columns, last=last)
-            written, last = database.transact_sync(work)
+        last_id: Sequence[Any] | None = ()
+        while last_id is not None:
+            work = partial(_reencrypt_batch, table=table, columns=columns, last=last_id)
+            written, last_id = database.transact_sync(work)
             on_progress(written)
 
 
 def _reencrypt_batch(
-    db: AppConnection, table: Table, columns: Sequence[Column[Any]], last: Sequence[Any]
+    db: AppConnection, table: Table, columns: Sequence[Column[Any]], last_id: Sequence[Any]
 ) -> tuple[int, Sequence[Any] | None]:
     """Re-encrypt the next batch of rows whose primary key is greater than ``last``.
 
@@ -95,35 +95,39 @@ def _reencrypt_batch(
     ids = list(table.primary_key.columns)
     # Lock the rows, so that a concurrently erased payload is not written back.
     query = select(*ids, *columns).order_by(*ids).limit(BATCH).with_for_update()
-    if last:
-        after = [literal(value, id.type) for value, id in zip(last, ids, strict=True)]
+    if last_id:
+        after = [literal(value, id.type) for value, id in zip(last_id, ids, strict=True)]
         query = query.where(tuple_(*ids) > tuple_(*after))
     rows = db.conn.execute(query.where(or_(*map(_has_old_key, columns)))).all()
     if not rows:
         return 0, None
-    given = [
+    parameters = [
         *(bindparam(f"its_{id.name}", type_=id.type) for id in ids),
         *(bindparam(f"new_{column.name}", type_=column.type) for column in columns),
     ]
-    its = given[: len(ids)]
-    new = given[len(ids) :]
-    change = update(table).where(*(id == value for id, value in zip(ids, its, strict=True)))
-    change = change.values(dict(zip((column.name for column in columns), new, strict=True)))
-    names = [value.key for value in given]
+    id_parameters = parameters[: len(ids)]
+    value_parameters = parameters[len(ids) :]
+    statement = update(table).where(
+        *(id == value for id, value in zip(ids, id_parameters, strict=True))
+    )
+    statement = statement.values(
+        dict(zip((column.name for column in columns), value_parameters, strict=True))
+    )
+    names = [value.key for value in parameters]
     changes = [dict(zip(names, row, strict=True)) for row in rows]
     for values, row in zip(changes, rows, strict=True):
-        for column, parameter in zip(columns, new, strict=True):
+        for column, parameter in zip(columns, value_parameters, strict=True):
             if type(values[parameter.key]) is bytes:  # an encrypted payload keeps its binding
                 values[parameter.key] = bind_to_row(column, row[0], values[parameter.key])
-    db.conn.execute(change, changes)
+    db.conn.execute(statement, changes)
     return len(rows), rows[-1][: len(ids)]
 
 
 def _payload_columns(metadata: MetaData) -> Iterator[tuple[Table, Sequence[Column[Any]]]]:
     for table in metadata.sorted_tables:
-        found = [column for column in table.c if isinstance(column.type, Payload | PayloadText)]
-        if found:
-            yield table, found
+        columns = [column for column in table.c if isinstance(column.type, Payload | PayloadText)]
+        if columns:
+            yield table, columns
 
 
 def _key_prefixes(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
@@ -134,12 +138,12 @@ def _key_prefixes(column: Column[Any]) -> tuple[ColumnElement[Any], Any]:
     """
     newest = get_encryption_keys().newest or b""
     if isinstance(column.type, PayloadText):
-        part = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)
-        return part, literal(text_beginning(newest), Text)
-    part = func.substr(
+        prefix = func.substr(type_coerce(column, Text), 1, len(text_beginning(newest)), type_=Text)
+        return prefix, literal(text_beginning(newest), Text)
+    prefix = func.substr(
         type_coerce(column, LargeBinary), 1, len(MARK) + NAME_BYTES, type_=LargeBinary
     )
-    return part, literal(MARK + newest, LargeBinary)
+    return prefix, literal(MARK + newest, LargeBinary)
 
 
 def _has_value(column: Column[Any]) -> ColumnElement[bool]:
@@ -150,5 +154,5 @@ def _has_value(column: Column[Any]) -> ColumnElement[bool]:
 
 
 def _has_old_key(column: Column[Any]) -> ColumnElement[bool]:
-    part, newest = _key_prefixes(column)
-    return and_(_has_value(column), part != newest)
+    prefix, newest = _key_prefixes(column)
+    return and_(_has_value(column), prefix != newest)

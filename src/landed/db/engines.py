@@ -294,9 +294,9 @@ def close_engine(engine: Engine) -> None:
     notice_fork()
     if not isinstance(engine, _LoopEngine):
         return _close_pool(engine)
-    for one in filter(None, (engine, engine.twin)):
+    for loop_engine in filter(None, (engine, engine.twin)):
         with suppress(StorageError):
-            one.close()
+            loop_engine.close()
     return None
 
 
@@ -350,12 +350,12 @@ class _PoolDesign(NamedTuple):
     kind: type[Pool]
     options: dict[str, Any]
 
-    def create(self, connect: Any, dialect: Dialect, **more: Any) -> Pool:
+    def create(self, connect: Any, dialect: Dialect, **extra_options: Any) -> Pool:
         """Create a pool of the connections that ``connect`` opens."""
         kind = self.kind
         if issubclass(kind, AsyncAdaptedQueuePool) and not dialect.is_async:
             kind = QueuePool  # sqlite3 replaces aiosqlite
-        return kind(connect, dialect=dialect, **self.options, **more)
+        return kind(connect, dialect=dialect, **self.options, **extra_options)
 
 
 def _design_pool(source: Engine, *, is_dedicated: bool) -> _PoolDesign:
@@ -388,10 +388,10 @@ def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
     """
     arguments = None if is_postgres(source.dialect) else connect_arguments(source)
 
-    def connect(rec: ConnectionPoolEntry) -> Any:
+    def connect(record: ConnectionPoolEntry) -> Any:
         if arguments is not None:
             return source.dialect.connect(*arguments[0], **_for_sqlite3(arguments[1]))
-        return _connect(source, rec)
+        return _connect(source, record)
 
     pool = design.create(connect, source.dialect, _dispatch=source.pool.dispatch)
     execution_options = dict(source.get_execution_options())
@@ -447,17 +447,17 @@ def _can_use_sqlite3(listeners: list[Any]) -> bool:
 
 
 def _create_loop_engine(source: Engine, design: _PoolDesign) -> _LoopEngine:
-    def connect(rec: Any) -> Any:
-        rec.dbapi_connection = adapted = _connect(source, rec)  # listeners may read it there
+    def connect(record: Any) -> Any:
+        record.dbapi_connection = adapted = _connect(source, record)  # listeners may read it there
         try:
-            source.pool.dispatch.connect(adapted, rec)
+            source.pool.dispatch.connect(adapted, record)
             if is_postgres(source.dialect):
                 source.dialect.set_isolation_level(adapted, "READ COMMITTED")
                 if source.dialect.driver == "asyncpg":
-                    rec.info[NEEDS_TRANSACTION] = _is_behind_pooler(adapted)
+                    record.info[NEEDS_TRANSACTION] = _is_behind_pooler(adapted)
                 adapted.commit()
         except BaseException:
-            rec.dbapi_connection = None
+            record.dbapi_connection = None
             source.dialect.do_terminate(adapted)
             raise
         return adapted
@@ -483,10 +483,12 @@ def _schemas_of(source: Engine) -> dict[str, Any]:
     return {"schema_translate_map": schemas} if schemas else {}
 
 
-def _create_engine_on(kind: type[E], pool: Pool, source: Engine, options: dict[str, Any]) -> E:
+def _create_engine_on(
+    engine_class: type[E], pool: Pool, source: Engine, options: dict[str, Any]
+) -> E:
     dialect: Any = pool._dialect
     hide = source.hide_parameters
-    return kind(pool, dialect, source.url, execution_options=options, hide_parameters=hide)
+    return engine_class(pool, dialect, source.url, execution_options=options, hide_parameters=hide)
 
 
 def _connect(source: Engine, record: ConnectionPoolEntry) -> Any:
@@ -609,9 +611,9 @@ class _LoopEngine(Engine):
         if self.loop is not None and self.loop.is_closed():
             self.dispose(close=False)
             return
-        closing_ = self.submit(_close_pool)
+        future = self.submit(_close_pool)
         if wait and (self.loop is None or self.loop is not running_loop()):
-            self.wait_for(closing_)
+            self.wait_for(future)
 
 
 def _loop_ended_error() -> StorageError:

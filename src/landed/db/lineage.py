@@ -141,8 +141,8 @@ _NOTHING_SEEN: Final = Sighting()
 
 def last_sighting(context: AppContext) -> Sighting:
     """Return this process's last sighting, or the defaults if it has not checked the database."""
-    seen: Sighting = context.cache.get("lineage", _NOTHING_SEEN)
-    return seen
+    sighting: Sighting = context.cache.get("lineage", _NOTHING_SEEN)
+    return sighting
 
 
 def _current_sighting(db: AppConnection) -> Sighting:
@@ -158,13 +158,13 @@ def remember_sighting(context: AppContext, sighting: Sighting) -> None:
     if sighting.sidecar is None:
         return
     stored = Sighting(installation=sighting.installation, at=sighting.at, marks=sighting.marks)
-    draft = Path(f"{sighting.sidecar}.{secrets.token_hex(4)}")
+    temporary_file = Path(f"{sighting.sidecar}.{secrets.token_hex(4)}")
     try:
-        draft.write_bytes(msgspec.json.encode(stored))
-        draft.replace(sighting.sidecar)
+        temporary_file.write_bytes(msgspec.json.encode(stored))
+        temporary_file.replace(sighting.sidecar)
     except OSError:  # an older value only makes detection less sensitive
         with suppress(OSError):
-            draft.unlink()
+            temporary_file.unlink()
 
 
 def sidecar_of(conn: Connection) -> str | None:
@@ -203,9 +203,13 @@ SEEN_TYPES: Final[Mapping[str, TypeEngine[Any]]] = {
 """The parameters that ``has_changed`` needs."""
 
 
-def seen_values(seen: Sighting) -> dict[str, Any]:
+def seen_values(sighting: Sighting) -> dict[str, Any]:
     """Return the values of the ``SEEN_TYPES`` parameters."""
-    return {"seen_marks": seen.marks, "seen_server": seen.server, "seen_restores": seen.restores}
+    return {
+        "seen_marks": sighting.marks,
+        "seen_server": sighting.server,
+        "seen_restores": sighting.restores,
+    }
 
 
 def has_changed(seen: Any, *, on_postgres: bool, or_paused: bool) -> ColumnElement[bool]:

@@ -79,18 +79,18 @@ def find_all(conn: Connection, digests: Collection[bytes]) -> dict[bytes, Marker
     """Return the existing markers by the given digests, which may be longer than a marker's."""
     if not digests:
         return {}
-    full = {digest[:DIGEST_BYTES]: digest for digest in digests}
+    full_digests = {digest[:DIGEST_BYTES]: digest for digest in digests}
     return {
-        full[bytes(digest)]: Marker(
+        full_digests[bytes(digest)]: Marker(
             bytes(digest), state, bytes(fingerprint), due_at, json.loads(details or "{}")
         )
         for digest, state, fingerprint, due_at, details in conn.execute(
-            select(*markers.c[Marker._fields]).where(markers.c.digest.in_(full))
+            select(*markers.c[Marker._fields]).where(markers.c.digest.in_(full_digests))
         )
     }
 
 
-def write(db: AppConnection, new: Sequence[Marker]) -> None:
+def write(db: AppConnection, new_markers: Sequence[Marker]) -> None:
     """Store markers, replacing any with the same digest. Digests and fingerprints are shortened."""
     rows = {
         marker.digest: {
@@ -100,7 +100,7 @@ def write(db: AppConnection, new: Sequence[Marker]) -> None:
             "due_at": marker.due_at,
             "details": _encode(marker.details),
         }
-        for marker in new
+        for marker in new_markers
     }
     _WRITE.run(db, [rows[digest] for digest in sorted(rows)])  # one lock order prevents deadlocks
 
@@ -108,21 +108,23 @@ def write(db: AppConnection, new: Sequence[Marker]) -> None:
 def amend(conn: Connection, marker: Marker, **details: object) -> bool:
     """Add details to a marker. Return ``False`` if it has changed since it was read."""
     is_unchanged = markers.c.details.is_not_distinct_from(_encode(marker.details))
-    changed = conn.execute(
+    result = conn.execute(
         update(markers)
         .where(markers.c.digest == marker.digest, is_unchanged)
         .values(details=_encode({**marker.details, **details}))
     )
-    return changed.rowcount == 1
+    return result.rowcount == 1
 
 
 def _encode(details: Mapping[str, Any]) -> str | None:
-    given = {name: value for name, value in details.items() if value is not None}
-    return json.dumps(given, separators=(",", ":"), sort_keys=True, default=str) if given else None
+    present = {name: value for name, value in details.items() if value is not None}
+    return (
+        json.dumps(present, separators=(",", ":"), sort_keys=True, default=str) if present else None
+    )
 
 
-def _build_write(each: StatementParts) -> Any:
-    statement = each.insert(markers)
+def _build_write(parts: StatementParts) -> Any:
+    statement = parts.insert(markers)
     values = {name: statement.excluded[name] for name in Marker._fields[1:]}
     return statement.on_conflict_do_update(index_elements=["digest"], set_=values)
 

@@ -148,21 +148,21 @@ def _apply_missing(conn: Connection, tables: TableSet) -> int:
     conn.execute(CreateTable(applied_versions, if_not_exists=True))
     # Deletes nothing, but acquires SQLite's write lock.
     conn.execute(delete(applied_versions).where(applied_versions.c.version < 0))
-    found = read_usable_schema(conn, tables).version
-    if found >= tables.newest:
-        return found
-    if found == 0:
+    stored_version = read_usable_schema(conn, tables).version
+    if stored_version >= tables.newest:
+        return stored_version
+    if stored_version == 0:
         tables.metadata.create_all(conn, checkfirst=False)
         _prefer_unique_indexes(conn, tables)
     else:
-        for step in tables.steps[found - 1 :]:
+        for step in tables.steps[stored_version - 1 :]:
             step(conn)
     conn.execute(
         insert(applied_versions).values(
             tables=tables.name, version=tables.newest, oldest_compatible=tables.oldest_compatible
         )
     )
-    return found
+    return stored_version
 
 
 def _prefer_unique_indexes(conn: Connection, tables: TableSet) -> None:
@@ -330,11 +330,11 @@ def check_application(db: AppConnection, *, may_write: bool = True) -> None:
     The first call with ``may_write`` stores the name and a checksum of the secret, and locks their rows.
     """
 
-    def read_or_store(name: str, own: str) -> str:
+    def read_or_store(name: str, own_value: str) -> str:
         return (
-            key_values.write_if_absent(db.conn, name, own)
+            key_values.write_if_absent(db.conn, name, own_value)
             if may_write
-            else key_values.read(db.conn, name) or own
+            else key_values.read(db.conn, name) or own_value
         )
 
     check_version(db.conn)
@@ -344,8 +344,8 @@ def check_application(db: AppConnection, *, may_write: bool = True) -> None:
             f"This database belongs to the application {name!r}, not {db.context.name!r}. "
             "Restore the name, or give this application its own database."
         )
-    check = key_values.digest_key_check(db)
-    if not hmac.compare_digest(read_or_store(key_values.DIGEST_KEY_CHECK, check), check):
+    checksum = key_values.digest_key_check(db)
+    if not hmac.compare_digest(read_or_store(key_values.DIGEST_KEY_CHECK, checksum), checksum):
         raise ConfigurationError(
             "The digest key differs from the one that this database was created with, so "
             "duplicates would not be detected. Restore the original key (LANDED_DIGEST_KEY, "

@@ -217,7 +217,7 @@ class _Listener:
                     return None
                 if is_asyncpg:
                     await_only(
-                        driver.add_listener(CHANNEL, lambda *a: self._on_notification(a[-1]))
+                        driver.add_listener(CHANNEL, lambda *args: self._on_notification(args[-1]))
                     )
                 else:
                     # Without a COMMIT, pg_stat_activity shows what this idle connection is for.

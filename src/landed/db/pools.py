@@ -76,14 +76,14 @@ def create_waiter(future: Future[None]) -> Callable[[float], bool]:
 
     In a transaction that runs on an event loop, the function does not block that loop.
     """
-    on_loop = asyncio.wrap_future(future) if in_greenlet() else None
-    if on_loop is not None:
+    loop_future = asyncio.wrap_future(future) if in_greenlet() else None
+    if loop_future is not None:
         # Otherwise asyncio would log an error that the caller reads from `future`.
-        on_loop.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
+        loop_future.add_done_callback(lambda ended: ended.cancelled() or ended.exception())
 
     def wait(timeout_s: float) -> bool:
-        if on_loop is not None:
-            await_only(asyncio.wait([on_loop], timeout=timeout_s))
+        if loop_future is not None:
+            await_only(asyncio.wait([loop_future], timeout=timeout_s))
         else:
             with suppress(TimeoutError):
                 future.exception(timeout_s)
@@ -159,8 +159,8 @@ class _AllowanceState:
             turn = _Turn(priority, Future())
             turn.granted.set_running_or_notify_cancel()  # only `leave` removes it from the queue
             if priority is Priority.URGENT:
-                urgent = sum(other.priority is Priority.URGENT for other in self._waiting)
-                self._waiting.insert(urgent, turn)
+                urgent_count = sum(other.priority is Priority.URGENT for other in self._waiting)
+                self._waiting.insert(urgent_count, turn)
             else:
                 self._waiting.append(turn)
             return turn

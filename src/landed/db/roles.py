@@ -91,18 +91,20 @@ def transaction_scoped_settings(conn: Connection) -> Iterator[None]:
         yield
         return
     is_shared = conn.in_nested_transaction()
-    restored: dict[str, str | None] = {}
+    values_to_restore: dict[str, str | None] = {}
     if is_shared:
-        restored = {name: conn.scalar(_READ, {"name": name}) for name in ("role", "search_path")}
+        values_to_restore = {
+            name: conn.scalar(_READ, {"name": name}) for name in ("role", "search_path")
+        }
 
     def watch(_conn: object, _cursor: object, statement: str, parameters: Any, *_: object) -> None:
         for name, is_local in _settings_in(statement.lower(), parameters):
             if is_shared or not is_local:
-                restored[name] = None
+                values_to_restore[name] = None
 
     with listening(conn, "before_cursor_execute", watch):
         yield
-    for name, value in restored.items():
+    for name, value in values_to_restore.items():
         current = None if is_shared else conn.scalar(_READ, {"name": name})
         conn.execute(_WRITE, {"name": name, "value": value, "is_local": False})
         if current is not None:  # deferred triggers run at the commit, and still need it

@@ -257,7 +257,7 @@ $$"""
 def finishing_routines(columns: Sequence[str]) -> list[str]:
     """Return the functions and triggers that move a task to ``finished_tasks`` with these columns."""
     return [
-        *(one.format(columns=", ".join(columns)) for one in (_BEGIN, _BEGIN_BATCH)),
+        *(template.format(columns=", ".join(columns)) for template in (_BEGIN, _BEGIN_BATCH)),
         _END,
         _CHECK_KEY,
         "REVOKE EXECUTE ON FUNCTION landed.landed_end, landed.landed_check_key FROM PUBLIC",

@@ -40,15 +40,17 @@ def read_grants(dialect: str, group: str, version: int, role: str) -> list[str]:
     if not role.isprintable() or not 0 < len(role.encode()) <= _ROLE_BYTES_MAX or role == "public":
         raise ConfigurationError(f"{role!r} is not a role. Name the role of your application.")
     quoted = '"' + role.replace('"', '""') + '"'
-    return [one.replace(ROLE, quoted) for one in _read(dialect, group, version, "grants")]
+    return [
+        statement.replace(ROLE, quoted) for statement in _read(dialect, group, version, "grants")
+    ]
 
 
 def _read(dialect: str, group: str, version: int, kind: str) -> list[str]:
     if dialect not in GROUPS:
         raise ConfigurationError(f"Landed supports PostgreSQL and SQLite, not {dialect}.")
     if group not in GROUPS[dialect]:
-        known = " or ".join(map(repr, GROUPS[dialect]))
-        raise ConfigurationError(f"There are no {group} tables on {dialect}. Use {known}.")
+        known_groups = " or ".join(map(repr, GROUPS[dialect]))
+        raise ConfigurationError(f"There are no {group} tables on {dialect}. Use {known_groups}.")
     file = files("landed.db") / "sql" / f"{version}.{group}.{kind}.sql"
     if not file.is_file():
         raise ConfigurationError(

@@ -74,8 +74,8 @@ class UncommittedCalls:
         """Return the instance that belongs to a session."""
         if _UNCOMMITTED not in session.info:
             session.info[_UNCOMMITTED] = cls()
-        found: Self = session.info[_UNCOMMITTED]
-        return found
+        instance: Self = session.info[_UNCOMMITTED]
+        return instance
 
     def track(self, session: Session, work: Callable[[Session], T]) -> Callable[[Session], T]:
         """Remember the application's current line, and return ``work``, which it asks for."""
@@ -85,32 +85,32 @@ class UncommittedCalls:
             event.listen(session, "after_rollback", self._on_rollback)
             event.listen(session, "after_transaction_end", self._on_end)
         frame = inspect.currentframe()
-        call = object()
+        call_id = object()
         assert frame is not None
         while frame.f_back and frame.f_globals.get("__name__", "").startswith("landed."):
             frame = frame.f_back
         line = f"{frame.f_code.co_filename}:{frame.f_lineno}"
         if session.in_transaction():  # an AsyncSession's work may never be awaited
-            self.calls[call] = _innermost_transaction(session), line
+            self.calls[call_id] = _innermost_transaction(session), line
 
-        def tracked(session: Session) -> T:
-            within = self.calls.pop(call, (None,))[0]
+        def tracked_work(session: Session) -> T:
+            within = self.calls.pop(call_id, (None,))[0]
             result = work(session)
             is_change = result is not False and getattr(result, "created", True)
             if is_change and not _is_joined(session):
-                self.calls[call] = within or _innermost_transaction(session), line
+                self.calls[call_id] = within or _innermost_transaction(session), line
             return result
 
-        return tracked
+        return tracked_work
 
     def _on_commit(self, session: Session) -> None:
         if not session.in_nested_transaction():
             self.calls.clear()
 
     def _on_rollback(self, session: Session) -> None:
-        if (ended := _innermost_transaction(session)) is not None:
+        if (rolled_back := _innermost_transaction(session)) is not None:
             calls = self.calls.items()
-            self.calls = {call: at for call, at in calls if not _is_within(at[0], ended)}
+            self.calls = {call: at for call, at in calls if not _is_within(at[0], rolled_back)}
 
     def _on_end(self, _session: Session, ended: SessionTransaction) -> None:
         if ended.parent is None:
@@ -167,8 +167,8 @@ class DeferredEnqueue(Awaitable[T]):
         session = db.sync_session
         self._db = db
         self._work = work
-        self._within = _innermost_transaction(session)
-        self._done_within: SessionTransaction | None = None
+        self._requested_in = _innermost_transaction(session)
+        self._executed_in: SessionTransaction | None = None
         if _DEFERRED not in session.info:
             session.info[_DEFERRED] = []
             event.listen(session, "before_commit", run_deferred)
@@ -177,28 +177,28 @@ class DeferredEnqueue(Awaitable[T]):
         session.info[_DEFERRED].append(self)
 
     def __await__(self) -> Generator[Any, None, T]:
-        return self._db.run_sync(self.do).__await__()
+        return self._db.run_sync(self.execute).__await__()
 
-    def do(self, session: Session) -> T:
+    def execute(self, session: Session) -> T:
         """Execute this postponed database write now, and return its result.
 
         Writes that were postponed earlier in the same session are executed first.
         """
         # Earlier calls that were not awaited go first: messages with one key must keep their order.
         for earlier in takewhile(lambda other: other is not self, session.info[_DEFERRED]):
-            earlier.do_at_commit(session)
+            earlier.execute_once(session)
         session.info[_DEFERRED] = [other for other in session.info[_DEFERRED] if other is not self]
-        self.do_at_commit(session)
+        self.execute_once(session)
         return self._result
 
-    def do_at_commit(self, session: Session) -> None:
+    def execute_once(self, session: Session) -> None:
         """Execute this postponed database write, unless it has already been executed.
 
         This is called before the session commits.
         """
-        if self._done_within is None:
+        if self._executed_in is None:
             self._result = self._work(session)
-            self._done_within = _innermost_transaction(session)
+            self._executed_in = _innermost_transaction(session)
 
     def outlives(self, rolled_back: SessionTransaction) -> bool:
         """Return whether this postponed database write is still needed after a rollback.
@@ -206,29 +206,31 @@ class DeferredEnqueue(Awaitable[T]):
         The write is needed if it was requested outside the transaction or savepoint
         ``rolled_back``. If the rollback undid the write, the write is marked to be executed again.
         """
-        if _is_within(self._done_within, rolled_back):
-            self._done_within = None
-        return not _is_within(self._within, rolled_back)
+        if _is_within(self._executed_in, rolled_back):
+            self._executed_in = None
+        return not _is_within(self._requested_in, rolled_back)
 
 
 def _innermost_transaction(session: Session) -> SessionTransaction | None:
     return session.get_nested_transaction() or session.get_transaction()
 
 
-def _is_within(found: SessionTransaction | None, transaction: SessionTransaction) -> bool:
-    while found is not None and found is not transaction:
-        found = found.parent
-    return found is not None
+def _is_within(candidate: SessionTransaction | None, transaction: SessionTransaction) -> bool:
+    while candidate is not None and candidate is not transaction:
+        candidate = candidate.parent
+    return candidate is not None
 
 
 def run_deferred(session: Session) -> None:
     """Execute the writes of a session that have not been awaited."""
-    for one in session.info.get(_DEFERRED, ()):
-        one.do_at_commit(session)
+    for deferred in session.info.get(_DEFERRED, ()):
+        deferred.execute_once(session)
 
 
 def _discard_deferred(session: Session, rolled_back: SessionTransaction) -> None:
-    session.info[_DEFERRED] = [one for one in session.info[_DEFERRED] if one.outlives(rolled_back)]
+    session.info[_DEFERRED] = [
+        deferred for deferred in session.info[_DEFERRED] if deferred.outlives(rolled_back)
+    ]
 
 
 def _discard_deferred_at_close(session: Session, ended: SessionTransaction) -> None:

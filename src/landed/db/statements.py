@@ -99,13 +99,13 @@ def _is_by_key(conn: Connection) -> bool:
     return BY_KEY in conn.get_execution_options()
 
 
-def sql_literals(*words: str) -> list[ColumnElement[str]]:
+def sql_literals(*values: str) -> list[ColumnElement[str]]:
     """Return string constants as SQL literals, for use with ``IN``. The values are not escaped.
 
     The query planners do not use a partial index for bound parameters. SQLite also requires the
     values in the same order as in the index.
     """
-    return [literal_column(f"'{word}'") for word in words]
+    return [literal_column(f"'{value}'") for value in values]
 
 
 def distinct_pairs(table: Table, first: str, second: str, *not_null: str) -> Select[Any]:
@@ -117,9 +117,15 @@ def distinct_pairs(table: Table, first: str, second: str, *not_null: str) -> Sel
     outer = row.c[first]
     inner = row.c[second]
 
-    def lowest(of: Any, *conditions: ColumnElement[bool]) -> Any:
+    def lowest(target: Any, *conditions: ColumnElement[bool]) -> Any:
         is_indexed = (row.c[name].is_not(None) for name in not_null)
-        return select(of).where(*conditions, *is_indexed).order_by(of).limit(1).scalar_subquery()
+        return (
+            select(target)
+            .where(*conditions, *is_indexed)
+            .order_by(target)
+            .limit(1)
+            .scalar_subquery()
+        )
 
     groups = select(lowest(outer).label(first)).cte("firsts", recursive=True)
     group = groups.c[first]
@@ -127,8 +133,8 @@ def distinct_pairs(table: Table, first: str, second: str, *not_null: str) -> Sel
     group = groups.c[first]
     pairs = select(group, lowest(inner, outer == group).label(second)).cte("pairs", recursive=True)
     group, value = pairs.c
-    following = select(group, lowest(inner, outer == group, inner > value))
-    pairs = pairs.union_all(following.where(value.is_not(None)))
+    next_pairs = select(group, lowest(inner, outer == group, inner > value))
+    pairs = pairs.union_all(next_pairs.where(value.is_not(None)))
     return select(pairs).where(pairs.c[second].is_not(None))
 
 
@@ -181,8 +187,8 @@ class StatementParts:
         document = bindparam(_ROWS + self._suffix, type_=TEXT)
         rows = func.json_to_recordset(cast(document, JSON))
         ids = rows.table_valued(column(name, ID)).render_derived(name="ids", with_types=True)
-        found = and_(is_equal, element == any_(func.array(select(ids).scalar_subquery())))
-        return found if self._by_key else and_(found, _plan_again(document))
+        condition = and_(is_equal, element == any_(func.array(select(ids).scalar_subquery())))
+        return condition if self._by_key else and_(condition, _plan_again(document))
 
     def with_fresh_plan(self, name: str) -> ColumnElement[bool]:
         """Return a true condition that keeps PostgreSQL from caching the plan. ``name`` is a non-null parameter."""
@@ -206,8 +212,8 @@ class StatementParts:
 
         A row is inserted only if it meets ``conditions``. ``values`` adds or overrides columns.
         """
-        own = {name: value for name, value in self._columns.items() if name in table.c}
-        columns = {**own, **values}
+        table_columns = {name: value for name, value in self._columns.items() if name in table.c}
+        columns = {**table_columns, **values}
         # Without a WHERE, SQLite parses the ON of ON CONFLICT as part of a join.
         source = select(*columns.values()).where(text("1 = 1"), *conditions)
         if self._insert_if is not None:
@@ -220,12 +226,14 @@ def _columns_on_sqlite(types: Mapping[str, TypeEngine[Any]]) -> dict[str, Column
     """Return one SQLite expression per column, to read rows passed as a single JSON parameter."""
     rows = func.json_each(bindparam(_ROWS, type_=TEXT)).table_valued("value")
     # OFFSET makes SQLite extract each row from the document once, instead of once per column.
-    apart = literal_column("0", NUMBER)
-    cut = select(rows.c.value).offset(apart).subquery()
+    no_offset = literal_column("0", NUMBER)
+    extracted = select(rows.c.value).offset(no_offset).subquery()
     # With an estimate of one row, SQLite looks up each row by its key. With more, it would scan a
     # table that was small when its statistics were collected.
-    as_one = text("likelihood(value <> '', 0.04)")
-    row = select(cut.c.value).where(as_one).offset(apart).subquery("each").c.value
+    one_row_estimate = text("likelihood(value <> '', 0.04)")
+    row = (
+        select(extracted.c.value).where(one_row_estimate).offset(no_offset).subquery("each").c.value
+    )
     paths = (literal_column(f"'$[{place}]'", TEXT) for place in count())
     blobs = bindparam(_BLOBS, type_=BYTES)
     columns: dict[str, ColumnElement[Any]] = {}
@@ -283,19 +291,19 @@ class Prepared:
         (``StatementParts.now``).
         """
         conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
-        given = _bind_parameters(conn.dialect, values)
+        parameters = _bind_parameters(conn.dialect, values)
         if context is not None and not is_postgres(conn.dialect):
-            given[_AT] = context.now_us()
-        return conn.execute(self._statement(conn), given)
+            parameters[_AT] = context.now_us()
+        return conn.execute(self._get_statement(conn), parameters)
 
-    def _statement(self, conn: Connection, *, is_each: bool = False) -> Executable:
+    def _get_statement(self, conn: Connection, *, is_each: bool = False) -> Executable:
         form = is_postgres(conn.dialect), is_each, _is_by_key(conn)
         if form not in self._built:
-            shape = StatementParts(
+            parts = StatementParts(
                 self._types, is_postgres=form[0], is_each=is_each, by_key=form[2]
             )
             # Without this option, an INSERT does not report its row count.
-            self._built[form] = self._build(shape).execution_options(preserve_rowcount=True)
+            self._built[form] = self._build(parts).execution_options(preserve_rowcount=True)
         return self._built[form]
 
 
@@ -317,14 +325,14 @@ def _rows_for_postgres(
     rows: Sequence[Values], types: Mapping[str, TypeEngine[Any]]
 ) -> dict[str, Any]:
     """Encode rows for ``json_to_recordset``, with bytes in PostgreSQL's hex format."""
-    written = [dict(row) for row in rows]
+    encoded_rows = [dict(row) for row in rows]
     for name, kind in types.items():
         if kind is BYTES or kind is PAYLOAD or kind is PAYLOAD_TEXT:
             for row, value in zip(
-                written, _encrypt_if_payload([row[name] for row in rows], kind), strict=True
+                encoded_rows, _encrypt_if_payload([row[name] for row in rows], kind), strict=True
             ):
                 row[name] = value if value is None or kind is PAYLOAD_TEXT else f"\\x{value.hex()}"
-    return {_ROWS: _ENCODER.encode(written).decode()}
+    return {_ROWS: _ENCODER.encode(encoded_rows).decode()}
 
 
 def _encrypt_if_payload(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
@@ -371,26 +379,28 @@ class BulkStatement(Prepared):
 
         Return the affected row count.
         """
-        return sum(result.rowcount for result in self._results(db, rows))
+        return sum(result.rowcount for result in self._execute_all(db, rows))
 
     def run_returning(self, db: AppConnection, rows: Sequence[Values]) -> list[Any]:
         """Execute the statement for all rows, and return its RETURNING rows in no particular order."""
-        return [row for result in self._results(db, rows) for row in result.all()]
+        return [row for result in self._execute_all(db, rows) for row in result.all()]
 
-    def _results(self, db: AppConnection, rows: Sequence[Values]) -> Iterator[CursorResult[Any]]:
+    def _execute_all(
+        self, db: AppConnection, rows: Sequence[Values]
+    ) -> Iterator[CursorResult[Any]]:
         if not rows:
             return
         if is_postgres(db.conn.dialect):
-            given = _rows_for_postgres(rows, self._types)
+            parameters = _rows_for_postgres(rows, self._types)
         else:
-            given = {} if len(rows) == 1 else _rows_for_sqlite(rows, self._types)
+            parameters = {} if len(rows) == 1 else _rows_for_sqlite(rows, self._types)
             # A single row is faster without JSON. SQLite would also truncate a JSON string at a
             # NUL.
-            if not given or "\\u0000" in given[_ROWS]:
+            if not parameters or "\\u0000" in parameters[_ROWS]:
                 yield from (self.execute(db, **row) for row in rows)
                 return
-            given[_AT] = db.context.now_us()
-        yield db.conn.execute(self._statement(db.conn, is_each=True), given)
+            parameters[_AT] = db.context.now_us()
+        yield db.conn.execute(self._get_statement(db.conn, is_each=True), parameters)
 
 
 class WriteStep(NamedTuple):
@@ -433,15 +443,15 @@ def insert_and_run(db: AppConnection, first: WriteStep, *inserts: WriteStep) -> 
 def _execute_combined(
     db: AppConnection, steps: Sequence[WriteStep], *, is_conditional: bool
 ) -> CursorResult[Any]:
-    given: dict[str, Any] = {}
+    parameters: dict[str, Any] = {}
     for index, (statement, rows) in enumerate(steps):
         if isinstance(statement, BulkStatement):
-            given[f"{_ROWS}_{index}"] = _rows_for_postgres(rows, statement._types)[_ROWS]
+            parameters[f"{_ROWS}_{index}"] = _rows_for_postgres(rows, statement._types)[_ROWS]
         else:
-            given |= _bind_parameters(db.conn.dialect, rows[0], f"_{index}")
+            parameters |= _bind_parameters(db.conn.dialect, rows[0], f"_{index}")
     statements = tuple(step.statement for step in steps)
     combined = _combine(statements, is_conditional=is_conditional, by_key=_is_by_key(db.conn))
-    return db.conn.execute(combined, given)
+    return db.conn.execute(combined, parameters)
 
 
 @cache
@@ -456,7 +466,7 @@ def _combine(statements: tuple[Prepared, ...], *, is_conditional: bool, by_key: 
             suffix=f"_{index}",
             insert_if=exists().select_from(ctes[0]) if is_conditional and ctes else None,
         )
-        built: Any = statement._build(parts)
-        ctes.append(built.cte(f"step_{index}"))
+        write: Any = statement._build(parts)
+        ctes.append(write.cte(f"step_{index}"))
     query = select(ctes[0]) if is_conditional else select(literal_column("1", NUMBER))
     return query.add_cte(*ctes)

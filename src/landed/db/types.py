@@ -249,7 +249,11 @@ def insert_random(table: Table, *names: str) -> None:
 def privileges_of(table: Table) -> tuple[str, ...]:
     """Return the privileges that an application needs on a table, such as ``SELECT``."""
     withheld = table.info.get("withheld", ())
-    return tuple(one for one in ("SELECT", "INSERT", "UPDATE", "DELETE") if one not in withheld)
+    return tuple(
+        privilege
+        for privilege in ("SELECT", "INSERT", "UPDATE", "DELETE")
+        if privilege not in withheld
+    )
 
 
 def withhold_privileges(table: Table, *privileges: str) -> None:
@@ -313,8 +317,8 @@ def _unless_protected(table: Table, name: str) -> str:
             return ""
 
 
-def _add_trigger(table: Table, name: str, act: str, condition: str, reason: str) -> None:
-    begin = f"CREATE TRIGGER {table.name}_{name} BEFORE {act} ON %(fullname)s FOR EACH ROW"
+def _add_trigger(table: Table, name: str, operation: str, condition: str, reason: str) -> None:
+    begin = f"CREATE TRIGGER {table.name}_{name} BEFORE {operation} ON %(fullname)s FOR EACH ROW"
     message = f"'{table.name}: {reason}'"
     on_sqlite = f"{begin} {condition} BEGIN SELECT RAISE(ABORT, {message}); END"
     on_postgres = f"{begin} {condition} EXECUTE FUNCTION {SCHEMA}.landed_reject({message})"
@@ -327,9 +331,9 @@ def _for_dialect(statement: str, differs: str, mark: str) -> str:
     return statement.replace("{differs}", differs).replace("{mark}", mark)
 
 
-def _add_ddl(made: MetaData | Table, when: str, dialect: str, statement: str) -> None:
+def _add_ddl(target: MetaData | Table, when: str, dialect: str, statement: str) -> None:
     ddl = DDL(statement).execute_if(dialect=dialect)  # type: ignore[no-untyped-call]  # SQLAlchemy's
-    event.listen(made, when, ddl)
+    event.listen(target, when, ddl)
 
 
 # --- Column constructors

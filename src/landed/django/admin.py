@@ -67,13 +67,13 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         if request.method not in ("GET", "HEAD") and not self.has_change_permission(request):
             title = "You need the permission landed.change_incident."
             return JsonResponse({"title": title}, status=403)
-        if int(number) >= len(found := _with_dashboard()):
+        if int(number) >= len(dashboards := _with_dashboard()):
             raise Http404(f"There is no Landed application number {number}.")
         query = request.META.get("QUERY_STRING", "")
         # Django has checked the origin, and knows about proxies and CSRF_TRUSTED_ORIGINS.
         headers = {name: value for name, value in request.headers.items() if name != "Origin"}
         result = sync.respond(
-            found[int(number)].intake,
+            dashboards[int(number)].intake,
             sync.HttpRequest(request.method, rest, query, headers, request.read),
             actor=lambda: Operator(str(request.user.get_username())),
             only="dashboard",
@@ -87,8 +87,8 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
 
 
 def _with_dashboard() -> list[Any]:
-    found = applications(with_runtime=False)
-    return [landed for landed in found if landed._resources.has_dashboard(has_auth=True)]
+    landed_objects = applications(with_runtime=False)
+    return [landed for landed in landed_objects if landed._resources.has_dashboard(has_auth=True)]
 
 
 def _for_manage_py(command: re.Match[bytes]) -> bytes:

@@ -49,17 +49,17 @@ class LandedConfig(AppConfig):  # type: ignore[misc]
 
 def default_application() -> Any:
     """Return the project's only ``Landed`` object, for ``manage.py landed``."""
-    found = applications() or applications(with_runtime=False)
-    if not found:
+    landed_objects = applications() or applications(with_runtime=False)
+    if not landed_objects:
         raise ConfigurationError(
             "The project has no Landed object. Create it in the module `effects` of an installed app."
         )
-    if len(found) > 1:
-        names = ", ".join(one.name for one in found)
+    if len(landed_objects) > 1:
+        names = ", ".join(landed.name for landed in landed_objects)
         raise ConfigurationError(
             f"The project has several Landed objects ({names}). Set LANDED_APP=MODULE:APP."
         )
-    return found[0]
+    return landed_objects[0]
 
 
 def check_applications(**_: object) -> list[Any]:
@@ -67,13 +67,15 @@ def check_applications(**_: object) -> list[Any]:
 
     The checks open no connection and read no secret.
     """
-    found = [one for landed in applications(with_runtime=False) for one in _check(landed)]
+    messages = [
+        message for landed in applications(with_runtime=False) for message in _check(landed)
+    ]
     seen: set[str] = set()
     for landed in applications():
         shared = [f"the source {name!r}" for name in landed.intake.sources]
         if landed.runtime.has_implicit_session:
             shared.append(f"the database {landed.runtime.alias!r}")
-        found += [
+        messages += [
             checks.Error(
                 f"Two Landed objects use {name}.",
                 "Create one Landed object for each database, and import it where you need it.",
@@ -83,23 +85,23 @@ def check_applications(**_: object) -> list[Any]:
             if name in seen
         ]
         seen.update(shared)
-    return found
+    return messages
 
 
 def check_middleware(**_: object) -> list[Any]:
     """Report a missing or misplaced middleware, if the project uses ``@landed.once``."""
-    listed = list(settings.MIDDLEWARE or ())
-    if not any(landed._resources.has_once for landed in applications()) or set(listed[:1]) & {
+    middleware = list(settings.MIDDLEWARE or ())
+    if not any(landed._resources.has_once for landed in applications()) or set(middleware[:1]) & {
         *_MIDDLEWARE
     }:
         return []
     hint = (
         f'Make "{_MIDDLEWARE[0]}" the first entry of MIDDLEWARE, or "{_MIDDLEWARE[1]}" under ASGI.'
     )
-    if set(listed).isdisjoint(_MIDDLEWARE):
+    if set(middleware).isdisjoint(_MIDDLEWARE):
         return [checks.Error("@landed.once needs Landed's middleware.", hint, id="landed.E007")]
     # Not an error, because tracing libraries insert their own middleware there.
-    problem = f"If {listed[0]} commits and then fails, a retry still gets the view's response."
+    problem = f"If {middleware[0]} commits and then fails, a retry still gets the view's response."
     return [checks.Warning(problem, hint, id="landed.W005")]
 
 
@@ -108,7 +110,7 @@ def check_deployment(**_: object) -> list[Any]:
 
     A web server would notice a missing secret only at the first webhook.
     """
-    return [one for landed in applications() for one in _check_secrets(landed)]
+    return [message for landed in applications() for message in _check_secrets(landed)]
 
 
 def _check_secrets(landed: Any) -> Iterator[Any]:
@@ -180,7 +182,9 @@ def _check_registrations(landed: Any) -> Iterator[Any]:
             "If all its work uses shared tables, add landed.E006 to SILENCED_SYSTEM_CHECKS.",
             id="landed.E006",
         )
-    webhooks = [name for name, one in landed.intake.sources.items() if not isinstance(one, Inbox)]
+    webhooks = [
+        name for name, source in landed.intake.sources.items() if not isinstance(source, Inbox)
+    ]
     for name in webhooks[:1]:
         try:
             reverse("landed:webhook", args=[name])

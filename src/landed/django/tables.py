@@ -81,19 +81,21 @@ def flush_statements(wrapper: Wrapper) -> list[str]:
         ]
         # A feed's position is a record of its stored events, so it goes with them.
         table = meta.fullname if wrapper.vendor == "postgresql" else meta.name
-        forget = f"DELETE FROM {table} WHERE substr(name, 1, {len(FEED_CURSOR)}) = '{FEED_CURSOR}'"  # noqa: S608
-        cursors = [forget] if migrations.read_version(conn) else []
+        delete_cursors = (
+            f"DELETE FROM {table} WHERE substr(name, 1, {len(FEED_CURSOR)}) = '{FEED_CURSOR}'"  # noqa: S608
+        )
+        cursors = [delete_cursors] if migrations.read_version(conn) else []
         if wrapper.vendor == "postgresql":
             truncate = f"TRUNCATE {', '.join(f'{SCHEMA}.{name}' for name in names)}"
             return [truncate, *cursors] if names else []
         # SQLite has no TRUNCATE, and triggers protect some tables from DELETE.
-        found: Any = conn.exec_driver_sql(
+        triggers: Any = conn.exec_driver_sql(
             "SELECT name, sql FROM sqlite_master WHERE type = 'trigger' AND name GLOB 'landed_*_no_delete'"
         ).all()
     return [
-        *(f"DROP TRIGGER {name}" for name, _ in found),
+        *(f"DROP TRIGGER {name}" for name, _ in triggers),
         *(f"DELETE FROM {name}" for name in names),  # noqa: S608  # Landed's own names
-        *(sql for _, sql in found),
+        *(sql for _, sql in triggers),
         *cursors,
     ]
 

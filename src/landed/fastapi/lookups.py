@@ -46,12 +46,12 @@ def key_router(
             routes.
     """
     router = APIRouter()
-    who = depend_on(landed._resources.choose_caller(caller))
+    caller_dependency = depend_on(landed._resources.choose_caller(caller))
     _ = landed.runtime  # its pool commits the tombstones
     store = landed._resources.keys
 
     async def respond(
-        act: Callable[[Connection, KeyedOperation], KeyStatus],
+        action: Callable[[Connection, KeyedOperation], KeyStatus],
         user: object,
         key: str,
         statuses: dict[KeyState, int],
@@ -60,7 +60,7 @@ def key_router(
             raise key_problem(ProblemCode.UNAUTHENTICATED)
         operation = store.operation_of(key, user)
         with reporting_outages():
-            result = await store.commit(lambda conn: act(conn, operation))
+            result = await store.commit(lambda conn: action(conn, operation))
         state = result.state
         stored = result.response
         if stored is not None and stored.status in capabilities.rejections:
@@ -73,11 +73,11 @@ def key_router(
         headers |= {name: value for name, value in stored.headers if name.lower() in _FORWARDED}
         return Response(stored.body, status, headers)
 
-    async def get_key(key: str, user: Annotated[Any, who]) -> Response:
+    async def get_key(key: str, user: Annotated[Any, caller_dependency]) -> Response:
         """Return the state of an idempotency key, and its stored response if it has one."""
         return await respond(key_status, user, key, _OF_LOOKUP)
 
-    async def post_tombstone(key: str, user: Annotated[Any, who]) -> Response:
+    async def post_tombstone(key: str, user: Annotated[Any, caller_dependency]) -> Response:
         """Make sure that no request with this key runs. Returns 409 if one has already completed."""
         return await respond(tombstone, user, key, _OF_TOMBSTONE)
 

@@ -81,7 +81,7 @@ def install(
             _check_started(landed, scope["router"])
 
     @asynccontextmanager
-    async def joined(running: Any) -> AsyncIterator[Any]:
+    async def joined_lifespan(running: Any) -> AsyncIterator[Any]:
         # The application's own lifespan comes first, because it may create the engine or the tables.
         async with own_lifespan(running) as state:
             configure_worker()  # again, because a mounted application has its own options
@@ -96,7 +96,7 @@ def install(
     if Problem not in app.exception_handlers:
         app.add_exception_handler(Problem, _send_problem)
     app.openapi = lambda: describe_keys(own_openapi())  # type: ignore[method-assign]  # as FastAPI advises
-    router.lifespan_context = joined
+    router.lifespan_context = joined_lifespan
     router.routes.insert(0, _LazyMount(router, build_asgi))  # ahead of any catch-all route
 
 
@@ -108,7 +108,7 @@ def _check_started(landed: Landed, root: object) -> None:
     is_idle = landed._resources.has_work and not (
         landed._resources.is_running or landed.runtime.is_in_test
     )
-    if is_idle and not any(each.router is root for each in landed._resources.web_apps):
+    if is_idle and not any(app.router is root for app in landed._resources.web_apps):
         raise ConfigurationError(
             "This application is mounted, so its lifespan does not run and no worker would run its work. "
             "Call install(landed, ...) on the outermost application too, or give that one "

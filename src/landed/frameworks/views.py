@@ -40,13 +40,13 @@ def create_once(
     if not isinstance(require_key, bool):
         raise ConfigurationError(f"require_key= must be True or False, not {require_key!r}.")
 
-    def decorate(found: Callable[..., Any], /) -> Callable[..., Any]:
-        if isinstance(found, type) or not callable(found):
+    def decorate(function: Callable[..., Any], /) -> Callable[..., Any]:
+        if isinstance(function, type) or not callable(function):
             raise ConfigurationError(
-                f"@landed.once decorates a function or a method, not {found!r}. Pass options by "
+                f"@landed.once decorates a function or a method, not {function!r}. Pass options by "
                 "name, as in @landed.once(require_key=False)."
             )
-        name = full_name(found if hasattr(found, "__qualname__") else type(found))
+        name = full_name(function if hasattr(function, "__qualname__") else type(function))
         route = Route(
             get_store(),
             name,
@@ -54,7 +54,7 @@ def create_once(
             is_key_optional=not require_key,
             is_repeatable=on_unknown == "retry",
         )
-        return _protect(found, route)
+        return _protect(function, route)
 
     return decorate
 
@@ -73,28 +73,28 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
         )
 
     def call(*args: Any, **kwargs: Any) -> Any:
-        begun = None
+        claimed = None
         if FASTAPI_PARAMETER not in kwargs:
             if begin := _find_begin(route, args, kwargs, is_required=not is_endpoint):
-                begun = begin()
+                claimed = begin()
         elif (keyed := _take_request(kwargs)) is not None:
-            begun, request = keyed
-            begun.claim_sync(route, request)
-        if isinstance(begun, RequestAttempt):
-            return begun.call_sync(lambda: function(*args, **kwargs))
-        return function(*args, **kwargs) if begun is None else begun
+            claimed, request = keyed
+            claimed.claim_sync(route, request)
+        if isinstance(claimed, RequestAttempt):
+            return claimed.call_sync(lambda: function(*args, **kwargs))
+        return function(*args, **kwargs) if claimed is None else claimed
 
     async def call_async(*args: Any, **kwargs: Any) -> Any:
-        begun = None
+        claimed = None
         if FASTAPI_PARAMETER not in kwargs:
             if begin := _find_begin(route, args, kwargs, is_required=not is_endpoint):
-                begun = await _off_loop(begin)
+                claimed = await _run_off_loop(begin)
         elif (keyed := _take_request(kwargs)) is not None:
-            begun, request = keyed
-            await begun.claim(route, request)
-        if isinstance(begun, RequestAttempt):
-            return await begun.call(lambda: function(*args, **kwargs))
-        return await function(*args, **kwargs) if begun is None else begun
+            claimed, request = keyed
+            await claimed.claim(route, request)
+        if isinstance(claimed, RequestAttempt):
+            return await claimed.call(lambda: function(*args, **kwargs))
+        return await function(*args, **kwargs) if claimed is None else claimed
 
     wrapper: Any = functools.wraps(function)(call_async if _is_async(function) else call)
     if is_endpoint:
@@ -120,7 +120,7 @@ def _may_be_endpoint(function: Callable[..., Any]) -> bool:
     if sys.modules.get("fastapi") is None:
         return False
     parameters = signature_of(function).parameters
-    if any(one.kind is one.VAR_POSITIONAL for one in parameters.values()):
+    if any(parameter.kind is parameter.VAR_POSITIONAL for parameter in parameters.values()):
         return False
     if not is_django_project() or "request" not in parameters:
         return True
@@ -134,7 +134,7 @@ def _is_async(function: Callable[..., Any]) -> bool:
     return inspect.iscoroutinefunction(function)
 
 
-async def _off_loop(begin: Callable[[], Any]) -> Any:
+async def _run_off_loop(begin: Callable[[], Any]) -> Any:
     from asgiref.sync import sync_to_async  # async views need it in both Django and Flask
 
     return await sync_to_async(begin)()

@@ -211,11 +211,11 @@ class KeyStore:
             raise key_problem(ProblemCode.KEY_INVALID, str(e)) from None
 
     def commit_for_key(
-        self, act: Callable[[Connection, KeyedOperation], T], key: str, caller: object
+        self, action: Callable[[Connection, KeyedOperation], T], key: str, caller: object
     ) -> T:
         """Look up or block a caller's key with ``act``, in a transaction of Landed's own."""
         operation = self.operation_of(key, caller)
-        return self.commit_sync(lambda conn: act(conn, operation))
+        return self.commit_sync(lambda conn: action(conn, operation))
 
     def count_replay(self, name: str) -> None:
         """Count a call that received a stored outcome. Without a runtime, there are no metrics."""
@@ -267,9 +267,9 @@ class KeyStore:
         bind = None if self.scoped is None else write_bind(self.scoped())
         if not isinstance(bind, Connection):
             return self
-        pinned = copy.copy(self)
-        pinned.sessions = sessionmaker(bind)
-        return pinned
+        store = copy.copy(self)
+        store.sessions = sessionmaker(bind)
+        return store
 
     def commit_sync(
         self, work: Work[T], *, is_atomic: bool = True, priority: Priority = Priority.NORMAL
@@ -286,7 +286,7 @@ class KeyStore:
 
             return from_thread.run(self.commit, work)
         if self._is_test_bind:
-            return commit_on(self._bind, partial(self._in_test, work))
+            return commit_on(self._bind, partial(self._run_in_test, work))
         database = self.create_runtime().database.with_priority(priority)
         if not are_tables_known(database.engine):
             database.transact_sync(self._prepare_tables, is_read_committed=True)
@@ -300,7 +300,7 @@ class KeyStore:
         if self._is_test_bind:
             bind = getattr(self._bind, "sync_connection", None) or sync_engine_of(self._bind)
             return await AsyncSession().run_sync(
-                lambda _: commit_on(bind, partial(self._in_test, work))
+                lambda _: commit_on(bind, partial(self._run_in_test, work))
             )
         database = self.create_runtime().database.with_priority(priority)
         if not are_tables_known(database.engine):
@@ -320,7 +320,7 @@ class KeyStore:
             return bind is not None
         return bind.name == "sqlite" and bind.url.database in (None, "", ":memory:")
 
-    def _in_test(self, work: Work[T], conn: Connection) -> T:
+    def _run_in_test(self, work: Work[T], conn: Connection) -> T:
         ensure_tables(conn, auto_migrate=self.auto_migrate, is_inline=True)
         return work(conn)
 
@@ -333,7 +333,7 @@ class KeyStore:
         An unreachable database is not an error here, because the first request checks again.
         """
         with suppress(DBAPIError, OSError):
-            await self._on_application_engine(check_tables)
+            await self._run_on_application_engine(check_tables)
 
     # --- Expiry
 
@@ -354,14 +354,14 @@ class KeyStore:
             ensure_tables(conn, auto_migrate=self.auto_migrate, is_inline=True)
             return records.erase_expired(conn, ttl_us, rows_max=_ERASED_MAX)
 
-        erased = 0
-        found = _ERASED_MAX
-        while found == _ERASED_MAX:
-            found = await self._on_application_engine(erase) or 0
-            erased += found
-        return erased
+        erased_count = 0
+        batch_count = _ERASED_MAX
+        while batch_count == _ERASED_MAX:
+            batch_count = await self._run_on_application_engine(erase) or 0
+            erased_count += batch_count
+        return erased_count
 
-    async def _on_application_engine(self, work: Work[T]) -> T | None:
+    async def _run_on_application_engine(self, work: Work[T]) -> T | None:
         engine = self._bind
         if isinstance(engine, AsyncEngine):
             with Deadline(engine.sync_engine):

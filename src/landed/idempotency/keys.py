@@ -214,20 +214,20 @@ def bind_call(key: Key, function: Callable[..., Any], arguments: object) -> byte
     """
     inner = inspect.unwrap(function)
     name = full_name(inner) if hasattr(inner, "__qualname__") else "<callable>"
-    call = digest_parts(name.encode(), msgspec.msgpack.encode(_describe(arguments)))
+    call_digest = digest_parts(name.encode(), msgspec.msgpack.encode(_to_canonical(arguments)))
     if key._request is None:
         if "<" in name:
             raise ConfigurationError(
                 f"With Key.shared, a retry is recognized by its function and arguments, so {name} "
                 "cannot be used. Define the function in a module, and pass its inputs as arguments."
             )
-        return call
-    if key._is_decided or key._call not in (None, call):
+        return call_digest
+    if key._is_decided or key._call not in (None, call_digest):
         raise ConfigurationError(
             "A request's key is for one operation, and this request has used it already. Do all the "
             "work in one call."
         )
-    key._call = call
+    key._call = call_digest
     return key._request.fingerprint
 
 
@@ -246,10 +246,10 @@ def full_name(function: Callable[..., Any]) -> str:
     return f"{module}.{function.__qualname__}"
 
 
-def _describe(value: Any) -> object:
+def _to_canonical(value: Any) -> object:
     """Return nested lists of strings that are equal only for equal data, in every process."""
     if isinstance(value, Enum):
-        return [type(value).__name__, _describe(value.value)]
+        return [type(value).__name__, _to_canonical(value.value)]
     if value is None or isinstance(value, bool | bytes):
         return value
     if isinstance(value, str):
@@ -263,12 +263,15 @@ def _describe(value: Any) -> object:
     if isinstance(value, UUID | timedelta):
         return str(value)
     if isinstance(value, list | tuple):
-        return ["list", *map(_describe, value)]
+        return ["list", *map(_to_canonical, value)]
     if isinstance(value, set | frozenset | Mapping):
         members = value.items() if isinstance(value, Mapping) else value
-        return ["unordered", *sorted(msgspec.msgpack.encode(_describe(one)) for one in members)]
+        return [
+            "unordered",
+            *sorted(msgspec.msgpack.encode(_to_canonical(member)) for member in members),
+        ]
     if hasattr(value, "get_secret_value"):
-        return _describe(value.get_secret_value())
+        return _to_canonical(value.get_secret_value())
     if hasattr(value, "model_fields_set"):  # a default may be a new time or id in each attempt
         fields = {name: getattr(value, name) for name in value.model_fields_set}
     elif dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -281,7 +284,12 @@ def _describe(value: Any) -> object:
             "dates, UUIDs, enums, collections, dataclasses or Pydantic models."
         )
     # An absent field equals None, so a release that adds an optional one still recognizes a retry.
-    return [type(value).__name__, _describe({n: v for n, v in fields.items() if v is not None})]
+    return [
+        type(value).__name__,
+        _to_canonical(
+            {name: field_value for name, field_value in fields.items() if field_value is not None}
+        ),
+    ]
 
 
 def _format_number(number: float | Decimal) -> str:

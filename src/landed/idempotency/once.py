@@ -99,12 +99,16 @@ class RequestAttempt:
     @property
     def replay(self) -> StoredResponse | None:
         """The stored response, which the middleware sends instead of the application's."""
-        if self._claimed is None or (found := self._claimed[1].found) is None:
+        if self._claimed is None or (stored_outcome := self._claimed[1].stored_outcome) is None:
             return None
         # CORS headers depend on the retry's origin, and an operator's response has none.
         own = [] if self._head is None else filter(_is_cors, self._head.headers)
-        headers = [*filterfalse(_is_cors, found[1].headers), *own, ("idempotent-replayed", "true")]
-        return replace(found[1], headers=headers)
+        headers = [
+            *filterfalse(_is_cors, stored_outcome[1].headers),
+            *own,
+            ("idempotent-replayed", "true"),
+        ]
+        return replace(stored_outcome[1], headers=headers)
 
     @property
     def has_started(self) -> bool:
@@ -136,21 +140,21 @@ class RequestAttempt:
         Raises:
             KeyProblem: The function must not start. The middleware may send ``replay`` instead.
         """
-        store = self._begin(route, request)
+        store = self._prepare_claim(route, request)
         with reporting_outages(), waiting_once():
-            while pause_s := store.commit_sync(self._take, is_atomic=False):
+            while pause_s := store.commit_sync(self._try_claim, is_atomic=False):
                 time.sleep(pause_s)
-        self._start()
+        self._mark_started()
 
     async def claim(self, route: Route, request: KeyedRequest) -> None:
         """Commit the request's key like ``claim_sync``, without blocking the event loop."""
-        store = self._begin(route, request)
+        store = self._prepare_claim(route, request)
         with reporting_outages(), waiting_once():
-            while pause_s := await store.commit(self._take, is_atomic=False):  # noqa: ASYNC110  # another process may have the key
+            while pause_s := await store.commit(self._try_claim, is_atomic=False):  # noqa: ASYNC110  # another process may have the key
                 await asyncio.sleep(pause_s)
-        self._start()
+        self._mark_started()
 
-    def _begin(self, route: Route, request: KeyedRequest) -> KeyStore:
+    def _prepare_claim(self, route: Route, request: KeyedRequest) -> KeyStore:
         if self._keys:
             raise _key_used_twice_error()
         if request.identity.fence is not None:  # its sender would rely on it
@@ -166,7 +170,7 @@ class RequestAttempt:
             self._claimed = (route, claim)
         return route.store
 
-    def _take(self, conn: Connection) -> float:
+    def _try_claim(self, conn: Connection) -> float:
         assert self._claimed is not None
         claim = self._claimed[1]
         pause_s = claim.take(conn, (RowState.RESPONSE,))
@@ -181,13 +185,13 @@ class RequestAttempt:
             return pause_s
         return 0 if claim.is_running_elsewhere else pause_s  # the middleware waits for that
 
-    def _look(self, conn: Connection) -> float:
+    def _poll_claim(self, conn: Connection) -> float:
         assert self._claimed is not None
         claim = self._claimed[1]
-        pause_s = claim.look(conn, (RowState.RESPONSE,))
+        pause_s = claim.poll(conn, (RowState.RESPONSE,))
         return pause_s if claim.is_running_elsewhere else 0
 
-    def _start(self) -> None:
+    def _mark_started(self) -> None:
         assert self._claimed is not None
         if not self._claimed[1].is_owned:
             raise key_problem(ProblemCode.KEY_IN_USE)  # the middleware may replace its response
@@ -288,13 +292,13 @@ class RequestAttempt:
         application's locks, connections or session data. If none comes, its 409 stands.
         """
         with suppress(KeyProblem), reporting_outages():
-            while (store := self._awaited()) and (
+            while (store := self._store_to_poll()) and (
                 pause_s := store.commit_sync(
-                    self._look, is_atomic=False, priority=Priority.BACKGROUND
+                    self._poll_claim, is_atomic=False, priority=Priority.BACKGROUND
                 )
             ):
                 time.sleep(pause_s)
-        for store, work in self._completions():
+        for store, work in self._end_attempt():
             try:
                 return store.commit_sync(work, is_atomic=False, priority=Priority.URGENT)
             except Exception as e:  # noqa: BLE001  # the client must still get its response
@@ -304,26 +308,26 @@ class RequestAttempt:
     async def finish(self) -> None:
         """Store how the request ended like ``finish_sync``, without blocking the event loop."""
         with suppress(KeyProblem), reporting_outages():
-            while (store := self._awaited()) and (  # noqa: ASYNC110
+            while (store := self._store_to_poll()) and (  # noqa: ASYNC110
                 pause_s := await store.commit(
-                    self._look, is_atomic=False, priority=Priority.BACKGROUND
+                    self._poll_claim, is_atomic=False, priority=Priority.BACKGROUND
                 )
             ):
                 await asyncio.sleep(pause_s)
-        for store, work in self._completions():
+        for store, work in self._end_attempt():
             try:
                 return await store.commit(work, is_atomic=False, priority=Priority.URGENT)
             except Exception as e:  # noqa: BLE001
                 self._log_failure(e)
         return None
 
-    def _awaited(self) -> KeyStore | None:
+    def _store_to_poll(self) -> KeyStore | None:
         """Return the store to watch, if the application has answered a duplicate of a running request."""
         if self._claimed is None or self._head is None or self._stage is not _Stage.CLAIMED:
             return None
         return self._claimed[0].store if self._claimed[1].is_running_elsewhere else None
 
-    def _completions(self) -> list[tuple[KeyStore, Callable[[Connection], None]]]:
+    def _end_attempt(self) -> list[tuple[KeyStore, Callable[[Connection], None]]]:
         """End the attempt, and return the tries of the work that completes or deletes its row."""
         with self._lock:
             # A timeout middleware cannot stop a thread, and a retry must not run beside it.
@@ -336,8 +340,8 @@ class RequestAttempt:
         if self._claimed is None or stage is _Stage.FINISHED:
             return []
         route, claim = self._claimed
-        outcome = self._outcome()._replace(error=self._error)
-        if claim.found is not None:
+        outcome = self._build_outcome()._replace(error=self._error)
+        if claim.stored_outcome is not None:
             route.store.count_replay(route.name)
         if claim.needs_escalation:
             return [(route.store, claim.escalate)]
@@ -360,7 +364,7 @@ class RequestAttempt:
         # Twice, because the connection may have been closed while the function ran.
         return [(route.store, complete)] * 2
 
-    def _outcome(self) -> CallOutcome:
+    def _build_outcome(self) -> CallOutcome:
         if self._head is None:
             return records.NO_RESPONSE
         # A framework turns an unhandled exception into a 500 before the middleware sees it.
@@ -399,18 +403,18 @@ def _unwrap(endpoint: Any) -> list[Any]:
 
 def is_protected(endpoint: object) -> bool:
     """Return whether a route's function has ``@landed.once``, perhaps below other decorators."""
-    return any(each in WRAPPERS for each in _unwrap(endpoint))
+    return any(function in WRAPPERS for function in _unwrap(endpoint))
 
 
 def check_order(endpoints: Iterable[Any]) -> None:
     """Raise ``ConfigurationError`` if a function became a route before ``@landed.once`` wrapped it."""
-    bare: set[Any] = set()
+    unprotected: set[Any] = set()
     protected: set[Any] = set()
     for endpoint in endpoints:
-        (protected if is_protected(endpoint) else bare).update(_unwrap(endpoint))
-    for each in bare - protected:
-        if each in DECORATED:
-            raise misplaced_decorator(each)
+        (protected if is_protected(endpoint) else unprotected).update(_unwrap(endpoint))
+    for function in unprotected - protected:
+        if function in DECORATED:
+            raise misplaced_decorator(function)
 
 
 def misplaced_decorator(function: Callable[..., Any]) -> ConfigurationError:

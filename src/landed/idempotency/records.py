@@ -95,7 +95,7 @@ class StoredResponse:
 
 def encode_response(response: StoredResponse) -> bytes:
     """Return a response's headers and body as they are stored."""
-    headers = [one for one in response.headers if one[0].lower() not in _NOT_STORED]
+    headers = [header for header in response.headers if header[0].lower() not in _NOT_STORED]
     return json.dumps(headers).encode() + b"\n" + response.body
 
 
@@ -182,8 +182,8 @@ def _build_statement(template: str, idle_limit: str | None) -> TextClause:
             is_unlocked="pg_catalog.pg_try_advisory_xact_lock(:lock)",
             settings=f"{DURABLE}, {idle_limit}",
         )
-    used = (bindparam(name, type_=kind) for name, kind in _TYPES.items() if f":{name}" in sql)
-    return text(sql).bindparams(*used)
+    parameters = (bindparam(name, type_=kind) for name, kind in _TYPES.items() if f":{name}" in sql)
+    return text(sql).bindparams(*parameters)
 
 
 def _now(conn: Connection) -> ColumnElement[int]:
@@ -254,13 +254,13 @@ class KeyClaim:
         """This call has inserted the row or taken it over, so it may run the function."""
         self.may_own = False
         """It may have, because the insert's result was lost."""
-        self.found: tuple[RowState, StoredResponse] | None = None
+        self.stored_outcome: tuple[RowState, StoredResponse] | None = None
         """The outcome of an earlier call."""
-        self.found_subclass: str | None = None
+        self.stored_subclass: str | None = None
         self.is_running_elsewhere = False
         """Another request has committed the key, and has not ended yet."""
         self.has_standby = False
-        """``found`` must not be reported before its transaction has committed. See ``await_standby``."""
+        """``stored_outcome`` must not be reported before its transaction has committed. See ``await_standby``."""
         self._until_s = time.monotonic() + timing.wait_s
         self._pause_s = 0.005
         scope = operation.scope.encode()
@@ -311,13 +311,13 @@ class KeyClaim:
             if self.is_owned:
                 return 0
             row = self._find(conn)
-        return self._read(row, replayable)
+        return self._interpret_row(row, replayable)
 
-    def look(self, conn: Connection, replayable: Collection[RowState]) -> float:
+    def poll(self, conn: Connection, replayable: Collection[RowState]) -> float:
         """Read the row of another call like ``take``, without inserting one."""
-        return self._read(self._find(conn), replayable)
+        return self._interpret_row(self._find(conn), replayable)
 
-    def _read(self, row: Row[Any] | None, replayable: Collection[RowState]) -> float:
+    def _interpret_row(self, row: Row[Any] | None, replayable: Collection[RowState]) -> float:
         self.is_running_elsewhere = False
         if row is not None:
             if row.state == RowState.TOMBSTONED:
@@ -330,8 +330,8 @@ class KeyClaim:
                     ProblemCode.KEY_IN_USE
                 )  # it has just failed, and the next retry runs
             if row.state in replayable:
-                self.found_subclass = row.error_type
-                self.found = (
+                self.stored_subclass = row.error_type
+                self.stored_outcome = (
                     RowState(row.state),
                     decode_response(row.status, if_readable(row.outcome)),
                 )
@@ -555,29 +555,31 @@ def erase_expired(conn: Connection, ttl_us: int, *, rows_max: int) -> int:
     """Erase at most ``rows_max`` outcomes that are older than ``ttl_us``, and return the count."""
     is_old = keys.c.recorded_at < _now(conn) - min(ttl_us, _VERSION_MAX // 2)
     is_abandoned = keys.c.is_repeatable & (keys.c.unknown_at <= _now(conn))
-    due = (
+    expired_keys = (
         select(keys.c.key_digest)
         .where(is_old, keys.c.erased_at.is_(None), keys.c.unknown_at.is_(None) | is_abandoned)
         .order_by(keys.c.recorded_at)
         .limit(rows_max)
         .with_for_update(skip_locked=True)
     )
-    erasing = _build_erasure(conn).values(**_NO_DETAILS)
-    return conn.execute(erasing.where(is_among(conn, keys.c.key_digest, due))).rowcount
+    statement = _build_erasure(conn).values(**_NO_DETAILS)
+    return conn.execute(statement.where(is_among(conn, keys.c.key_digest, expired_keys))).rowcount
 
 
 def find_responses(conn: Connection, scopes: Collection[str]) -> Sequence[bytes]:
     """Return the digests of the keys in these scopes that have not been erased."""
-    is_theirs = keys.c.scope_digest.in_([digest_parts(scope.encode()) for scope in scopes])
-    query = select(keys.c.key_digest).where(is_theirs, keys.c.erased_at.is_(None))
+    is_in_scope = keys.c.scope_digest.in_([digest_parts(scope.encode()) for scope in scopes])
+    query = select(keys.c.key_digest).where(is_in_scope, keys.c.erased_at.is_(None))
     return conn.scalars(query).all()
 
 
 def erase_responses(conn: Connection, digests: Sequence[bytes]) -> int:
     """Erase the outcomes and callers of these keys, and return the count."""
     pages = (digests[start : start + _PAGE] for start in range(0, len(digests), _PAGE))
-    erasing = _build_erasure(conn)
-    return sum(conn.execute(erasing.where(keys.c.key_digest.in_(page))).rowcount for page in pages)
+    statement = _build_erasure(conn)
+    return sum(
+        conn.execute(statement.where(keys.c.key_digest.in_(page))).rowcount for page in pages
+    )
 
 
 def _build_erasure(conn: Connection) -> Update:

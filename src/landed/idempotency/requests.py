@@ -77,12 +77,14 @@ def hash_request(
     Only the first ``PREFIX_BYTES`` of ``body`` count, and then ``length``, its ``Content-Length``. A retry may
     choose another multipart boundary, and another layout for JSON of up to 64 KiB.
     """
-    kind = content_type.partition(";")[0].strip().lower()
+    media_type = content_type.partition(";")[0].strip().lower()
     body = body[:PREFIX_BYTES]
     length = length if len(body) == PREFIX_BYTES else ""
-    if kind.startswith("multipart/") and (found := _BOUNDARY.search(content_type)):
-        body = digest_parts(*body.split(b"--" + found[1].encode("latin-1", "replace"), _PARTS_MAX))
-    elif kind.endswith("json") and len(body) <= _JSON_BYTES_MAX:
+    if media_type.startswith("multipart/") and (boundary := _BOUNDARY.search(content_type)):
+        body = digest_parts(
+            *body.split(b"--" + boundary[1].encode("latin-1", "replace"), _PARTS_MAX)
+        )
+    elif media_type.endswith("json") and len(body) <= _JSON_BYTES_MAX:
         with suppress(NotExactError):  # then it is compared byte for byte
             body = canonical_json(parse_json(body))
     # Replicas of one site may be reached on different ports.
@@ -134,7 +136,7 @@ def _single_header(lines: list[tuple[str, str]], name: str) -> str | None:
 
     Raises ``KeyProblem`` if the header is repeated, because its value is then ambiguous.
     """
-    values = [value for found, value in lines if found == name]
+    values = [value for header_name, value in lines if header_name == name]
     if len(values) > 1:
         raise key_problem(
             ProblemCode.MALFORMED,

@@ -46,13 +46,13 @@ def describe_error(error: BaseException, function: str) -> RouteError:
 def _find_calls(error: BaseException, package: str) -> dict[str, str]:
     """Return the source text of each of the application's lines in a traceback, by its location."""
     source_at = {}
-    for frame, number in traceback.walk_tb(error.__traceback__):
+    for frame, line_number in traceback.walk_tb(error.__traceback__):
         module = str(frame.f_globals.get("__name__"))
         # An application that is installed like a library is recognized by its route's package.
         if is_application_frame(frame) or module.partition(".")[0] == package:
             code = frame.f_code
-            place = f"{code.co_name}, in {Path(code.co_filename).name} line {number}"
-            line = linecache.getline(code.co_filename, number).strip()
+            location = f"{code.co_name}, in {Path(code.co_filename).name} line {line_number}"
+            line = linecache.getline(code.co_filename, line_number).strip()
             # The offset separates equal lines in one function, such as two commits.
-            source_at[place] = f"{code.co_name} {number - code.co_firstlineno} {line}"
+            source_at[location] = f"{code.co_name} {line_number - code.co_firstlineno} {line}"
     return source_at

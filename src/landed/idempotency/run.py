@@ -86,10 +86,10 @@ class KeyedCall:
             self.claim = store.claim_for_request(self._request, db)
         else:
             arguments = signature.bind(*args, **kwargs).arguments
-            data = {
+            compared_arguments = {
                 name: value for name, value in arguments.items() if db is None or value is not db
             }
-            fingerprint = bind_call(self._key, function, data)
+            fingerprint = bind_call(self._key, function, compared_arguments)
             self.claim = store.claim_for_call(self._key.value, fingerprint, self.name, db)
 
     def take(self, conn: Connection, sleep: Callable[[float], None]) -> bool:
@@ -157,11 +157,11 @@ class KeyedCall:
 
     def replay(self) -> Any:
         """Return the value that an earlier call has stored, or raise its ``Rejected``."""
-        assert self.claim.found is not None
+        assert self.claim.stored_outcome is not None
         self.store.count_replay(self.name)
-        state, response = self.claim.found
+        state, response = self.claim.stored_outcome
         if state is RowState.REJECTED:
-            raise _decode_rejection(response, self.claim.found_subclass)
+            raise _decode_rejection(response, self.claim.stored_subclass)
         if not response.body:
             raise key_problem(ProblemCode.RESPONSE_EXPIRED)
         try:
@@ -333,13 +333,13 @@ def run_in_session(call: KeyedCall, session: Session, *, is_async: bool = False)
         )
     _reject_begin_block(session, call.name)
     sleep = (lambda seconds: await_only(asyncio.sleep(seconds))) if is_async else time.sleep
-    commit = functools.partial(_commit_beside, store, bind)
+    commit = functools.partial(_commit_separately, store, bind)
     if (runtime := store.find_unprepared_runtime()) is not None and bind.dialect.name == "sqlite":
         runtime.prepare_for(session)  # `later` could not do that while the key holds the write lock
     try:
         with reporting_outages(), Deadline(bind.engine) as deadline:
             if not session.in_transaction():  # it may have autobegin=False
-                _prepare_first(store, bind)
+                _create_tables_first(store, bind)
                 session.begin()
             with connecting(bind.engine):
                 conn = session.connection(bind_arguments={"bind": bind})
@@ -384,7 +384,7 @@ def _reject_begin_block(session: Session, name: str) -> None:
         )
 
 
-def _prepare_first(store: KeyStore, bind: Engine | Connection) -> None:
+def _create_tables_first(store: KeyStore, bind: Engine | Connection) -> None:
     """Create PostgreSQL's tables before a session takes its connection, so that this needs no second one."""
     if not isinstance(bind, Engine) or bind.dialect.name != "postgresql" or are_tables_known(bind):
         return
@@ -413,11 +413,11 @@ def _reject_autocommit(conn: Connection) -> None:
         ) from None
 
 
-def _commit_beside(store: KeyStore, bind: Engine | Connection, work: Work[Any]) -> Any:
+def _commit_separately(store: KeyStore, bind: Engine | Connection, work: Work[Any]) -> Any:
     # Not in the application's session, which cannot begin again inside `with session.begin():`.
-    def prepared(conn: Connection) -> Any:
+    def prepare_and_work(conn: Connection) -> Any:
         with store.using(conn):
             _prepare(store, bind, conn)
             return work(conn)
 
-    return commit_on(bind, prepared)
+    return commit_on(bind, prepare_and_work)

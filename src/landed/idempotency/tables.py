@@ -140,12 +140,12 @@ def ensure_tables(conn: Connection, *, auto_migrate: bool, is_inline: bool) -> N
 def _create_separately(engine: Engine) -> None:
     pool = engine.pool.recreate()
     try:
-        with Deadline(engine), _connect(engine, pool) as separate:
+        with Deadline(engine), _connect(engine, pool) as conn:
             # Not as an option: SQLAlchemy fails to restore a level spelled like "REPEATABLE_READ".
-            driver: Any = separate.connection.dbapi_connection
+            driver: Any = conn.connection.dbapi_connection
             engine.dialect.set_isolation_level(driver, "READ COMMITTED")
-            with separate.begin():
-                create_tables(separate)
+            with conn.begin():
+                create_tables(conn)
     finally:
         pool.dispose()
 

@@ -207,8 +207,8 @@ def create_pool(alias: str, pool_size: int) -> Engine:
 
 def wrapper_of(conn: Connection) -> Wrapper | None:
     """Return Django's database wrapper for a connection from ``create_pool``, or else ``None``."""
-    found = conn.connection.dbapi_connection
-    return found.wrapper if isinstance(found, _OwnedConnection) else None
+    connection = conn.connection.dbapi_connection
+    return connection.wrapper if isinstance(connection, _OwnedConnection) else None
 
 
 @contextmanager
@@ -221,7 +221,7 @@ def activate(wrapper: Wrapper) -> Iterator[None]:
     loop = running_loop()
     asyncio._set_running_loop(None)
     alias = wrapper.alias
-    previous = [one for one in connections.all(initialized_only=True) if one.alias == alias]
+    previous = [other for other in connections.all(initialized_only=True) if other.alias == alias]
     connections[alias] = wrapper
     try:
         yield

@@ -48,7 +48,7 @@ class DjangoKeyStore(KeyStore):
         except BaseException as e:
             call.end_in_error(e, self._commit_rejection)
             raise
-        call.end(self._atomically)
+        call.end(self._run_atomically)
         return result
 
     def _invoke(self, call: KeyedCall) -> Any:
@@ -66,7 +66,7 @@ class DjangoKeyStore(KeyStore):
     def _commit_rejection(self, work: Work[T]) -> T:
         """Commit where the rejection survives, also if it now rolls back ``ATOMIC_REQUESTS``."""
         is_autocommit = transaction.get_autocommit(self._alias)
-        return self._atomically(work) if is_autocommit else self.commit_sync(work)
+        return self._run_atomically(work) if is_autocommit else self.commit_sync(work)
 
     def fence(self, db: Any, resource: str, version: int) -> None:
         """Advance a fence in Django's current transaction."""
@@ -80,7 +80,7 @@ class DjangoKeyStore(KeyStore):
         wrapper = connections[self._alias]
         # SQLite has one writer, and a transaction that has read cannot write after another's commit.
         if is_isolated(wrapper) or (wrapper.vendor == "sqlite" and wrapper.in_atomic_block):
-            return self._atomically(work)
+            return self._run_atomically(work)
         return super().commit_sync(work, is_atomic=is_atomic, priority=priority)
 
     async def commit(
@@ -92,10 +92,10 @@ class DjangoKeyStore(KeyStore):
         )
         return result
 
-    async def _on_application_engine(self, work: Work[T]) -> T:
+    async def _run_on_application_engine(self, work: Work[T]) -> T:
         return await self.commit(work)
 
-    def _atomically(self, work: Work[T]) -> T:
+    def _run_atomically(self, work: Work[T]) -> T:
         with transaction.atomic(self._alias), self._connection() as conn, self.using(conn):
             return work(conn)
 

@@ -93,8 +93,10 @@ def _finish(attempt: RequestAttempt, response: Any) -> Any:
         attempt.record_head(response.status_code, response.items())
     if response is not None and attempt.keeps_key:
         if response.streaming:
-            record = attempt.record_async_stream if response.is_async else attempt.record_stream
-            response.streaming_content = record(response.streaming_content)
+            record_stream = (
+                attempt.record_async_stream if response.is_async else attempt.record_stream
+            )
+            response.streaming_content = record_stream(response.streaming_content)
             return response
         attempt.record_body(response.content, is_last=True)
     attempt.finish_sync()

@@ -132,10 +132,10 @@ def fingerprint_request(raw: Any, request: Any) -> bytes:
     if _FINGERPRINT not in vars(raw):
         query = raw.META.get("QUERY_STRING", "")
         host = raw.headers.get("Host", "")
-        kind, body = _read_body(raw, request)
+        content_type, body = _read_body(raw, request)
         length = str(raw.META.get("CONTENT_LENGTH"))
         vars(raw)[_FINGERPRINT] = hash_request(
-            raw.method, host, raw.path, query, kind, body, length
+            raw.method, host, raw.path, query, content_type, body, length
         )
     fingerprint: bytes = vars(raw)[_FINGERPRINT]
     return fingerprint
@@ -144,11 +144,11 @@ def fingerprint_request(raw: Any, request: Any) -> bytes:
 def _read_body(raw: Any, request: Any) -> tuple[str, bytes]:
     """Return the content type and the beginning of the body, or else a digest of its parsed form."""
     state = vars(raw)
-    kind = _media_type(raw)
+    media_type = _media_type(raw)
     content_type = raw.headers.get("Content-Type", "")
     has_stream = "_stream" in state  # django-ninja's test client has none
     is_readable = "_body" in state or not has_stream or not raw._read_started
-    if kind == _URLENCODED and raw.method == "POST" and is_readable:
+    if media_type == _URLENCODED and raw.method == "POST" and is_readable:
         return _digest_parsed(raw.POST, {})
     if "_body" in state or not has_stream:
         return content_type, raw.body.encode() if isinstance(raw.body, str) else raw.body
@@ -156,7 +156,7 @@ def _read_body(raw: Any, request: Any) -> tuple[str, bytes]:
         return content_type, _read_prefix(raw)
     if request is not raw:
         return _digest_parsed(request.data, {})
-    if kind == _MULTIPART and (raw.POST or raw.FILES or state.get("_upload_handlers")):
+    if media_type == _MULTIPART and (raw.POST or raw.FILES or state.get("_upload_handlers")):
         return _digest_parsed(raw.POST, raw.FILES)
     if not int(raw.META.get("CONTENT_LENGTH") or 0):
         return _digest_parsed({}, {})
@@ -176,11 +176,11 @@ def _digest_parsed(data: Any, files: Any) -> tuple[str, bytes]:
             fields = {
                 name: value for name, value in fields.items() if name != "csrfmiddlewaretoken"
             }
-        parts.append(json.dumps(fields, sort_keys=True, default=_describe).encode())
+        parts.append(json.dumps(fields, sort_keys=True, default=_describe_upload).encode())
     return "", digest_parts(*parts)
 
 
-def _describe(value: object) -> object:
+def _describe_upload(value: object) -> object:
     if not isinstance(value, File):
         return repr(value)
     return {"name": value.name, "sha256": digest_file(value).hex()}

@@ -89,7 +89,11 @@ def applications(*, with_runtime: bool = True) -> list[Any]:
     ``with_runtime=False`` to get all of them.
     """
     import_urls()
-    return [one for one in _APPLICATIONS.values() if one._resources.has_runtime or not with_runtime]
+    return [
+        landed
+        for landed in _APPLICATIONS.values()
+        if landed._resources.has_runtime or not with_runtime
+    ]
 
 
 def import_urls() -> None:
@@ -356,17 +360,20 @@ class DjangoRuntime(_ProjectRuntime):
     @contextmanager
     def application_context(self) -> Iterator[None]:
         """Clean up after application code on a background thread. In a test, share the test's connection."""
-        test = self.test_connection
-        with super().application_context(), activate(test[0]) if test else nullcontext():
+        test_connection = self.test_connection
+        with (
+            super().application_context(),
+            activate(test_connection[0]) if test_connection else nullcontext(),
+        ):
             yield
 
 
 def _check_uses_orm(function: FunctionSpec, alternative: str = "") -> None:
     if function.is_async or function.session is not None:
-        mistake = "is `async def`" if function.is_async else "takes a SQLAlchemy session"
+        problem = "is `async def`" if function.is_async else "takes a SQLAlchemy session"
         names = ", ".join(parameter.name for parameter in function.parameters)
         raise ConfigurationError(
-            f"{function.name} {mistake}, so its writes would fall outside Landed's transaction. "
+            f"{function.name} {problem}, so its writes would fall outside Landed's transaction. "
             f"Write `def {function.function.__name__}({names})` and use Django's ORM{alternative}."
         )
 
@@ -399,11 +406,14 @@ class _OrmHandler:
     limits: FunctionLimits
 
     def __call__(self, tx: Tx, argument: Any) -> None:
-        test = self.runtime.test_connection
-        wrapper = test[0] if test else wrapper_of(tx.conn)
+        test_connection = self.runtime.test_connection
+        wrapper = test_connection[0] if test_connection else wrapper_of(tx.conn)
         assert wrapper is not None, "the worker uses the runtime's engine"
         first_hook = len(wrapper.run_on_commit)
-        with activate(wrapper), nullcontext() if test else self._discarding_if_changed(tx):
+        with (
+            activate(wrapper),
+            nullcontext() if test_connection else self._discarding_if_changed(tx),
+        ):
             try:
                 self._call_atomically(wrapper, tx, argument)
             except BaseException as e:
@@ -413,7 +423,7 @@ class _OrmHandler:
                 raise
             finally:
                 wrapper.needs_rollback = False  # the worker rolls back
-                if not test:
+                if not test_connection:
                     wrapper.queries_log.clear()
                     caches.close_all()
                     for other in connections.all(initialized_only=True):
@@ -424,9 +434,11 @@ class _OrmHandler:
                     (savepoints, partial(self._call_hook, tx.cause.tenant, hook), robust)
                     for savepoints, hook, robust in wrapper.run_on_commit[first_hook:]
                 ]
-                if not test:  # the functions run in autocommit mode, where a SET is permanent
+                if (
+                    not test_connection
+                ):  # the functions run in autocommit mode, where a SET is permanent
                     tx.conn.connection.invalidate(soft=True)
-            if test:  # a test never commits
+            if test_connection:  # a test never commits
                 hooks = wrapper.run_on_commit[first_hook:]
                 del wrapper.run_on_commit[first_hook:]
                 run_commit_hooks(hooks)
@@ -434,11 +446,11 @@ class _OrmHandler:
     @contextmanager
     def _discarding_if_changed(self, tx: Tx) -> Iterator[None]:
         """Keep the next task off a connection that still has a tenant, as after ``set_tenant``."""
-        before = read_tenant(self.runtime.tenants)
+        previous_tenant = read_tenant(self.runtime.tenants)
         try:
             yield
         finally:
-            if read_tenant(self.runtime.tenants) != before:
+            if read_tenant(self.runtime.tenants) != previous_tenant:
                 tx.conn.connection.invalidate(soft=True)
 
     def _call_hook(self, tenant: str, hook: Callable[[], object]) -> None:

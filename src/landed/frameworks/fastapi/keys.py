@@ -46,7 +46,7 @@ def key_dependency(caller: Caller, *, is_required: bool) -> Any:
     ) -> Key:
         attempt = _attempt_of(request)
         if is_required or attempt.has_key:
-            return attempt.key_of(await _read(request, attempt, user))
+            return attempt.key_of(await _read_request(request, attempt, user))
         route = f"{request.method} {_name_route(request)}"
         path = request.scope["path"]
         return attempt.key_of(mint_request(user, request.headers.items(), route, path))
@@ -70,24 +70,24 @@ def add_dependency(function: Callable[..., Any], route: Route) -> inspect.Signat
         attempt = _attempt_of(request)
         if not attempt.needs_claim(route, request.method, lambda: attempt.has_key):
             return None
-        return attempt, await _read(request, attempt, user)
+        return attempt, await _read_request(request, attempt, user)
 
     signature = signature_of(function)
     parameters = [
-        one.replace(annotation=_resolve(function, one.annotation))
-        for one in signature.parameters.values()
-        if one.name != FASTAPI_PARAMETER
+        parameter.replace(annotation=_resolve_string_annotation(function, parameter.annotation))
+        for parameter in signature.parameters.values()
+        if parameter.name != FASTAPI_PARAMETER
     ]
-    added = inspect.Parameter(
+    key_parameter = inspect.Parameter(
         FASTAPI_PARAMETER, inspect.Parameter.KEYWORD_ONLY, default=Depends(read_key)
     )
     return signature.replace(
-        parameters=sorted([*parameters, added], key=lambda one: one.kind),
-        return_annotation=_resolve(function, signature.return_annotation),
+        parameters=sorted([*parameters, key_parameter], key=lambda parameter: parameter.kind),
+        return_annotation=_resolve_string_annotation(function, signature.return_annotation),
     )
 
 
-def _resolve(function: Callable[..., Any], annotation: object) -> object:
+def _resolve_string_annotation(function: Callable[..., Any], annotation: object) -> object:
     """Evaluate a string annotation, whose names older FastAPI would look for in the wrapper's module."""
     if isinstance(annotation, str):
         with suppress(NameError):  # FastAPI decides whether it needs the type
@@ -124,14 +124,16 @@ def missing_install() -> ConfigurationError:
     )
 
 
-async def _read(request: Request, attempt: AsgiAttempt, user: object) -> KeyedRequest:
+async def _read_request(request: Request, attempt: AsgiAttempt, user: object) -> KeyedRequest:
     identity = identify(user, request.headers.items())
     scope = request.scope
     method = request.method
     path = scope["path"]
     query = scope["query_string"].decode("latin-1")
-    host, kind, length = (request.headers.get(name, "") for name in _HASHED)
-    fingerprint = hash_request(method, host, path, query, kind, await attempt.read_prefix(), length)
+    host, content_type, length = (request.headers.get(name, "") for name in _HASHED)
+    fingerprint = hash_request(
+        method, host, path, query, content_type, await attempt.read_prefix(), length
+    )
     return KeyedRequest(identity, fingerprint, f"{method} {_name_route(request)}", path)
 
 
@@ -139,11 +141,17 @@ def _name_route(request: Request) -> str:
     """Return the path of the request's route, such as ``/shops/{shop}/orders``."""
     # In newer FastAPI versions, it lacks the prefixes of including routers. The URL has them.
     scope = request.scope
-    own = getattr(request.scope.get("route"), "path", "")
+    route_path = getattr(request.scope.get("route"), "path", "")
     names = {str(value): f"{{{name}}}" for name, value in request.path_params.items()}
     segments = scope["path"].removeprefix(scope.get("root_path", "")).split("/")
-    own_count = own.count("/") + sum(value.count("/") for value in names)
-    return "/".join(names.get(one, one) for one in segments[: len(segments) - own_count]) + own
+    route_segment_count = route_path.count("/") + sum(value.count("/") for value in names)
+    return (
+        "/".join(
+            names.get(segment, segment)
+            for segment in segments[: len(segments) - route_segment_count]
+        )
+        + route_path
+    )
 
 
 def describe_keys(document: dict[str, Any]) -> dict[str, Any]:
@@ -155,6 +163,6 @@ def describe_keys(document: dict[str, Any]) -> dict[str, Any]:
                 if parameter.get("description") in (_DESCRIPTION, _OPTIONAL):
                     parameter["required"] = parameter["description"] == _DESCRIPTION
                     for status, description in _RESPONSES.items():
-                        described = {"description": description, "content": {PROBLEM_TYPE: {}}}
-                        operation.setdefault("responses", {}).setdefault(status, described)
+                        response = {"description": description, "content": {PROBLEM_TYPE: {}}}
+                        operation.setdefault("responses", {}).setdefault(status, response)
     return document

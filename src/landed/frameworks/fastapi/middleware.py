@@ -41,11 +41,11 @@ class OnceMiddleware:
             return await self._app(scope, receive, send)
         attempt = scope[ATTEMPT] = AsgiAttempt(scope, receive, send)
         # No server offers this extension, and a client cannot forge it.
-        before = FROM_TEST_CLIENT.set("http.response.debug" in (scope.get("extensions") or ()))
+        token = FROM_TEST_CLIENT.set("http.response.debug" in (scope.get("extensions") or ()))
         try:
             await attempt.serve(self._app, scope)
         finally:
-            FROM_TEST_CLIENT.reset(before)
+            FROM_TEST_CLIENT.reset(token)
             del scope[ATTEMPT]  # other middleware may send the same scope again
         return None
 

@@ -50,7 +50,7 @@ def sharing(session: Session) -> Iterator[None]:
         registry.createfunc = _SessionFactory(registry, registry.createfunc)
     shared = _SharedSession(session, registry, _current_context(), threading.get_ident())
     close = session.close
-    patched = vars(session).get("close")
+    patched_close = vars(session).get("close")
 
     def close_unless_nested() -> None:
         if _current_context() is shared.context:  # the teardown of a nested context also closes it
@@ -63,8 +63,8 @@ def sharing(session: Session) -> Iterator[None]:
     finally:
         shared.thread = None
         _SHARED.reset(token)
-        if vars(session).pop("close", None) is close_unless_nested and patched is not None:
-            vars(session)["close"] = patched
+        if vars(session).pop("close", None) is close_unless_nested and patched_close is not None:
+            vars(session)["close"] = patched_close
         registry.set(session)
 
 

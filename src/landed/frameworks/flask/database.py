@@ -99,8 +99,8 @@ class FlaskDatabase:
         self._app = app
         self.sessions.configure(bind=engine)
         self._on_switch()
-        flask.appcontext_pushed.connect(self._follow, app)
-        flask.appcontext_popped.connect(self._follow, app)
+        flask.appcontext_pushed.connect(self._follow_app, app)
+        flask.appcontext_popped.connect(self._follow_app, app)
 
     def _find_engine(self, app: flask.Flask) -> Engine | None:
         # Discarded with its context variables. Popping it would run the app's teardown functions.
@@ -153,7 +153,7 @@ class FlaskDatabase:
         app = flask.current_app._get_current_object() if flask.has_app_context() else None
         return app if app is not None and app in self._apps else None
 
-    def _follow(self, _sender: flask.Flask, **_: object) -> None:
+    def _follow_app(self, _sender: flask.Flask, **_: object) -> None:
         app = self._current_app()
         previous = self._app
         if app is not None and isinstance(self.sessions.kw["bind"], Connection):
@@ -180,14 +180,14 @@ class FlaskDatabase:
 
         Stored responses and jobs would otherwise refer to rows that no longer exist.
         """
-        found = inspect(conn)
-        if any(found.has_table(table.name, table.schema) for table in metadata.tables.values()):
+        inspector = inspect(conn)
+        if any(inspector.has_table(table.name, table.schema) for table in metadata.tables.values()):
             return
         if self._current_app() is None or conn.engine.url != self.engine.url:
             return
-        for own in (migrations.CORE, TABLES):
-            if migrations.read_version(conn, own):
-                own.metadata.drop_all(conn, checkfirst=False)
+        for table_set in (migrations.CORE, TABLES):
+            if migrations.read_version(conn, table_set):
+                table_set.metadata.drop_all(conn, checkfirst=False)
         conn.execute(DropTable(migrations.applied_versions, if_exists=True))
         for app in self._apps:
             forget_tables(app.extensions[_ENGINE])
@@ -197,9 +197,9 @@ class FlaskDatabase:
 def _with_app_context(base: Any, database: FlaskDatabase) -> Any:
     class AppSession(base):  # type: ignore[misc]
         def get_bind(self, *args: Any, **kwargs: Any) -> Any:
-            chosen = super().get_bind(*args, **kwargs)  # Flask-SQLAlchemy ignores `bind`
-            is_default = chosen is database.db.engines.get(None)
-            return self.bind if is_default and isinstance(self.bind, Connection) else chosen
+            bind = super().get_bind(*args, **kwargs)  # Flask-SQLAlchemy ignores `bind`
+            is_default = bind is database.db.engines.get(None)
+            return self.bind if is_default and isinstance(self.bind, Connection) else bind
 
         _blocks: tuple[ExitStack, ...] = ()
 

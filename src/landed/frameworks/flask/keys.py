@@ -75,14 +75,16 @@ def read_request(caller: Caller) -> KeyedRequest:
     body = _read_prefix()
     if request.mimetype in FORM_TYPES:
         # Flask-WTF's token contains the time, so a client that refreshes it is still retrying.
-        token = flask.current_app.config.get("WTF_CSRF_FIELD_NAME", "csrf_token")
+        token_field = flask.current_app.config.get("WTF_CSRF_FIELD_NAME", "csrf_token")
         filler = b"-" if len(body) >= PREFIX_BYTES else b""  # a full prefix must stay full
-        body = _find_field(token).sub(lambda found: filler * len(found[0]), body)
+        body = _find_field(token_field).sub(lambda match: filler * len(match[0]), body)
     path = request.script_root + request.path
     query = request.query_string.decode("latin-1")
-    kind = request.content_type or ""
+    content_type = request.content_type or ""
     length = str(request.content_length)
-    fingerprint = hash_request(request.method, request.host, path, query, kind, body, length)
+    fingerprint = hash_request(
+        request.method, request.host, path, query, content_type, body, length
+    )
     return KeyedRequest(identity, fingerprint, f"{request.method} {request.url_rule}", request.path)
 
 
@@ -102,10 +104,10 @@ def _find_field(name: str) -> re.Pattern[bytes]:
 
 def _find_form() -> HtmlForm | None:
     def read_keys() -> list[str]:
-        found = _find_field(FORM_FIELD).findall(body := _read_prefix())
-        if not found and len(body) >= PREFIX_BYTES:  # the field may follow a large file
+        values = _find_field(FORM_FIELD).findall(body := _read_prefix())
+        if not values and len(body) >= PREFIX_BYTES:  # the field may follow a large file
             return list(flask.request.form.getlist(FORM_FIELD))
-        keys = [key.decode("latin-1") for key in found]
+        keys = [key.decode("latin-1") for key in values]
         return (
             keys if flask.request.mimetype == "multipart/form-data" else [*map(unquote_plus, keys)]
         )

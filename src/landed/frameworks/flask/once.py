@@ -75,7 +75,7 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
     has_started = False
     withheld: list[tuple[str, Any]] = []
 
-    def record(status: str, headers: Any, *error: Any) -> Any:
+    def record_start(status: str, headers: Any, *error: Any) -> Any:
         nonlocal length, has_started
         has_started = True
         if attempt.is_claimed:
@@ -89,7 +89,7 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
 
     is_streaming = False
     try:
-        body: Iterable[bytes] = app(environ, record)
+        body: Iterable[bytes] = app(environ, record_start)
         if not has_started:  # a generator calls the application at its first chunk
             rest = ClosingIterator(body)
             body = ClosingIterator(chain(list(islice(rest, 1)), rest), rest.close)

@@ -34,10 +34,10 @@ class Command(BaseCommand):  # type: ignore[misc]
     def handle(self, *args: str, **options: Any) -> None:
         """Run the Landed command, and propagate a nonzero exit status."""
         # manage.py has applied these options already, wherever they stand.
-        applied = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
-        applied.add_argument("--settings")
-        applied.add_argument("--pythonpath")
-        _, arguments = applied.parse_known_args(args)
+        django_options = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+        django_options.add_argument("--settings")
+        django_options.add_argument("--pythonpath")
+        _, arguments = django_options.parse_known_args(args)
         target = os.environ.get("LANDED_APP") or "landed.django.apps:default_application"
         for wrapper in connections.all(initialized_only=True):
             if not wrapper.in_atomic_block:
