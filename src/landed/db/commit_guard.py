@@ -1,7 +1,7 @@
 """The guard that keeps a function from ending a transaction that Landed commits.
 
-It affects only the connection and the session that it is given. It cannot see a commit on the driver's connection, after a
-semicolon, or inside a stored procedure.
+It affects only the connection and the session that it is given. It cannot see a commit on the driver's
+connection, after a semicolon, or inside a stored procedure.
 """
 
 from __future__ import annotations
@@ -101,8 +101,8 @@ class CommitGuard:
             assert not is_guarded(session), "the caller rejects a nested use"
             add_guard_listeners(session)
             session.info[_GUARD] = self
-            # A rejected commit must not reach the application's before_commit listeners, and those of
-            # a class or a sessionmaker precede all of an instance's. A test's own replacement stays.
+            # A rejected commit must not reach the application's before_commit listeners. Those of a class
+            # or a sessionmaker run before an instance's, so the method is replaced, unless a test has done so.
             vars(session).setdefault("commit", self._commit)
         return self
 
@@ -192,7 +192,7 @@ def is_guarded(session: Session) -> bool:
 def add_guard_listeners(target: Session | type[Session]) -> None:
     """Add a guard's listeners to a session, once. They do nothing outside the guard's block.
 
-    Adding them to each task's session costs a tenth of a short job, so the worker passes its own class.
+    Adding them to each task's session would make a short job 10% slower, so the worker passes a session class.
     """
     if not hasattr(target, _HAS_LISTENERS):
         event.listen(target, "before_commit", _check_commit, insert=True)

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
-from functools import lru_cache, reduce
+from functools import lru_cache
 from typing import Any, Final
 from uuid import UUID
 
@@ -208,8 +208,8 @@ class AppContext:
         timestamp_ms = (self.now_us() // _MICROS) & ((1 << 48) - 1)
         random_bits = int.from_bytes(os.urandom(10), "big")
         number = timestamp_ms << 80 | random_bits
-        number = number & ~(0xF << 76) | 7 << 76
-        number = number & ~(0x3 << 62) | 2 << 62
+        number = (number & ~(0xF << 76)) | (7 << 76)  # the version
+        number = (number & ~(0x3 << 62)) | (2 << 62)  # the variant
         return UUID(int=number)
 
 
@@ -290,7 +290,10 @@ def _add_dashes(column: ColumnElement[UUID]) -> ColumnElement[str]:
     """
     raw = type_coerce(column, Text)
     parts = [func.substr(raw, start, size) for start, size in _UUID_PARTS]
-    return reduce(lambda text, part: text.concat("-").concat(part), parts[1:], parts[0])
+    dashed: ColumnElement[str] = parts[0]
+    for part in parts[1:]:
+        dashed = dashed.concat("-").concat(part)
+    return dashed
 
 
 def is_among(
@@ -377,9 +380,8 @@ def configure_sqlite(engine: Engine) -> None:
 
     @event.listens_for(engine, "begin")
     def _begin(conn: Connection) -> None:
-        conn.exec_driver_sql(
-            "BEGIN" if conn.get_execution_options().get(READ_ONLY) else "BEGIN IMMEDIATE"
-        )
+        is_read_only = conn.get_execution_options().get(READ_ONLY)
+        conn.exec_driver_sql("BEGIN" if is_read_only else "BEGIN IMMEDIATE")
 
 
 @contextmanager
@@ -427,9 +429,9 @@ def check_durability(conn: Connection) -> None:
     """
     weak_settings: list[str] = []
     if is_postgres(conn.dialect):
-        for setting, losing in (("fsync", {"off"}), ("full_page_writes", {"off"})):
+        for setting in ("fsync", "full_page_writes"):
             value = conn.exec_driver_sql(f"SHOW {setting}").scalar_one()
-            if value in losing:
+            if value == "off":
                 weak_settings.append(f"{setting}={value}")
     else:
         level = conn.exec_driver_sql("PRAGMA synchronous").scalar_one()
@@ -580,8 +582,6 @@ def _is_commit_outcome_unknown(error: DBAPIError | ConnectionError) -> bool:
 def _format_driver_error(error: Exception) -> str:
     cause = getattr(error, "orig", error)
     line = str(cause).strip().partition("\n")[0]
-    return (
-        f"{line}. {_GRANT_HINT}"
-        if sqlstate_of(cause) == NO_PRIVILEGE
-        else explain_lock(line, cause)
-    )
+    if sqlstate_of(cause) == NO_PRIVILEGE:
+        return f"{line}. {_GRANT_HINT}"
+    return explain_lock(line, cause)

@@ -131,7 +131,8 @@ class Database:
         self.server = server_of(engine)
         self._statement_s = math.inf if is_patient else self.server.timeout_s
         self._lock: asyncio.Lock | None = None
-        self._allowance = self._task_allowance = allowance_of(engine)
+        self._allowance = allowance_of(engine)
+        self._task_allowance = self._allowance
         self._priority = Priority.NORMAL
         self._is_worker = False
         self.is_shared_connection = False
@@ -284,7 +285,7 @@ class Database:
         return run_sync(self.engine, partial(database._run, work, **options))
 
     async def _run_async(self, run: Callable[..., T]) -> T:
-        group = self._allowance and (self._allowance.name, self._priority)
+        group = None if self._allowance is None else (self._allowance.name, self._priority)
         function = partial(run, since_s=time.monotonic())
         return await run_async(self.engine, function, group)
 
@@ -341,7 +342,7 @@ class Database:
                         result = work(context.on(conn))
                         is_committing = not is_reading
                         deadline.restart()
-                        if transaction.is_active:  # a handler's session has committed it
+                        if transaction.is_active:  # unless a handler's session has committed it
                             with sparing_readers(conn) if spares_readers else nullcontext():
                                 transaction.commit()
                         return result
@@ -372,9 +373,8 @@ class Database:
 
     def _connect(self, engine: Engine, deadline: Deadline) -> Connection:
         """Take a connection from the pool. Urgent work also outlasts a server that has none to spare."""
-        until_s = time.monotonic() + (
-            self.server.idle_s if self._priority is Priority.URGENT else 0
-        )
+        patience_s = self.server.idle_s if self._priority is Priority.URGENT else 0
+        until_s = time.monotonic() + patience_s
         while True:
             try:
                 return _check_out(engine)
@@ -398,7 +398,9 @@ class Database:
             for name, seconds in limits_s.items()
         }
         # JIT compilation takes far longer than any of Landed's statements.
-        disabled = ["jit", *(("enable_seqscan", "enable_hashjoin", "enable_mergejoin") * by_key)]
+        disabled = ["jit"]
+        if by_key:
+            disabled += ["enable_seqscan", "enable_hashjoin", "enable_mergejoin"]
         return f"SELECT {DURABLE}" + "".join(
             f", pg_catalog.set_config('{name}', '{value}', true)"
             for name, value in {**settings, **dict.fromkeys(disabled, "off")}.items()
@@ -426,11 +428,8 @@ def connect(engine: Engine) -> Connection:
     try:
         with Deadline(engine):
             return engine.connect()
-    except (
-        DBAPIError,
-        InvalidRequestError,
-        OSError,
-    ) as e:  # asyncpg does not wrap a socket's errors
+    # asyncpg does not wrap a socket's errors.
+    except (DBAPIError, InvalidRequestError, OSError) as e:
         failure = (
             e if isinstance(e, DBAPIError) else ConnectionError(f"no usable connection ({e!r})")
         )

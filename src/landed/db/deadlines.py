@@ -57,7 +57,8 @@ def read_timeout_s() -> float:
     """
     value = read_setting(SETTING).strip()
     with suppress(ValueError):
-        if 1 <= (seconds := float(value or TIMEOUT_S)) <= 3600:
+        seconds = float(value or TIMEOUT_S)
+        if 1 <= seconds <= 3600:
             return seconds
     raise ConfigurationError(
         f"{SETTING} must be a number of seconds from 1 to 3600, not {value!r}."
@@ -109,7 +110,8 @@ class ServerState:
 
     def _list_entries(self) -> list[ConnectionPoolEntry]:
         # Iterating over the dictionary itself would fail if another thread added an entry.
-        return [entry for ref in self._entries.keyrefs() if (entry := ref()) is not None]
+        entries = (reference() for reference in self._entries.keyrefs())
+        return [entry for entry in entries if entry is not None]
 
     def replace_connections(self) -> None:
         """Make the pools replace each of their connections at its next checkout."""
@@ -119,11 +121,13 @@ class ServerState:
     def find_pings(self) -> dict[object, object]:
         """Return the DBAPI connections that a pool is pinging, by a token that identifies the ping."""
         # A ping has no event. It happens after the entry is taken, and before the checkout event.
-        return {
-            token: entry.dbapi_connection
-            for entry in self._list_entries()
-            if (token := self._entries[entry]) and entry.in_use and self._entries[entry] is token
-        }
+        pings: dict[object, object] = {}
+        for entry in self._list_entries():
+            token = self._entries[entry]
+            # The token is read again, because another thread may have used the entry in between.
+            if token and entry.in_use and self._entries[entry] is token:
+                pings[token] = entry.dbapi_connection
+        return pings
 
     def record_failure(self) -> None:
         """Remember that the database was unavailable just now."""
@@ -209,7 +213,8 @@ class Deadline:
         """Whether to ignore further checkouts, which application code makes."""
         self.is_waiting: Callable[[], bool] = lambda: True
         """Whether the block still waits for the database. A commit's listeners may take any time."""
-        self.has_expired = self._is_extended = False
+        self.has_expired = False
+        self._is_extended = False
         self._previous_pings: set[object] = set()
         self.created_at_s = time.monotonic()
         self.restart()
@@ -222,7 +227,9 @@ class Deadline:
 
     def __exit__(self, *_: object) -> None:
         _WATCHDOG.deadlines.discard(self)
-        self.is_fixed, self.connection = True, None  # tasks that began in the block still see it
+        # Tasks that began in the block still see this deadline, and must not attach a connection to it.
+        self.is_fixed = True
+        self.connection = None
         _CURRENT.reset(self._token)
 
     def restart(self) -> None:
@@ -232,7 +239,8 @@ class Deadline:
     def extend(self, seconds: float) -> None:
         """Allow ``seconds`` more from now on, for application code that uses the connection."""
         self.seconds += seconds
-        self.is_fixed = self._is_extended = True
+        self.is_fixed = True
+        self._is_extended = True
         self.restart()
 
     def describe(self) -> str:
@@ -255,7 +263,7 @@ class Deadline:
             self.server.record_failure()
             _LOG.warning("%s Its connections are replaced.", self.describe())
             self.server.replace_connections()
-        for connection in pings.values():  # this block's own cannot be told from the others
+        for connection in pings.values():  # any of them may be this block's
             _disconnect(connection)
         self.disconnect()
 
@@ -452,5 +460,10 @@ def _connect_on_thread(connect: Callable[[], Any], timeout_s: float) -> Any:
     try:
         return future.result(timeout_s)
     except BaseException:
-        future.add_done_callback(lambda late: late.exception() or late.result().close())
+        future.add_done_callback(_close_late_connection)
         raise
+
+
+def _close_late_connection(future: Future[Any]) -> None:
+    if future.exception() is None:
+        future.result().close()

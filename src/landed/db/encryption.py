@@ -80,7 +80,7 @@ def reencrypt_stored(
     for table, columns in _payload_columns(metadata):
         last_id: Sequence[Any] | None = ()
         while last_id is not None:
-            work = partial(_reencrypt_batch, table=table, columns=columns, last=last_id)
+            work = partial(_reencrypt_batch, table=table, columns=columns, last_id=last_id)
             written, last_id = database.transact_sync(work)
             on_progress(written)
 
@@ -88,7 +88,7 @@ def reencrypt_stored(
 def _reencrypt_batch(
     db: AppConnection, table: Table, columns: Sequence[Column[Any]], last_id: Sequence[Any]
 ) -> tuple[int, Sequence[Any] | None]:
-    """Re-encrypt the next batch of rows whose primary key is greater than ``last``.
+    """Re-encrypt the next batch of rows whose primary key is greater than ``last_id``.
 
     Return the number of rows and the last row's primary key, or ``(0, None)`` if no rows are left.
     """
@@ -101,12 +101,9 @@ def _reencrypt_batch(
     rows = db.conn.execute(query.where(or_(*map(_has_old_key, columns)))).all()
     if not rows:
         return 0, None
-    parameters = [
-        *(bindparam(f"its_{id.name}", type_=id.type) for id in ids),
-        *(bindparam(f"new_{column.name}", type_=column.type) for column in columns),
-    ]
-    id_parameters = parameters[: len(ids)]
-    value_parameters = parameters[len(ids) :]
+    id_parameters = [bindparam(f"its_{id.name}", type_=id.type) for id in ids]
+    value_parameters = [bindparam(f"new_{column.name}", type_=column.type) for column in columns]
+    parameters = [*id_parameters, *value_parameters]
     statement = update(table).where(
         *(id == value for id, value in zip(ids, id_parameters, strict=True))
     )

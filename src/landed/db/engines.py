@@ -267,7 +267,8 @@ def derive_engine(
             f"Landed supports PostgreSQL and SQLite, not {source.dialect.name}."
         )
     design = _design_pool(source, is_dedicated=is_dedicated)
-    derived = (_derive_from_async if source.dialect.is_async else _derive_from_sync)(source, design)
+    derive = _derive_from_async if source.dialect.is_async else _derive_from_sync
+    derived = derive(source, design)
     return allow_for_requests(derived, pool_limit(source) if is_dedicated else pool_size)
 
 
@@ -390,7 +391,8 @@ def _derive_from_sync(source: Engine, design: _PoolDesign) -> Engine:
 
     def connect(record: ConnectionPoolEntry) -> Any:
         if arguments is not None:
-            return source.dialect.connect(*arguments[0], **_for_sqlite3(arguments[1]))
+            args, kwargs = arguments
+            return source.dialect.connect(*args, **_for_sqlite3(kwargs))
         return _connect(source, record)
 
     pool = design.create(connect, source.dialect, _dispatch=source.pool.dispatch)
@@ -585,7 +587,8 @@ class _LoopEngine(Engine):
             _TASKS.add(task)
             task.add_done_callback(_TASKS.discard)
 
-        (self.loop or _private_loop()).call_soon_threadsafe(start)
+        loop = self.loop or _private_loop()
+        loop.call_soon_threadsafe(start)
         return future
 
     def wait_for(self, future: Future[R]) -> R:
@@ -607,7 +610,7 @@ class _LoopEngine(Engine):
         self.wait_for(self.submit(run))
 
     def close(self, *, wait: bool = True) -> None:
-        """Close the pool. Those of a loop that has ended are dropped, since nothing can close them."""
+        """Close the pool. If its loop has ended, nothing can close the connections, so they are dropped."""
         if self.loop is not None and self.loop.is_closed():
             self.dispose(close=False)
             return

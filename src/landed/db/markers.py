@@ -80,14 +80,14 @@ def find_all(conn: Connection, digests: Collection[bytes]) -> dict[bytes, Marker
     if not digests:
         return {}
     full_digests = {digest[:DIGEST_BYTES]: digest for digest in digests}
-    return {
-        full_digests[bytes(digest)]: Marker(
+    query = select(*markers.c[Marker._fields]).where(markers.c.digest.in_(full_digests))
+    by_digest = {}
+    for digest, state, fingerprint, due_at, details in conn.execute(query):
+        marker = Marker(
             bytes(digest), state, bytes(fingerprint), due_at, json.loads(details or "{}")
         )
-        for digest, state, fingerprint, due_at, details in conn.execute(
-            select(*markers.c[Marker._fields]).where(markers.c.digest.in_(full_digests))
-        )
-    }
+        by_digest[full_digests[marker.digest]] = marker
+    return by_digest
 
 
 def write(db: AppConnection, new_markers: Sequence[Marker]) -> None:

@@ -331,11 +331,9 @@ def check_application(db: AppConnection, *, may_write: bool = True) -> None:
     """
 
     def read_or_store(name: str, own_value: str) -> str:
-        return (
-            key_values.write_if_absent(db.conn, name, own_value)
-            if may_write
-            else key_values.read(db.conn, name) or own_value
-        )
+        if may_write:
+            return key_values.write_if_absent(db.conn, name, own_value)
+        return key_values.read(db.conn, name) or own_value
 
     check_version(db.conn)
     name = read_or_store(key_values.APP_NAME, db.context.name)

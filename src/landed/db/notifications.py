@@ -45,7 +45,8 @@ class Notifier:
     def _reset(self) -> None:
         self._pid = os.getpid()
         self._changed = threading.Condition()
-        self._is_pending = self._is_closing = False
+        self._is_pending = False
+        self._is_closing = False
         self._thread: threading.Thread | None = None
 
     @property
@@ -181,22 +182,25 @@ class _Listener:
         """
         server = server_of(self._engine)
         started_s = time.monotonic()
-        if (subscribed := run_sync(self._engine, self._subscribe)) is None:
+        subscription = run_sync(self._engine, self._subscribe)
+        if subscription is None:
             return False
-        (driver, close), is_asyncpg = subscribed, self._engine.dialect.driver == "asyncpg"
+        driver, close = subscription
+        is_asyncpg = self._engine.dialect.driver == "asyncpg"
         try:
             self._on_notification("")
             with selectors.DefaultSelector() as selector:
                 selector.register(self._interrupted, selectors.EVENT_READ)
-                if not is_asyncpg:  # which calls a function instead
+                if not is_asyncpg:  # asyncpg calls a listener function instead
                     selector.register(driver.fileno(), selectors.EVENT_READ)
-                # A silent connection gives no sign. It is replaced when the pool's are.
+                # A silent connection raises no error, so it is replaced after any outage of the database.
                 while not self._stopped.is_set() and server.failed_at_s < started_s:
                     selector.select(RECONNECT_S)
-                    if is_asyncpg and driver.is_closed():
+                    if not is_asyncpg:
+                        for payload in _read_notifications(driver):
+                            self._on_notification(payload)
+                    elif driver.is_closed():
                         break
-                    for payload in () if is_asyncpg else _read_notifications(driver):
-                        self._on_notification(payload)
         finally:
             run_sync(self._engine, lambda _: close())
         return True

@@ -45,10 +45,11 @@ def read_pool_size(argument: int | None) -> int:
         ConfigurationError: The value is not a whole number from 1 to 50.
     """
     name = "pool_size"
-    value = argument
+    value: object = argument
     if argument is None:
         text = read_setting(SETTING).strip() or str(POOL_SIZE)
-        name, value = SETTING, int(text) if text.isdecimal() else text  # type: ignore[assignment]
+        name = SETTING
+        value = int(text) if text.isdecimal() else text
     if type(value) is not int or not 1 <= value <= POOL_SIZE_MAX:
         raise ConfigurationError(
             f"{name} must be a number of connections from 1 to {POOL_SIZE_MAX}, not {value!r}."
@@ -172,20 +173,29 @@ class _AllowanceState:
                 self._waiting.remove(turn)
                 return
             self._free += 1
-            self._free_for_background += priority is Priority.BACKGROUND
+            if priority is Priority.BACKGROUND:
+                self._free_for_background += 1
             while self._free:
-                following = next((one for one in self._waiting if self._take(one.priority)), None)
-                if following is None:
+                next_turn = self._take_for_next_waiter()
+                if next_turn is None:
                     break
-                self._waiting.remove(following)
-                following.granted.set_result(None)
+                self._waiting.remove(next_turn)
+                next_turn.granted.set_result(None)
+
+    def _take_for_next_waiter(self) -> _Turn | None:
+        """Take a connection for the first waiter that may have one, and return that waiter."""
+        for turn in self._waiting:
+            if self._take(turn.priority):
+                return turn
+        return None
 
     def _take(self, priority: Priority) -> bool:
         is_background = priority is Priority.BACKGROUND
         if not self._free or (is_background and not self._free_for_background):
             return False
         self._free -= 1
-        self._free_for_background -= is_background
+        if is_background:
+            self._free_for_background -= 1
         return True
 
 
@@ -200,7 +210,8 @@ def replace_if_closed(connection: Any, *_: object) -> None:
     """
     driver = getattr(connection, "driver_connection", connection)
     is_asyncpg = hasattr(driver, "is_closed")
-    if driver.is_closed() if is_asyncpg else getattr(driver, "closed", False):
+    is_closed = driver.is_closed() if is_asyncpg else getattr(driver, "closed", False)
+    if is_closed:
         raise DisconnectionError
     # One system call, where the default selector makes four. Windows has no `poll`.
     create_selector = getattr(selectors, "PollSelector", selectors.DefaultSelector)
@@ -302,13 +313,13 @@ class ClosingPool(QueuePool):
         removed = []
         oldest_s = time.monotonic() - IDLE_CONNECTION_S
         with self._idle_lock:
-            if self._checkouts_in_progress:  # it may have an entry that still looks idle
+            if self._checkouts_in_progress:  # a checkout may hold an entry that still looks idle
                 return []
             for entry in list(self._entries):
                 since_s = (entry.record_info or {}).get(_IDLE_SINCE)
                 if since_s is not None and since_s > oldest_s:
                     continue
-                self._entries.remove(entry)  # one that is in use returns at its checkin
+                self._entries.remove(entry)  # an entry in use is added again at its checkin
                 if since_s is not None and entry.dbapi_connection is not None:
                     removed.append((entry, entry.dbapi_connection))
                     entry.dbapi_connection = None  # type: ignore[misc]  # the subclass has the slot

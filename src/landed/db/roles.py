@@ -116,7 +116,12 @@ def _settings_in(statement: str, parameters: Any) -> Iterator[tuple[str, bool]]:
     for local, name in _SET.findall(statement):
         yield name, bool(local)
     for name, local in _SET_CONFIG.findall(statement):
-        values = parameters.values() if isinstance(parameters, Mapping) else parameters or ()
-        for candidate in [name] if name else values:
+        if name:
+            candidates = [name]
+        elif isinstance(parameters, Mapping):  # the name is one of the bound parameters
+            candidates = list(parameters.values())
+        else:
+            candidates = list(parameters or ())
+        for candidate in candidates:
             if isinstance(candidate, str) and re.fullmatch(_NAME, candidate.lower(), re.ASCII):
                 yield candidate, bool(local)

@@ -4,7 +4,8 @@ They are stored functions because only a function can fix its planner settings w
 ``tasks`` grows from empty to millions of rows faster than its statistics are updated, so every query here must use
 its index whatever the statistics say. PostgreSQL also caches the plans, even behind a connection pooler.
 
-``worker/store/claims.py``, ``worker/execution/atomic_caller.py`` and ``db/markers.py`` call them, and have the equivalents for SQLite.
+``worker/store/claims.py``, ``worker/execution/atomic_caller.py`` and ``db/markers.py`` call them, and have
+the equivalents for SQLite.
 """
 
 from collections.abc import Sequence

@@ -47,18 +47,15 @@ def resume_clock(db: AppConnection) -> int:
     if is_postgres(db.conn.dialect):
         return 0
     # The ids are version 7 UUIDs, so the primary key index gives the latest time.
-    newest = [
-        db.conn.execute(select(func.max(column))).scalar()
-        for column in (
-            receipts.c.receipt_id,
-            tasks.c.task_id,
-            finished_tasks.c.task_id,
-            effects.c.effect_id,
-        )
-    ]
-    stored_us = max(
-        [_read_saved_us(db.conn), *(_creation_time_us(id) for id in newest if id is not None)]
+    id_columns = (
+        receipts.c.receipt_id,
+        tasks.c.task_id,
+        finished_tasks.c.task_id,
+        effects.c.effect_id,
     )
+    newest_ids = [db.conn.execute(select(func.max(column))).scalar() for column in id_columns]
+    creation_times_us = [_creation_time_us(id) for id in newest_ids if id is not None]
+    stored_us = max([_read_saved_us(db.conn), *creation_times_us])
     return db.context.advance_clock_to(stored_us)
 
 

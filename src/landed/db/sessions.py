@@ -36,9 +36,11 @@ def write_bind(
     session: Session, mapper: Any = None, get_bind: Callable[..., Engine | Connection] | None = None
 ) -> Engine | Connection:
     """Return where a session sends its writes. It may send its reads to a replica."""
-    was_flushing, session._flushing = session._flushing, True  # what such a session looks at
+    was_flushing = session._flushing
+    session._flushing = True  # a routing session checks this flag to choose the primary
     try:
-        return (get_bind or session.get_bind)(mapper=mapper, clause=_A_WRITE)
+        choose_bind = get_bind or session.get_bind
+        return choose_bind(mapper=mapper, clause=_A_WRITE)
     finally:
         session._flushing = was_flushing
 
@@ -62,7 +64,7 @@ _LOGGER: Final = logging.getLogger("landed")
 class UncommittedCalls:
     """The calls such as ``later`` that a session has yet to commit or roll back (rule K19).
 
-    If its transaction ends in any other way, their lines are logged.
+    If its transaction ends in any other way, the source lines of those calls are logged.
     """
 
     def __init__(self) -> None:
@@ -78,7 +80,7 @@ class UncommittedCalls:
         return instance
 
     def track(self, session: Session, work: Callable[[Session], T]) -> Callable[[Session], T]:
-        """Remember the application's current line, and return ``work``, which it asks for."""
+        """Remember the application's line that requests ``work``, and return a wrapper that tracks it."""
         if not self._is_listening:
             self._is_listening = True
             event.listen(session, "after_commit", self._on_commit)
@@ -94,11 +96,11 @@ class UncommittedCalls:
             self.calls[call_id] = _innermost_transaction(session), line
 
         def tracked_work(session: Session) -> T:
-            within = self.calls.pop(call_id, (None,))[0]
+            transaction, _ = self.calls.pop(call_id, (None, line))
             result = work(session)
             is_change = result is not False and getattr(result, "created", True)
             if is_change and not _is_joined(session):
-                self.calls[call_id] = within or _innermost_transaction(session), line
+                self.calls[call_id] = (transaction or _innermost_transaction(session), line)
             return result
 
         return tracked_work
@@ -109,8 +111,11 @@ class UncommittedCalls:
 
     def _on_rollback(self, session: Session) -> None:
         if (rolled_back := _innermost_transaction(session)) is not None:
-            calls = self.calls.items()
-            self.calls = {call: at for call, at in calls if not _is_within(at[0], rolled_back)}
+            self.calls = {
+                call_id: (transaction, line)
+                for call_id, (transaction, line) in self.calls.items()
+                if not _is_within(transaction, rolled_back)
+            }
 
     def _on_end(self, _session: Session, ended: SessionTransaction) -> None:
         if ended.parent is None:

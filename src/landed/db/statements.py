@@ -290,17 +290,19 @@ class Prepared:
         ``db`` must be an ``AppConnection`` if the statement uses the current time
         (``StatementParts.now``).
         """
-        conn, context = (db.conn, db.context) if isinstance(db, AppConnection) else (db, None)
+        conn = db.conn if isinstance(db, AppConnection) else db
         parameters = _bind_parameters(conn.dialect, values)
-        if context is not None and not is_postgres(conn.dialect):
-            parameters[_AT] = context.now_us()
+        if isinstance(db, AppConnection) and not is_postgres(conn.dialect):
+            parameters[_AT] = db.context.now_us()
         return conn.execute(self._get_statement(conn), parameters)
 
     def _get_statement(self, conn: Connection, *, is_each: bool = False) -> Executable:
-        form = is_postgres(conn.dialect), is_each, _is_by_key(conn)
+        on_postgres = is_postgres(conn.dialect)
+        by_key = _is_by_key(conn)
+        form = (on_postgres, is_each, by_key)
         if form not in self._built:
             parts = StatementParts(
-                self._types, is_postgres=form[0], is_each=is_each, by_key=form[2]
+                self._types, is_postgres=on_postgres, is_each=is_each, by_key=by_key
             )
             # Without this option, an INSERT does not report its row count.
             self._built[form] = self._build(parts).execution_options(preserve_rowcount=True)
@@ -342,9 +344,8 @@ def _encrypt_if_payload(values: list[Any], kind: TypeEngine[Any]) -> list[Any]:
     """
     if kind is not PAYLOAD and kind is not PAYLOAD_TEXT:
         return values
-    protect = (
-        get_encryption_keys().protect if kind is PAYLOAD else get_encryption_keys().protect_text
-    )
+    keys = get_encryption_keys()
+    protect = keys.protect if kind is PAYLOAD else keys.protect_text
     return [None if value is None else protect(value) for value in values]
 
 
@@ -362,7 +363,7 @@ def _to_base_type(value: object) -> object:
 
 
 _ENCODER: Final = msgspec.json.Encoder(enc_hook=_to_base_type)
-# as SQLite stores UUIDs
+# SQLite stores UUIDs as hexadecimal digits, without dashes.
 _FOR_SQLITE: Final = msgspec.json.Encoder(enc_hook=_to_base_type, uuid_format="hex")
 
 

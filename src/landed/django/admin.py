@@ -67,7 +67,8 @@ class IncidentAdmin(admin.ModelAdmin):  # type: ignore[misc]
         if request.method not in ("GET", "HEAD") and not self.has_change_permission(request):
             title = "You need the permission landed.change_incident."
             return JsonResponse({"title": title}, status=403)
-        if int(number) >= len(dashboards := _with_dashboard()):
+        dashboards = _with_dashboard()
+        if int(number) >= len(dashboards):
             raise Http404(f"There is no Landed application number {number}.")
         query = request.META.get("QUERY_STRING", "")
         # Django has checked the origin, and knows about proxies and CSRF_TRUSTED_ORIGINS.

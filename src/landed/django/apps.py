@@ -91,9 +91,9 @@ def check_applications(**_: object) -> list[Any]:
 def check_middleware(**_: object) -> list[Any]:
     """Report a missing or misplaced middleware, if the project uses ``@landed.once``."""
     middleware = list(settings.MIDDLEWARE or ())
-    if not any(landed._resources.has_once for landed in applications()) or set(middleware[:1]) & {
-        *_MIDDLEWARE
-    }:
+    if not any(landed._resources.has_once for landed in applications()):
+        return []
+    if middleware and middleware[0] in _MIDDLEWARE:
         return []
     hint = (
         f'Make "{_MIDDLEWARE[0]}" the first entry of MIDDLEWARE, or "{_MIDDLEWARE[1]}" under ASGI.'
@@ -185,7 +185,8 @@ def _check_registrations(landed: Any) -> Iterator[Any]:
     webhooks = [
         name for name, source in landed.intake.sources.items() if not isinstance(source, Inbox)
     ]
-    for name in webhooks[:1]:
+    if webhooks:
+        name = webhooks[0]
         try:
             reverse("landed:webhook", args=[name])
         except (NoReverseMatch, AttributeError):  # the latter without ROOT_URLCONF

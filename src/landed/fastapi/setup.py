@@ -105,10 +105,9 @@ def _check_started(landed: Landed, root: object) -> None:
 
     ``root`` is the outermost router.
     """
-    is_idle = landed._resources.has_work and not (
-        landed._resources.is_running or landed.runtime.is_in_test
-    )
-    if is_idle and not any(app.router is root for app in landed._resources.web_apps):
+    resources = landed._resources
+    is_idle = resources.has_work and not (resources.is_running or landed.runtime.is_in_test)
+    if is_idle and not any(app.router is root for app in resources.web_apps):
         raise ConfigurationError(
             "This application is mounted, so its lifespan does not run and no worker would run its work. "
             "Call install(landed, ...) on the outermost application too, or give that one "

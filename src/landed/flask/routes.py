@@ -126,9 +126,8 @@ class _Extension:
                 runtime.prepare()
         if request.endpoint != _EXTENSION:
             return None
-        if (csrf := flask.current_app.extensions.get("csrf")) is not None and hasattr(
-            csrf, "exempt"
-        ):
+        csrf = flask.current_app.extensions.get("csrf")
+        if csrf is not None and hasattr(csrf, "exempt"):
             csrf.exempt(_serve)  # the dashboard checks the origin of its requests itself
         return self._serve_early(path) if path.strip("/") in intake.sources else None
 
@@ -138,7 +137,8 @@ class _Extension:
 
     def serve(self, path: str) -> Any:
         """Handle an incoming webhook or a request for Landed's dashboard, and return the response."""
-        if (intake := self._intake()) is None:
+        intake = self._intake()
+        if intake is None:
             raise NotFound
         from landed.dashboard.sync import HttpRequest, respond  # noqa: PLC0415  # slow to import
 

@@ -64,13 +64,14 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
     if hasattr(function, "_ninja_operation"):  # only a diagnostic, which passes if that is gone
         raise misplaced_decorator(function)
     is_endpoint = _may_be_endpoint(function)
-    if is_endpoint and (
-        inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-    ):
+    is_generator = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+    if is_endpoint and is_generator:
         raise ConfigurationError(
             f"{function.__name__} is a generator, which starts after its response has. Return a "
             "StreamingResponse instead."
         )
+
+    # `claimed` is the attempt that has the key, None if no key is needed, or a response to send instead.
 
     def call(*args: Any, **kwargs: Any) -> Any:
         claimed = None
@@ -110,7 +111,10 @@ def _protect(function: Callable[..., Any], route: Route) -> Callable[..., Any]:
 def _take_request(kwargs: dict[str, Any]) -> tuple[RequestAttempt, KeyedRequest] | None:
     """Remove what FastAPI's dependency has added, and return it unless the function has started already."""
     keyed: tuple[RequestAttempt, KeyedRequest] | None = kwargs.pop(FASTAPI_PARAMETER)
-    return None if keyed is None or keyed[0].has_started else keyed
+    if keyed is None:
+        return None
+    attempt, _ = keyed
+    return None if attempt.has_started else keyed
 
 
 def _may_be_endpoint(function: Callable[..., Any]) -> bool:
@@ -197,6 +201,8 @@ def find_attempt(request: Any) -> RequestAttempt | None:
             "In FastAPI and Django, pass the request: landed.release_key(request)."
         )
     request = sys.modules["flask"].request if request is None else request
-    if (attempt := getattr(request, "landed_attempt", None)) is None:
-        attempt = (getattr(request, "environ", None) or getattr(request, "scope", {})).get(ATTEMPT)
+    attempt: RequestAttempt | None = getattr(request, "landed_attempt", None)
+    if attempt is None:
+        environment: Any = getattr(request, "environ", None) or getattr(request, "scope", {})
+        attempt = environment.get(ATTEMPT)
     return attempt

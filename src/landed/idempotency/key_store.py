@@ -213,7 +213,7 @@ class KeyStore:
     def commit_for_key(
         self, action: Callable[[Connection, KeyedOperation], T], key: str, caller: object
     ) -> T:
-        """Look up or block a caller's key with ``act``, in a transaction of Landed's own."""
+        """Look up or block a caller's key with ``action``, in a transaction of Landed's own."""
         operation = self.operation_of(key, caller)
         return self.commit_sync(lambda conn: action(conn, operation))
 
@@ -338,7 +338,7 @@ class KeyStore:
     # --- Expiry
 
     def next_erasure(self) -> Work[int] | None:
-        """Count a call. If it is its turn, return the work that erases some expired responses."""
+        """Count a call. Once in ``_ERASE_EVERY`` calls, return work that erases some expired responses."""
         if next(self._calls) % _ERASE_EVERY:
             return None
         ttl_us = self.response_ttl // timedelta(microseconds=1)

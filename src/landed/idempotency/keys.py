@@ -66,13 +66,13 @@ class Key:
                 f"Key.shared takes a string that names one operation, not {name!r}. Write "
                 'Key.shared(f"refund/{order.id}").'
             )
-        return _create_key(name, None, None)
+        return _build_key(name, None, None)
 
     def __repr__(self) -> str:
         return f"<Key {self.value!r} of {self.caller or 'all callers'}>"
 
 
-def _create_key(value: str, caller: str | None, request: KeyedRequest | None) -> Key:
+def _build_key(value: str, caller: str | None, request: KeyedRequest | None) -> Key:
     key = object.__new__(Key)
     key.value = value
     key.caller = caller
@@ -152,7 +152,7 @@ class KeyedRequest(NamedTuple):
 def identify(
     caller: object, headers: Iterable[tuple[str, str]], form: HtmlForm | None = None
 ) -> RequestIdentity:
-    """Check a request's caller and key. Call it first, so that a stranger's body is not read.
+    """Check a request's caller and key. Call it first, so that an anonymous request's body is not read.
 
     Raises:
         KeyProblem: The request has no caller (401), or a header is missing or invalid (400).
@@ -162,9 +162,8 @@ def identify(
     name = format_caller(caller)
     lines = [(header.lower(), value) for header, value in headers]
     key = read_key(lines, form)
-    return RequestIdentity(
-        name, format_caller(caller, is_label=True), key, read_fence(lines), read_expiry(lines)
-    )
+    label = format_caller(caller, is_label=True)
+    return RequestIdentity(name, label, key, read_fence(lines), read_expiry(lines))
 
 
 def mint_request(
@@ -181,7 +180,7 @@ def mint_request(
 
 def create_key(request: KeyedRequest) -> Key:
     """Return the ``Key`` of a request."""
-    return _create_key(request.identity.key, request.identity.caller, request)
+    return _build_key(request.identity.key, request.identity.caller, request)
 
 
 def request_of(key: Key) -> KeyedRequest | None:
@@ -294,11 +293,13 @@ def _to_canonical(value: Any) -> object:
 
 def _format_number(number: float | Decimal) -> str:
     """Return the same string for ``5``, ``5.0`` and ``Decimal("5.00")``, without rounding."""
-    sign, digits, exponent = Decimal(
-        repr(number) if isinstance(number, float) else number
-    ).as_tuple()
+    decimal = Decimal(repr(number) if isinstance(number, float) else number)
+    sign, digits, exponent = decimal.as_tuple()
     text = "".join(map(str, digits))
     if not isinstance(exponent, int):
         return f"{sign}{exponent}"
     significant = text.rstrip("0")
-    return f"{sign}:{significant}e{exponent + len(text) - len(significant)}" if significant else "0"
+    if not significant:
+        return "0"
+    trailing_zeros = len(text) - len(significant)
+    return f"{sign}:{significant}e{exponent + trailing_zeros}"

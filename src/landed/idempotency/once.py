@@ -1,7 +1,7 @@
 """``@landed.once``: the life of one request, in any framework (rules K15 to K18, and K23 to K26).
 
 The outermost middleware creates an ``RequestAttempt`` and finishes it. In between, the decorator claims the key
-and starts the function. Only its end is observed, and nothing that it does.
+and starts the function. Landed observes only how the function ends, and nothing that it does.
 """
 
 from __future__ import annotations
@@ -66,6 +66,11 @@ class Route(NamedTuple):
     """The route has ``on_unknown="retry"``."""
 
 
+class _ClaimedRoute(NamedTuple):
+    route: Route
+    claim: KeyClaim
+
+
 class _Stage(enum.Enum):
     IDLE = enum.auto()
     CLAIMED = enum.auto()  # the row may exist, and the function has not started
@@ -83,7 +88,7 @@ class RequestAttempt:
         self._stage = _Stage.IDLE
         # The thread of a cancelled request must not start the function after its key was deleted.
         self._lock = threading.Lock()
-        self._claimed: tuple[Route, KeyClaim] | None = None
+        self._claimed: _ClaimedRoute | None = None
         self._keys: dict[str, Key] = {}
         self._head: StoredResponse | None = None
         self._body: bytearray | None = bytearray()
@@ -99,16 +104,17 @@ class RequestAttempt:
     @property
     def replay(self) -> StoredResponse | None:
         """The stored response, which the middleware sends instead of the application's."""
-        if self._claimed is None or (stored_outcome := self._claimed[1].stored_outcome) is None:
+        if self._claimed is None or self._claimed.claim.stored_outcome is None:
             return None
+        _, response = self._claimed.claim.stored_outcome
         # CORS headers depend on the retry's origin, and an operator's response has none.
-        own = [] if self._head is None else filter(_is_cors, self._head.headers)
+        cors_headers = [] if self._head is None else filter(_is_cors, self._head.headers)
         headers = [
-            *filterfalse(_is_cors, stored_outcome[1].headers),
-            *own,
+            *filterfalse(_is_cors, response.headers),
+            *cors_headers,
             ("idempotent-replayed", "true"),
         ]
-        return replace(stored_outcome[1], headers=headers)
+        return replace(response, headers=headers)
 
     @property
     def has_started(self) -> bool:
@@ -121,7 +127,7 @@ class RequestAttempt:
         return self.has_started and not self.is_released
 
     def key_of(self, request: KeyedRequest) -> Key:
-        """Return one ``Key`` however often the request asks, so that a second use of it is noticed."""
+        """Return the request's ``Key``. It is the same object each time, so that a second use is noticed."""
         if self.is_claimed:
             raise _key_used_twice_error()
         return self._keys.setdefault(request.identity.caller, create_key(request))
@@ -167,12 +173,13 @@ class RequestAttempt:
             if self._stage is not _Stage.IDLE:
                 raise key_problem(ProblemCode.KEY_IN_USE)
             self._stage = _Stage.CLAIMED
-            self._claimed = (route, claim)
+            self._claimed = _ClaimedRoute(route, claim)
         return route.store
 
     def _try_claim(self, conn: Connection) -> float:
+        """Try to insert the key's row. Return the seconds to sleep before the next try, or 0 to stop."""
         assert self._claimed is not None
-        claim = self._claimed[1]
+        claim = self._claimed.claim
         pause_s = claim.take(conn, (RowState.RESPONSE,))
         with self._lock:
             has_ended = self._stage is _Stage.FINISHED
@@ -187,13 +194,13 @@ class RequestAttempt:
 
     def _poll_claim(self, conn: Connection) -> float:
         assert self._claimed is not None
-        claim = self._claimed[1]
+        claim = self._claimed.claim
         pause_s = claim.poll(conn, (RowState.RESPONSE,))
         return pause_s if claim.is_running_elsewhere else 0
 
     def _mark_started(self) -> None:
         assert self._claimed is not None
-        if not self._claimed[1].is_owned:
+        if not self._claimed.claim.is_owned:
             raise key_problem(ProblemCode.KEY_IN_USE)  # the middleware may replace its response
         with self._lock:
             if self._stage is _Stage.FINISHED:
@@ -236,7 +243,7 @@ class RequestAttempt:
     def record_error(self, error: BaseException) -> None:
         """Record the request's first exception. It is stored only if the outcome is unknown."""
         if self._claimed is not None and self._error is None:
-            self._error = describe_error(error, self._claimed[0].name)
+            self._error = describe_error(error, self._claimed.route.name)
 
     # --- The response
 
@@ -288,15 +295,16 @@ class RequestAttempt:
     def finish_sync(self) -> None:
         """Store how the request ended. A failure is logged, and leaves the outcome unknown.
 
-        A duplicate waits here for the first request's response, since it then holds none of the
-        application's locks, connections or session data. If none comes, its 409 stands.
+        A duplicate request waits here for the first one's response, because by now it holds none of the
+        application's locks, connections or session data. If no response arrives, it keeps its 409.
         """
         with suppress(KeyProblem), reporting_outages():
-            while (store := self._store_to_poll()) and (
-                pause_s := store.commit_sync(
+            while (store := self._store_to_poll()) is not None:
+                pause_s = store.commit_sync(
                     self._poll_claim, is_atomic=False, priority=Priority.BACKGROUND
                 )
-            ):
+                if not pause_s:
+                    break
                 time.sleep(pause_s)
         for store, work in self._end_attempt():
             try:
@@ -308,11 +316,12 @@ class RequestAttempt:
     async def finish(self) -> None:
         """Store how the request ended like ``finish_sync``, without blocking the event loop."""
         with suppress(KeyProblem), reporting_outages():
-            while (store := self._store_to_poll()) and (  # noqa: ASYNC110
-                pause_s := await store.commit(
+            while (store := self._store_to_poll()) is not None:
+                pause_s = await store.commit(
                     self._poll_claim, is_atomic=False, priority=Priority.BACKGROUND
                 )
-            ):
+                if not pause_s:
+                    break
                 await asyncio.sleep(pause_s)
         for store, work in self._end_attempt():
             try:
@@ -322,16 +331,16 @@ class RequestAttempt:
         return None
 
     def _store_to_poll(self) -> KeyStore | None:
-        """Return the store to watch, if the application has answered a duplicate of a running request."""
+        """Return the store to poll, if this request is a duplicate of a running one and has its response."""
         if self._claimed is None or self._head is None or self._stage is not _Stage.CLAIMED:
             return None
-        return self._claimed[0].store if self._claimed[1].is_running_elsewhere else None
+        return self._claimed.route.store if self._claimed.claim.is_running_elsewhere else None
 
     def _end_attempt(self) -> list[tuple[KeyStore, Callable[[Connection], None]]]:
-        """End the attempt, and return the tries of the work that completes or deletes its row."""
+        """End the attempt, and return the work that completes or deletes its row, once for each try."""
         with self._lock:
             # A timeout middleware cannot stop a thread, and a retry must not run beside it.
-            if self._is_running and self._claimed is not None and self._claimed[0].is_repeatable:
+            if self._is_running and self._claimed is not None and self._claimed.route.is_repeatable:
                 self._stage = _Stage.DETACHED
                 return []
             keeps_key = self.keeps_key
@@ -377,7 +386,7 @@ class RequestAttempt:
 
     def _log_failure(self, error: Exception) -> None:
         assert self._claimed is not None
-        claim = self._claimed[1]
+        claim = self._claimed.claim
         # The text of a database error would contain the response.
         message = "The key %s of %s could not be completed: %s"
         _LOG.error(message, claim.digest.hex(), claim.operation.route, type(error).__name__)
@@ -411,7 +420,8 @@ def check_order(endpoints: Iterable[Any]) -> None:
     unprotected: set[Any] = set()
     protected: set[Any] = set()
     for endpoint in endpoints:
-        (protected if is_protected(endpoint) else unprotected).update(_unwrap(endpoint))
+        group = protected if is_protected(endpoint) else unprotected
+        group.update(_unwrap(endpoint))
     for function in unprotected - protected:
         if function in DECORATED:
             raise misplaced_decorator(function)

@@ -95,7 +95,7 @@ class StoredResponse:
 
 def encode_response(response: StoredResponse) -> bytes:
     """Return a response's headers and body as they are stored."""
-    headers = [header for header in response.headers if header[0].lower() not in _NOT_STORED]
+    headers = [(name, value) for name, value in response.headers if name.lower() not in _NOT_STORED]
     return json.dumps(headers).encode() + b"\n" + response.body
 
 
@@ -253,7 +253,7 @@ class KeyClaim:
         self.is_owned = False
         """This call has inserted the row or taken it over, so it may run the function."""
         self.may_own = False
-        """It may have, because the insert's result was lost."""
+        """This call may have inserted the row, even if the result of its statement was lost."""
         self.stored_outcome: tuple[RowState, StoredResponse] | None = None
         """The outcome of an earlier call."""
         self.stored_subclass: str | None = None
@@ -296,7 +296,8 @@ class KeyClaim:
         """
         self.is_running_elsewhere = False
         self.may_own = True
-        self.may_own = self.is_owned = self._execute(conn, _INSERT)
+        self.is_owned = self._execute(conn, _INSERT)
+        self.may_own = self.is_owned
         # After the insert, so that a key which is absent after its deadline stays absent (rule K8).
         expires_us = self.operation.expires_us
         if expires_us is not None and conn.execute(select(_now(conn))).scalar_one() > expires_us:
@@ -307,7 +308,8 @@ class KeyClaim:
         if self.is_repeatable and row is not None and row.is_unknown:
             self._is_repeat = True
             self.may_own = True
-            self.may_own = self.is_owned = self._execute(conn, _TAKE_OVER)
+            self.is_owned = self._execute(conn, _TAKE_OVER)
+            self.may_own = self.is_owned
             if self.is_owned:
                 return 0
             row = self._find(conn)
@@ -348,7 +350,7 @@ class KeyClaim:
     def complete(self, conn: Connection, outcome: CallOutcome) -> bool:
         """Store the outcome. Return ``False`` if the row is not this call's."""
         is_success = outcome.state is RowState.RESPONSE and (outcome.status or 0) < 400
-        # The first success stands, even if a retry has taken the key since.
+        # The first success is stored, even if a retry has taken over the key since.
         template = _COMPLETE_LATE if self.is_repeatable and is_success else _COMPLETE
         return self._execute(conn, template, **self._values_of(outcome))
 
@@ -396,7 +398,8 @@ class KeyClaim:
             return {**values, **_RESOLVED, "unknown_in": None, "error_type": outcome.subclass}
         values.update(token=None, unknown_in=0)
         route = self.operation.route
-        if (error := outcome.error) is not None:
+        error = outcome.error
+        if error is not None:
             values.update(error_type=error.type, error_location=error.location)
             values["cause"] = cause_digest("request", route, error.type, error.source)
         elif outcome.status is not None:

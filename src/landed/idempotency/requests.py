@@ -44,12 +44,14 @@ def read_key(lines: list[tuple[str, str]], form: HtmlForm | None = None) -> str:
         KeyProblem: The key is missing, invalid or repeated.
     """
     values = [value for name, value in lines if name == HEADER]
-    if form and not values and not (values := form.read_keys()):
-        raise key_problem(
-            ProblemCode.KEY_INVALID,
-            f"The form has no idempotency key. Its template needs {form.tag} inside the form, which "
-            f"adds the hidden field {FORM_FIELD}. Other clients send an Idempotency-Key header.",
-        )
+    if form and not values:
+        values = form.read_keys()
+        if not values:
+            raise key_problem(
+                ProblemCode.KEY_INVALID,
+                f"The form has no idempotency key. Its template needs {form.tag} inside the form, which "
+                f"adds the hidden field {FORM_FIELD}. Other clients send an Idempotency-Key header.",
+            )
     try:
         return parse_key_header(values)
     except BadKeyError as e:
@@ -80,10 +82,10 @@ def hash_request(
     media_type = content_type.partition(";")[0].strip().lower()
     body = body[:PREFIX_BYTES]
     length = length if len(body) == PREFIX_BYTES else ""
-    if media_type.startswith("multipart/") and (boundary := _BOUNDARY.search(content_type)):
-        body = digest_parts(
-            *body.split(b"--" + boundary[1].encode("latin-1", "replace"), _PARTS_MAX)
-        )
+    boundary = _BOUNDARY.search(content_type) if media_type.startswith("multipart/") else None
+    if boundary is not None:
+        delimiter = b"--" + boundary[1].encode("latin-1", "replace")
+        body = digest_parts(*body.split(delimiter, _PARTS_MAX))
     elif media_type.endswith("json") and len(body) <= _JSON_BYTES_MAX:
         with suppress(NotExactError):  # then it is compared byte for byte
             body = canonical_json(parse_json(body))
@@ -102,10 +104,11 @@ class RecordedStream(io.RawIOBase):
 
     def read_prefix(self) -> bytes:
         """Return the first ``PREFIX_BYTES``, without changing what the application reads."""
-        while (missing := PREFIX_BYTES - len(self._prefix)) > 0 and (
-            more := self._stream.read(missing)
-        ):
-            self._prefix += more
+        while len(self._prefix) < PREFIX_BYTES:
+            chunk = self._stream.read(PREFIX_BYTES - len(self._prefix))
+            if not chunk:
+                break
+            self._prefix += chunk
         return bytes(self._prefix)
 
     def readable(self) -> bool:

@@ -34,7 +34,8 @@ def describe_error(error: BaseException, function: str) -> RouteError:
     types = [type(error).__name__]
     for _ in range(_CAUSES_MAX):
         cause = error.__cause__ or error.__context__
-        if cause is None or not (calls := _find_calls(cause, package)):
+        calls = {} if cause is None else _find_calls(cause, package)
+        if cause is None or not calls:
             break
         error = cause
         types.append(type(error).__name__)

@@ -100,11 +100,12 @@ class KeyedCall:
             Rejected: The request's ``Landed-Fence`` header has an old version.
         """
         claim = self.claim
-        fence = self._request and self._request.identity.fence
+        fence = None if self._request is None else self._request.identity.fence
         try:
             while True:
                 with reporting_outages(), self.store.using(conn):
-                    if not (pause_s := claim.take(conn, (RowState.VALUE, RowState.REJECTED))):
+                    pause_s = claim.take(conn, (RowState.VALUE, RowState.REJECTED))
+                    if not pause_s:
                         if claim.is_owned and fence:
                             resource = claim.operation.scope, fence.domain, fence.key
                             records.advance_fence(conn, resource, fence.version)
@@ -119,7 +120,8 @@ class KeyedCall:
     def store_value(self, conn: Connection, value: object) -> Any:
         """Add the function's value to its transaction, and return it as a retry will receive it."""
         if inspect.isawaitable(value):
-            getattr(value, "close", int)()  # or Python warns that it was never awaited
+            if hasattr(value, "close"):
+                value.close()  # or Python warns that it was never awaited
             raise ConfigurationError(
                 f"{self.name} is async, so it needs an AsyncSession: `await landed.run(function, key, "
                 "db)`. With a Session or Django's ORM, define it with `def`."
@@ -132,7 +134,8 @@ class KeyedCall:
                 f"an id, a dataclass or a Pydantic model, and annotate the return type. {e}."
             ) from None
         headers = [("content-type", "application/json")]
-        headers += [(_EXTRA, json.dumps(encoded.unset))] if encoded.unset else []
+        if encoded.unset:
+            headers.append((_EXTRA, json.dumps(encoded.unset)))
         response = StoredResponse(200, json.dumps(encoded.value).encode(), headers)
         if len(response.body) > STORED_BYTES_MAX:
             raise ConfigurationError(
@@ -303,15 +306,21 @@ def fence(store: KeyStore, args: tuple[Any, ...]) -> Any:
         raise ConfigurationError(
             "Write landed.fence(db, resource, version). With Django's ORM, omit db."
         )
-    return store.fence(db, *args[db is not None :])
+    other_args = args if db is None else args[1:]
+    return store.fence(db, *other_args)
 
 
 def split_session(args: tuple[Any, ...]) -> tuple[Any, tuple[Any, ...]]:
-    """Return the session that is the first of ``args`` or ``None``, and ``args`` without a proxy for it."""
+    """Return the session that is the first of ``args``, or else ``None``, and all of the arguments.
+
+    A scoped session is replaced by the real session, also in the arguments.
+    """
     db = args[0] if args else None
     if isinstance(db, scoped_session | async_scoped_session):
         db = db()
-    return (db, (db, *args[1:])) if isinstance(db, Session | AsyncSession) else (None, args)
+    if isinstance(db, Session | AsyncSession):
+        return db, (db, *args[1:])
+    return None, args
 
 
 def run_in_session(call: KeyedCall, session: Session, *, is_async: bool = False) -> Any:
@@ -332,9 +341,10 @@ def run_in_session(call: KeyedCall, session: Session, *, is_async: bool = False)
             "atomic=False."
         )
     _reject_begin_block(session, call.name)
-    sleep = (lambda seconds: await_only(asyncio.sleep(seconds))) if is_async else time.sleep
+    sleep = _sleep_in_greenlet if is_async else time.sleep
     commit = functools.partial(_commit_separately, store, bind)
-    if (runtime := store.find_unprepared_runtime()) is not None and bind.dialect.name == "sqlite":
+    runtime = store.find_unprepared_runtime()
+    if runtime is not None and bind.dialect.name == "sqlite":
         runtime.prepare_for(session)  # `later` could not do that while the key holds the write lock
     try:
         with reporting_outages(), Deadline(bind.engine) as deadline:
@@ -352,7 +362,8 @@ def run_in_session(call: KeyedCall, session: Session, *, is_async: bool = False)
                 in_managed_transaction(),
             ):
                 value = call.invoke()
-                value = await_only(value) if is_async and inspect.isawaitable(value) else value
+                if is_async and inspect.isawaitable(value):
+                    value = await_only(value)
             result = call.store_value(conn, value)
         else:
             result = call.replay()
@@ -369,6 +380,10 @@ def run_in_session(call: KeyedCall, session: Session, *, is_async: bool = False)
         remember_tables(bind)
     call.end(commit)
     return result
+
+
+def _sleep_in_greenlet(seconds: float) -> None:
+    await_only(asyncio.sleep(seconds))
 
 
 def _reject_begin_block(session: Session, name: str) -> None:

@@ -41,9 +41,8 @@ keys: Final = Table(
     "landed_idempotency_keys",
     metadata,
     Column("key_digest", LargeBinary, primary_key=True),  # of the scope and the key; never erased
-    Column(
-        "scope_digest", LargeBinary, nullable=False
-    ),  # identifies the caller; empty after erasure
+    # Identifies the caller. It is empty after erasure.
+    Column("scope_digest", LargeBinary, nullable=False),
     Column(
         "state",
         Text,

@@ -33,7 +33,7 @@ from landed._internal.errors import ConfigurationError
 from landed.app import Landed
 from landed.db import key_values, migrations
 from landed.db.connection import DATABASE_CLOCK, AppConnection, AppContext, listening
-from landed.db.database import Database, Options, Work
+from landed.db.database import Database, TransactionOptions, Work
 from landed.db.roles import restricted_role, set_role
 from landed.db.tables import DIGEST_KEY, effects
 from landed.db.tables import tasks as task_rows
@@ -494,12 +494,12 @@ class _SavepointDatabase(Database):
     def with_patience(self) -> Database:
         return self
 
-    async def transact(self, work: Work[R], **_: Unpack[Options]) -> R:
+    async def transact(self, work: Work[R], **_: Unpack[TransactionOptions]) -> R:
         async with self.write_lock:
             # Cancelling a statement, such as a lease renewal, would invalidate the connection.
             return await run_shielded(_run(self._conn, lambda _: self.transact_sync(work)))
 
-    def transact_sync(self, work: Work[R], **_: Unpack[Options]) -> R:
+    def transact_sync(self, work: Work[R], **_: Unpack[TransactionOptions]) -> R:
         if threading.current_thread() is not self._thread and self._loop.is_running():
             return asyncio.run_coroutine_threadsafe(self.transact(work), self._loop).result()
         conn = _sync(self._conn)

@@ -256,8 +256,8 @@ class FaultyApi:
                 KeyedOperation(SCOPE, request.key, body, expires_us=request.expires_us), Timing()
             )
             claim.take(conn, (RowState.RESPONSE,))
-            if claim.found is not None:
-                return claim.found[1]
+            if claim.stored_outcome is not None:
+                return claim.stored_outcome[1]
             if request.fence is not None and self.capabilities.has_fence:
                 records.advance_fence(conn, request.fence[:2], request.fence.version)
             response = self._execute(conn, request, body)

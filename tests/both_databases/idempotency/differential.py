@@ -214,8 +214,8 @@ def check_kill_points(program: Program) -> None:
             assert send(program, program.mode, case)[1] == world, f"changed after point {point}"
 
 
-def _release_after_error(attempt: RequestAttempt, completions=RequestAttempt._completions):
-    attempt.is_released = attempt._outcome().is_unresolved
+def _release_after_error(attempt: RequestAttempt, completions=RequestAttempt._end_attempt):
+    attempt.is_released = attempt._build_outcome().is_unresolved
     return completions(attempt)
 
 
@@ -229,7 +229,7 @@ BUGS = {
     "a repeatable route replays a 409": (once, "_RETRY_STATUSES", ()),
     "a commit is allowed": (CommitGuard, "_reject", lambda *_: None),
     "a rejection is not stored": (KeyedCall, "end_in_error", lambda *_: None),
-    "an exception releases the key": (RequestAttempt, "_completions", _release_after_error),
+    "an exception releases the key": (RequestAttempt, "_end_attempt", _release_after_error),
     "the value is stored after the commit": (KeyedCall, "store_value", _commit_first),
 }
 

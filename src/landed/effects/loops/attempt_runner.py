@@ -30,7 +30,7 @@ from landed._internal.instrumentation import SpanUpdater, continue_trace
 from landed._internal.keys import UnreadablePayload
 from landed.db import tables
 from landed.db.connection import AppConnection, is_lock_timeout, is_outage
-from landed.db.database import Options
+from landed.db.database import TransactionOptions
 from landed.effects.call.endpoint_guard import EndpointGuard
 from landed.effects.call.host_limits import AdmitToHost, HostLimiter, Slot
 from landed.effects.loops.backoff import delays_of
@@ -87,7 +87,7 @@ _FunctionCall = Callable[..., Coroutine[Any, Any, AttemptOutcome]]
 _STORE_TRIES: Final = 5
 _STORE_PAUSE_S: Final = 0.2
 _STORE_PAUSE_MAX_S: Final = 1.0
-_BLOCKED_OPTIONS: Final[Options] = {"by_key": True, "lock_wait_s": 0.05}
+_BLOCKED_OPTIONS: Final[TransactionOptions] = {"by_key": True, "lock_wait_s": 0.05}
 """A short wait, so that blocked outcomes do not fill the connection pool."""
 
 
@@ -344,7 +344,7 @@ class AttemptRunner:
                     return AttemptEnd(state, was_late=False)
             return self._store_outcomes(db, [pending])[0]
 
-        options: Options = _BLOCKED_OPTIONS if pending.is_blocked else {"by_key": True}
+        options: TransactionOptions = _BLOCKED_OPTIONS if pending.is_blocked else {"by_key": True}
         for tries in count(1):
             try:
                 end = await worker_context.database.transact(_work, **options)

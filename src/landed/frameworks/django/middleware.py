@@ -83,9 +83,8 @@ class Middleware:
 class AsgiMiddleware(Middleware):
     """:class:`Middleware` for an ASGI server, where it keeps the response of a client that has left."""
 
-    sync_capable = (
-        False  # or one synchronous middleware makes this one synchronous, and cancellable
-    )
+    # Otherwise one synchronous middleware would make this one synchronous, and so cancellable.
+    sync_capable = False
 
 
 def _finish(attempt: RequestAttempt, response: Any) -> Any:
@@ -109,7 +108,7 @@ def problem_response(request: Any, problem: Problem) -> Any:
     """Return a problem as an HTML page for a browser, and as a problem document otherwise."""
     status = problem.status
     headers = problem.headers
-    # A page that a replay replaces would use up the user's messages.
+    # A replay would replace the page, and rendering it would use up the user's messages.
     is_replaced = hasattr(request, "landed_attempt") and request.landed_attempt.replay is not None
     if is_replaced or "text/html" not in request.headers.get("Accept", ""):
         return HttpResponse(problem.document(), PROBLEM_TYPE, status, headers=headers)

@@ -49,8 +49,11 @@ def begin(route: Route, request: Any) -> Any:
 
 
 def _has_key(raw: Any, request: Any) -> bool:
-    if HEADER in raw.headers or (form := find_form(request)) is None:
-        return HEADER in raw.headers
+    if HEADER in raw.headers:
+        return True
+    form = find_form(request)
+    if form is None:
+        return False
     if _media_type(raw) == _MULTIPART and "_stream" in vars(raw) and not raw._read_started:
         prefix = _read_prefix(raw)  # after `request.POST`, the view could not use `request.body`
         if len(prefix) < PREFIX_BYTES and FORM_FIELD.encode() not in prefix:
@@ -59,7 +62,8 @@ def _has_key(raw: Any, request: Any) -> bool:
 
 
 def _read_prefix(raw: Any) -> bytes:
-    raw._stream = io.BufferedReader(recorded := RecordedStream(raw._stream))
+    recorded = RecordedStream(raw._stream)
+    raw._stream = io.BufferedReader(recorded)
     return recorded.read_prefix()
 
 
@@ -68,7 +72,8 @@ def find_key(request: Any, caller: Caller, *, is_required: bool) -> Key:
 
     Unless one is required, a request without a key gets a random one.
     """
-    if (raw := unwrap_request(request)) is None:
+    raw = unwrap_request(request)
+    if raw is None:
         raise ConfigurationError(
             f"idempotency_key takes Django's request, not {type(request).__name__}. In FastAPI and "
             "Flask, it takes no argument."

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import cached_property, partial
@@ -269,13 +269,14 @@ class DjangoRuntime(_ProjectRuntime):
         wrapper = connections[self.alias]
         running = _RUNNING.get()
         if running is not None:
-            if wrapper is not running[0]:
+            task_wrapper, task_tx = running
+            if wrapper is not task_wrapper:
                 raise ConfigurationError(
                     "Work is enqueued from another thread, which is outside the transaction of the "
                     "running job or handler. Enqueue it on the function's own thread."
                 )
             with django_errors(wrapper):
-                return self._run_with_own_rights(work, running[1])
+                return self._run_with_own_rights(work, task_tx)
         if not _has_transaction(wrapper):
             self._reject_other_transactions()
         if not self.is_prepared and wrapper.vendor == "postgresql" and not is_isolated(wrapper):
@@ -302,14 +303,18 @@ class DjangoRuntime(_ProjectRuntime):
         with (
             transaction.atomic(self.alias) if is_autocommit else nullcontext(),
             django_errors(wrapper),
-            nullcontext(self.test_connection[1])
-            if self.test_connection
-            else borrow(self.alias) as conn,
+            self._borrow_connection() as conn,
         ):
             if is_autocommit and wrapper.vendor == "sqlite":
                 # Wait for the write lock now. After a read, SQLite would fail without waiting.
                 conn.execute(delete(meta).where(false()))
             yield conn
+
+    def _borrow_connection(self) -> AbstractContextManager[Connection]:
+        if self.test_connection is None:
+            return borrow(self.alias)
+        _, conn = self.test_connection
+        return nullcontext(conn)
 
     def _reject_other_transactions(self) -> None:
         for other in connections.all(initialized_only=True):

@@ -145,24 +145,23 @@ def _name_route(request: Request) -> str:
     names = {str(value): f"{{{name}}}" for name, value in request.path_params.items()}
     segments = scope["path"].removeprefix(scope.get("root_path", "")).split("/")
     route_segment_count = route_path.count("/") + sum(value.count("/") for value in names)
-    return (
-        "/".join(
-            names.get(segment, segment)
-            for segment in segments[: len(segments) - route_segment_count]
-        )
-        + route_path
-    )
+    prefix_segments = segments[: len(segments) - route_segment_count]
+    return "/".join(names.get(segment, segment) for segment in prefix_segments) + route_path
 
 
 def describe_keys(document: dict[str, Any]) -> dict[str, Any]:
     """Complete the operations of an OpenAPI document that take a key, and return the document."""
     for path in document.get("paths", {}).values():
         for method, operation in path.items():
-            is_keyed = isinstance(operation, dict) and method.upper() not in SAFE_METHODS
-            for parameter in operation.get("parameters", ()) if is_keyed else ():
-                if parameter.get("description") in (_DESCRIPTION, _OPTIONAL):
-                    parameter["required"] = parameter["description"] == _DESCRIPTION
-                    for status, description in _RESPONSES.items():
-                        response = {"description": description, "content": {PROBLEM_TYPE: {}}}
-                        operation.setdefault("responses", {}).setdefault(status, response)
+            if isinstance(operation, dict) and method.upper() not in SAFE_METHODS:
+                _describe_key(operation)
     return document
+
+
+def _describe_key(operation: dict[str, Any]) -> None:
+    for parameter in operation.get("parameters", ()):
+        if parameter.get("description") in (_DESCRIPTION, _OPTIONAL):
+            parameter["required"] = parameter["description"] == _DESCRIPTION
+            for status, description in _RESPONSES.items():
+                response = {"description": description, "content": {PROBLEM_TYPE: {}}}
+                operation.setdefault("responses", {}).setdefault(status, response)

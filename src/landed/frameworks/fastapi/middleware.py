@@ -77,7 +77,8 @@ class AsgiAttempt(RequestAttempt):
         finally:
             with anyio.CancelScope(shield=True):
                 await self.finish()
-        if (replay := self.replay) is None:
+        replay = self.replay
+        if replay is None:
             for message in self._withheld:
                 await self._send(message)
             return None
@@ -93,7 +94,8 @@ class AsgiAttempt(RequestAttempt):
             HTTPException: The client has disconnected.
         """
         while not self._has_prefix:
-            self._unread.append(message := await self._record_message())
+            message = await self._record_message()
+            self._unread.append(message)
             if message["type"] != "http.request":
                 raise HTTPException(400, "The request body is incomplete.")
         return bytes(self._prefix)
@@ -122,8 +124,9 @@ class AsgiAttempt(RequestAttempt):
         if self._withheld or not self.keeps_key:
             # A replay replaces it, or the client's retry must find the key free.
             return self._withheld.append(message)
-        # Background tasks run after this, and the client does not wait for them. If it has left, its
-        # retry needs the response. Only an endless stream must learn of that.
-        with suppress(*[OSError] if self._has_length else []):
+        # Background tasks run after this, and the client does not wait for them. If the client has left, its
+        # retry needs the response. So only a stream, which may be endless, gets the error of the disconnect.
+        ignored_errors = (OSError,) if self._has_length else ()
+        with suppress(*ignored_errors):
             await self._send(message)
         return None

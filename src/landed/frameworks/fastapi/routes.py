@@ -24,9 +24,8 @@ def find_outermost(apps: Iterable[Any]) -> list[Any]:
                 yield from mounted_in(route.app)
 
     apps = list(apps)
-    return [
-        app for app in apps if not any(app is each for outer in apps for each in mounted_in(outer))
-    ]
+    mounted = [inner for outer in apps for inner in mounted_in(outer)]
+    return [app for app in apps if not any(app is inner for inner in mounted)]
 
 
 def check_app(app: object) -> None:
@@ -53,7 +52,8 @@ def check_app(app: object) -> None:
         if Problem not in app.exception_handlers:
             raise missing_install()
         # Only this diagnostic reads the undocumented attribute, and it passes if that is gone.
-        if any(one.cls is not OnceMiddleware for one in getattr(app, "user_middleware", [])[:1]):
+        middleware = getattr(app, "user_middleware", [])
+        if middleware and middleware[0].cls is not OnceMiddleware:
             raise ConfigurationError(
                 "Call install(landed, app) after adding all other middleware. A response must be stored "
                 "after every commit, including one in middleware."

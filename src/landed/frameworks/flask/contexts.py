@@ -63,7 +63,8 @@ def sharing(session: Session) -> Iterator[None]:
     finally:
         shared.thread = None
         _SHARED.reset(token)
-        if vars(session).pop("close", None) is close_unless_nested and patched_close is not None:
+        current_close = vars(session).pop("close", None)
+        if current_close is close_unless_nested and patched_close is not None:
             vars(session)["close"] = patched_close
         registry.set(session)
 

@@ -157,9 +157,8 @@ class FlaskDatabase:
         app = self._current_app()
         previous = self._app
         if app is not None and isinstance(self.sessions.kw["bind"], Connection):
-            registry = (
-                self.db.session.registry
-            )  # the test harness has a connection for all sessions
+            # The test harness has one connection for all sessions.
+            registry = self.db.session.registry
             if not registry.has() and find_shared(registry) is None:
                 registry.set(self.sessions())
             return

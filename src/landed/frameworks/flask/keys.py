@@ -104,13 +104,14 @@ def _find_field(name: str) -> re.Pattern[bytes]:
 
 def _find_form() -> HtmlForm | None:
     def read_keys() -> list[str]:
-        values = _find_field(FORM_FIELD).findall(body := _read_prefix())
+        body = _read_prefix()
+        values = _find_field(FORM_FIELD).findall(body)
         if not values and len(body) >= PREFIX_BYTES:  # the field may follow a large file
             return list(flask.request.form.getlist(FORM_FIELD))
         keys = [key.decode("latin-1") for key in values]
-        return (
-            keys if flask.request.mimetype == "multipart/form-data" else [*map(unquote_plus, keys)]
-        )
+        if flask.request.mimetype == "multipart/form-data":
+            return keys
+        return [unquote_plus(key) for key in keys]
 
     is_form = flask.request.mimetype in FORM_TYPES
     return HtmlForm("{{ idempotency_key() }}", read_keys) if is_form else None

@@ -53,7 +53,7 @@ def problem_response(problem: Problem) -> Any:
     respond = flask.current_app.response_class
     status = problem.status
     headers = problem.headers
-    # A page that a replay replaces would use up the user's flashed messages.
+    # A replay would replace the page, and rendering it would use up the user's flashed messages.
     is_replaced = ATTEMPT in flask.request.environ and current_attempt().replay is not None
     if is_replaced or "text/html" not in flask.request.headers.get("Accept", ""):
         return respond(problem.document(), status, headers, content_type=PROBLEM_TYPE)
@@ -99,17 +99,20 @@ def _serve(app: Any, environ: dict[str, Any], start_response: Any) -> Iterable[b
         close = ClosingIterator(body).close
         if withheld:
             attempt.finish_sync()
-            if (replay := attempt.replay) is None:
+            replay = attempt.replay
+            if replay is None:
                 start_response(*withheld[-1])
             else:
                 response = flask.Response(replay.body, replay.status, list(replay.headers))
                 body = ClosingIterator(response(environ, start_response), close)
-        elif is_streaming := length is None and attempt.keeps_key:
+        elif length is None and attempt.keeps_key:
+            is_streaming = True
             body = ClosingIterator(attempt.record_stream(body), [close, attempt.finish_sync])
         elif length is None or length > STORED_BYTES_MAX:
             attempt.record_body(None, is_last=True)
         else:
-            attempt.record_body(content := b"".join(body), is_last=True)
+            content = b"".join(body)
+            attempt.record_body(content, is_last=True)
             body = ClosingIterator([content], close)
     except BaseException as e:
         attempt.record_error(e)

@@ -33,7 +33,7 @@ class Command(BaseCommand):  # type: ignore[misc]
 
     def handle(self, *args: str, **options: Any) -> None:
         """Run the Landed command, and propagate a nonzero exit status."""
-        # manage.py has applied these options already, wherever they stand.
+        # manage.py has applied these options already, wherever they are in the command line.
         django_options = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
         django_options.add_argument("--settings")
         django_options.add_argument("--pythonpath")
