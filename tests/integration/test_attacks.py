@@ -22,7 +22,7 @@ from landed.log.limits import MIB, Limits
 from landed.log.model import Appended, Read
 from landed.log.protocol.connection import ClientConnection
 from landed.log.protocol.messages import Identify
-from landed.log.server.access import hashed
+from landed.log.server.access import hash_key
 from tests.integration.process import Serving
 from tests.support.certificates import Authority
 from tests.unit.log.server.peer import CLIENT, Peer, key, write
@@ -58,7 +58,7 @@ def door(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Door]:
     folder = tmp_path_factory.mktemp("door")
     authority = Authority(folder)
     certificate, callers = authority.issue("log.example"), folder / "callers.toml"
-    callers.write_text(f"[till]\nkey = '{hashed(SECRET)}'\nclient_id = '{CLIENT}'\n")
+    callers.write_text(f"[till]\nkey = '{hash_key(SECRET)}'\nclient_id = '{CLIENT}'\n")
     flags = ["--callers", callers, "--tls-cert", certificate, "--tls-key", certificate]
     for limit in ("handshake_timeout_s=3", "drain_timeout_s=1", "idle_timeout_s=5"):
         flags += ["--set", limit]

@@ -23,7 +23,7 @@ from landed.log.model import (
     Read,
     Write,
 )
-from landed.log.protocol.messages import Failure
+from landed.log.protocol.messages import ErrorResponse
 from landed.log.server import serve
 from landed.log.storage.memory import open_memory
 from tests.integration.process import Serving
@@ -160,6 +160,6 @@ async def test_the_log_server_keeps_serving_after_half_closed_connections_resets
             )
             peer.abort()
         async with dial(serving.port) as peer:
-            assert not isinstance(await peer.ask(write(2)), Failure)
+            assert not isinstance(await peer.ask(write(2)), ErrorResponse)
         code, errors = serving.stop()
         assert (0, False) == (code, "Traceback" in errors), errors

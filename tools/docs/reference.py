@@ -19,7 +19,7 @@ from tools.docs.related import related_types
 from landed import Landed
 from landed.cli.app import app as cli
 from landed.log.protocol import codes
-from landed.log.protocol.messages import Failure, Operation
+from landed.log.protocol.messages import ErrorResponse, Operation
 from landed.ops.triage import incident_text
 
 MARKER = re.compile(r"<!-- generated: (\S+) ?(\S*) -->")
@@ -258,7 +258,7 @@ def log_codes() -> str:
     rows = []
     for row in codes.TABLE.values():
         operation = Operation.READ if row.cls is codes.CodeClass.READ_SIDE else Operation.WRITE
-        error = type(codes.error_of(operation, Failure(row.code))).__name__
+        error = type(codes.error_of(operation, ErrorResponse(row.code))).__name__
         meaning = f"`{row.symbol}`<br>{prose(row.meaning)}" + list_names("Fields", row.fields)
         rows.append(
             (f"{row.code}{'' if row.code in sent else '†'}", label(row.cls), meaning, f"`{error}`")

@@ -269,7 +269,9 @@ class LeaderNotFoundError(ConnectFailedError):
     """
 
     def __init__(self, tried: list[tuple[str, LandedError]]) -> None:
-        super().__init__("No leader was found. Tried: " + ", ".join(a for a, _ in tried))
+        super().__init__(
+            "No leader was found. Tried: " + ", ".join(address for address, _ in tried)
+        )
         self.tried = tried
 
 

@@ -20,15 +20,15 @@ if TYPE_CHECKING:
     from landed.log.client.base import Log
     from landed.log.storage.interface import Engine
 
-POSSIBLE: Final = (
+URL_FORMS: Final = (
     "memory:  sqlite:///relative/path  sqlite:////absolute/path  "
     "postgresql://user@host/database  landed://host:port[,host:port]"
 )
 _POSTGRES_SCHEMES: Final = ("postgresql", "postgres")
-_SERVED: Final = ("landed", "landed+tls", "landed+unix")
+_SERVER_SCHEMES: Final = ("landed", "landed+tls", "landed+unix")
 _ENGINES: Final = ("memory", "sqlite", *_POSTGRES_SCHEMES)
 _LIMITS: Final = frozenset(field.name for field in fields(Limits))
-_HOW: Final = (
+_URL_ADVICE: Final = (
     "Use memory:, sqlite:///path (four slashes for an absolute path) or "
     "postgresql://user@host/database."
 )
@@ -70,9 +70,9 @@ async def connect(
         StorageError: The storage is in use, damaged, incompatible or unreachable.
     """
     scheme, colon, rest = url.partition(":")
-    if not colon or scheme not in {*_ENGINES, *_SERVED}:
-        raise ConfigurationError(f"Unsupported log URL {redacted(url)!r}. Use one of:  {POSSIBLE}")
-    if scheme in _SERVED:
+    if not colon or scheme not in {*_ENGINES, *_SERVER_SCHEMES}:
+        raise ConfigurationError(f"Unsupported log URL {redacted(url)!r}. Use one of:  {URL_FORMS}")
+    if scheme in _SERVER_SCHEMES:
         address, _, query = rest.partition("?")
         return _connect_pool(scheme, address, on_event, {**_parse_query(query), **options})
     from landed.log.client.embedded import EmbeddedLog
@@ -120,28 +120,30 @@ async def open_engine(
     """
     scheme, colon, rest = url.partition(":")
     if not colon or scheme not in _ENGINES:
-        raise ConfigurationError(f"Unsupported engine URL {redacted(url)!r}. {_HOW}")
+        raise ConfigurationError(f"Unsupported engine URL {redacted(url)!r}. {_URL_ADVICE}")
     address, _, query = rest.partition("?")
-    chosen = {**_parse_query(query), **options}
-    bounds = {name: chosen.pop(name) for name in list(chosen) if name in _LIMITS}
-    limits = with_settings(limits, [f"{name}={value}" for name, value in bounds.items()])
+    engine_options = {**_parse_query(query), **options}
+    limit_options = {
+        name: engine_options.pop(name) for name in list(engine_options) if name in _LIMITS
+    }
+    limits = with_settings(limits, [f"{name}={value}" for name, value in limit_options.items()])
     if scheme != "memory":
         require_posix(f"An event log on {scheme}")
     if scheme in _POSTGRES_SCHEMES:
-        dsn = replace(_parse_postgres(address, chosen, password), parameters=parameters)
+        dsn = replace(_parse_postgres(address, engine_options, password), parameters=parameters)
         # Import after parsing, which reports a missing driver with a clear message.
         from landed.log.storage.postgres import open_postgres
 
         return await open_postgres(dsn, limits=limits, clock=clock, on_event=on_event)
-    if chosen:
+    if engine_options:
         raise ConfigurationError(
-            f"Unknown engine option {next(iter(chosen))!r}. Valid options: "
+            f"Unknown engine option {next(iter(engine_options))!r}. Valid options: "
             + ", ".join(sorted(_LIMITS))
         )
     if scheme == "memory":
         if address:
             raise ConfigurationError(
-                f"An in-memory log URL takes no path: {redacted(url)!r}. {_HOW}"
+                f"An in-memory log URL takes no path: {redacted(url)!r}. {_URL_ADVICE}"
             )
         from landed.log.storage.memory import open_memory
 
@@ -155,9 +157,11 @@ async def open_engine(
 
 
 def _parse_postgres(address: str, options: dict[str, object], password: str | None) -> Dsn:
-    own = ("accept_data_loss", "migrate", "prepare")
+    own_options = ("accept_data_loss", "migrate", "prepare")
     query = "&".join(f"{name}={quote(str(value))}" for name, value in options.items())
-    return parse_dsn(f"{SCHEME}{address.removeprefix('//')}?{query}", own=own, password=password)
+    return parse_dsn(
+        f"{SCHEME}{address.removeprefix('//')}?{query}", own=own_options, password=password
+    )
 
 
 def _parse_query(query: str) -> dict[str, object]:

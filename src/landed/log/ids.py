@@ -37,10 +37,10 @@ def dashed_uuid(text: str) -> UUID | None:
 
 def _uuid(packed: bytes) -> UUID:
     """Return the same as ``UUID(bytes=packed)``, but about twice as fast."""
-    made = _new(UUID)
-    _set(made, "int", int.from_bytes(packed))
-    _set(made, "is_safe", _UNKNOWN)
-    return made
+    uuid = _new(UUID)
+    _set(uuid, "int", int.from_bytes(packed))
+    _set(uuid, "is_safe", _UNKNOWN)
+    return uuid
 
 
 class AggregateKey:

@@ -145,9 +145,9 @@ class Limits:
             if getattr(self, name) < 1:
                 raise ConfigurationError(f"{name} must be at least 1, not {getattr(self, name)}.")
         if self.routing_rule not in ROUTING_RULES:
-            known = ", ".join(ROUTING_RULES)
+            rules = ", ".join(ROUTING_RULES)
             raise ConfigurationError(
-                f"routing_rule must be one of {known}, not {self.routing_rule!r}."
+                f"routing_rule must be one of {rules}, not {self.routing_rule!r}."
             )
 
 

@@ -88,13 +88,13 @@ def read(
     """
     from landed.log.model import Read, ReadFilters
 
-    wanted = Read(_parse_key(key), ReadFilters(first))
+    request = Read(_parse_key(key), ReadFilters(first))
 
     async def batches(log: Log) -> list[Batch]:
-        return [batch async for batch in log.read_all(wanted)]
+        return [batch async for batch in log.read_all(request)]
 
-    found = [_describe(batch) for batch in _run_on_log(url, batches)]
-    show(found, [_line(document) for document in found], as_json=as_json)
+    documents = [_describe(batch) for batch in _run_on_log(url, batches)]
+    show(documents, [_format_line(document) for document in documents], as_json=as_json)
 
 
 @log.command("list")
@@ -144,25 +144,27 @@ def _describe(batch: Batch) -> dict[str, Any]:
     Payloads that are not JSON appear as text or hexadecimal.
     """
     at = datetime.fromtimestamp(batch.server_ms / 1000, UTC).isoformat(timespec="milliseconds")
-    events = [{"type": event.type_major, "value": _value(event.value)} for event in batch.events]
+    events = [
+        {"type": event.type_major, "value": _decode_value(event.value)} for event in batch.events
+    ]
     return {"version": batch.version, "at": at, "client_id": str(batch.client_id), "events": events}
 
 
-def _value(value: bytes) -> Any:
+def _decode_value(value: bytes) -> Any:
     try:
-        found = json.loads(value)
-        json.dumps(found, ensure_ascii=False).encode()  # half a surrogate pair cannot be printed
+        document = json.loads(value)
+        json.dumps(document, ensure_ascii=False).encode()  # half a surrogate pair cannot be printed
     except (ValueError, RecursionError):
         pass
     else:
-        return found
+        return document
     try:
         return value.decode()
     except UnicodeDecodeError:
         return value.hex()
 
 
-def _line(document: dict[str, Any]) -> str:
+def _format_line(document: dict[str, Any]) -> str:
     events = "; ".join(
         json.dumps(event["value"], ensure_ascii=False) for event in document["events"]
     )

@@ -58,7 +58,7 @@ def keygen(
     """
     from landed.log.ids import organisation_of
     from landed.log.protocol.key_pair import KeyPair
-    from landed.log.server.access import ANYBODY, KEY_BYTES, hashed
+    from landed.log.server.access import ANYBODY, KEY_BYTES, hash_key
 
     if read_only and allow_delete:
         raise ConfigurationError("Pass --read-only or --allow-delete, not both.")
@@ -78,7 +78,7 @@ def keygen(
         pair = KeyPair(public_key.read_bytes())
         secret = pair.public
         writes_as = str(pair.client_id)
-    lines = [f'key = "{hashed(secret)}"', f'client_id = "{writes_as}"']
+    lines = [f'key = "{hash_key(secret)}"', f'client_id = "{writes_as}"']
     if organisation is not None:
         lines.append(f'organisation = "{organisation}"')
     if read_only:

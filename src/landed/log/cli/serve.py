@@ -258,8 +258,10 @@ async def _serve(options: ServeOptions) -> None:
             tls=tls,
         )
         stack.push_async_callback(server.close)
-        following = asyncio.create_task(_watch_files(options.security, server, access, tls, events))
-        stack.callback(following.cancel)
+        file_watcher = asyncio.create_task(
+            _watch_files(options.security, server, access, tls, events)
+        )
+        stack.callback(file_watcher.cancel)
         admin = None
         if options.admin is not None:
             from landed._internal.admin_server import serve_admin
@@ -373,18 +375,18 @@ async def _watch_files(
             load_certificate(tls, security.certificate, security.key)
 
     files = [file for file in security[:3] if file is not None]
-    known = [_changed_ns(file) for file in files]
+    modified_ns = [_changed_ns(file) for file in files]
     while files:
         await asyncio.sleep(FILES_EVERY_S)
-        if (now := [_changed_ns(file) for file in files]) == known:
+        if (now := [_changed_ns(file) for file in files]) == modified_ns:
             continue
-        known = now
-        for take in (
+        modified_ns = now
+        for reload in (
             reload_callers,
             reload_certificate,
         ):  # an error in one must not block the other
             try:
-                take()
+                reload()
             except ConfigurationError as error:
                 on_event("server.files_rejected", {"error": str(error)})
             else:
@@ -402,12 +404,12 @@ def _allow_descriptors(connections: int) -> None:
     """Raise the soft limit of open files to fit the connections, up to the hard limit."""
     import resource
 
-    wanted = connections + _SPARE_DESCRIPTORS
+    limit = connections + _SPARE_DESCRIPTORS
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard != resource.RLIM_INFINITY:
-        wanted = min(wanted, hard)
-    if soft != resource.RLIM_INFINITY and soft < wanted:
-        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
+        limit = min(limit, hard)
+    if soft != resource.RLIM_INFINITY and soft < limit:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard))
 
 
 def _tune_gc() -> None:

@@ -126,7 +126,7 @@ RESUMES_MAX: Final = 3
 
 
 async def aggregates_of(
-    wanted: ListAggregates, fetch: Callable[[ListAggregates], Awaitable[ListedAggregates]]
+    request: ListAggregates, fetch: Callable[[ListAggregates], Awaitable[ListedAggregates]]
 ) -> AsyncIterator[tuple[AggregateKey, int]]:
     """Yield the key and current version of each aggregate in the log, except deleted ones.
 
@@ -135,9 +135,9 @@ async def aggregates_of(
     seen: set[AggregateKey] = set()
     while True:
         try:
-            page = await fetch(wanted)
-        except LogRejectedError as rejected:
-            if rejected.code == NO_SUCH_SHARD and wanted.shard:
+            page = await fetch(request)
+        except LogRejectedError as rejection:
+            if rejection.code == NO_SUCH_SHARD and request.shard:
                 return
             raise
         for row in page.rows:
@@ -146,9 +146,9 @@ async def aggregates_of(
                 if not row.is_deleted:
                     yield row.key, row.version
         if page.next_cursor is None:
-            wanted = wanted._replace(shard=wanted.shard + 1, cursor=None)
+            request = request._replace(shard=request.shard + 1, cursor=None)
         else:
-            wanted = wanted._replace(cursor=page.next_cursor)
+            request = request._replace(cursor=page.next_cursor)
 
 
 async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> AsyncIterator[Batch]:
@@ -167,20 +167,20 @@ async def batches_of(read: Read, fetch: Callable[[Read], Awaitable[Page]]) -> As
         LandedError: ``fetch`` failed. A lost connection is first retried ``RESUMES_MAX`` times.
     """
     read = from_the_start(read)
-    yielded = 0
-    lost = 0
+    last_version = 0
+    reconnects = 0
     while True:
         try:
             page = await fetch(read)
         except ConnectionLostError:
-            lost += 1
-            if lost > RESUMES_MAX:
+            reconnects += 1
+            if reconnects > RESUMES_MAX:
                 raise
             continue
-        lost = 0
+        reconnects = 0
         for batch in page.batches:
-            if batch.version > yielded:
-                yielded = batch.version
+            if batch.version > last_version:
+                last_version = batch.version
                 yield batch
         if page.next_version is None:
             return
@@ -271,10 +271,10 @@ class Log(ABC):
         )
 
         if self._follower is None:
-            self._follower = FeedFollower(self._position, self.feed)
+            self._follower = FeedFollower(self._read_position, self.feed)
         return Watch(self.read_all, key, after).batches(self._follower)
 
-    async def _position(self) -> int:
+    async def _read_position(self) -> int:
         return (await self.info()).position
 
     def aggregates(
@@ -285,10 +285,10 @@ class Log(ABC):
         The result is not a snapshot, so concurrent changes may or may not appear. Listing takes as
         long as reading the feed, and holds all keys in memory.
         """
-        return aggregates_of(ListAggregates(0, org, type), self._listed)
+        return aggregates_of(ListAggregates(0, org, type), self._list_page)
 
-    async def _listed(self, wanted: ListAggregates) -> ListedAggregates:
-        return await self.ask(wanted, ListedAggregates, None)
+    async def _list_page(self, request: ListAggregates) -> ListedAggregates:
+        return await self.ask(request, ListedAggregates, None)
 
     async def details(self, key: AggregateKey, *, timeout_s: float | None = None) -> Details:
         """Return an aggregate's metadata, without its events.

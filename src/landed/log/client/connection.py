@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from landed._internal.errors import NotSentError
-from landed.log.client.options import Address, PoolOptions
+from landed.log.client.options import NodeAddress, PoolOptions
 from landed.log.errors import IdentityRejectedError, RemoteProtocolError
 from landed.log.limits import Limits
 from landed.log.protocol.codes import text_of
@@ -26,7 +26,7 @@ from landed.log.protocol.connection import NEED_DATA, ClientConnection, Response
 from landed.log.protocol.key_pair import KeyPair
 from landed.log.protocol.messages import (
     CLIENT_VERSIONS,
-    Failure,
+    ErrorResponse,
     Identified,
     Identify,
     NotUnderstood,
@@ -121,10 +121,10 @@ class PendingRequest:
         not sent.
         """
 
-    def end(self, ended: RequestEnd) -> None:
+    def end(self, result: RequestEnd) -> None:
         """Set the request's result, unless the caller has stopped waiting for it."""
         if not self.future.done():
-            self.future.set_result(ended)
+            self.future.set_result(result)
 
     @property
     def is_awaited(self) -> bool:
@@ -200,21 +200,21 @@ class PoolConnection(asyncio.BufferedProtocol):
 
     # --- Sending ---
 
-    def send(self, exchange: PendingRequest, now: float) -> None:
+    def send(self, request: PendingRequest, now: float) -> None:
         """Buffer a request, to be written to the socket by the next ``flush``.
 
         If the connection fails after this call, assume that the server may have received the
         request. See rule P1 in docs/development/rules.
         """
         assert self.is_open
-        exchange.sent_over = self
-        exchange.due = min(now + exchange.response_timeout_s, exchange.give_up_at)
-        self._queue.append(exchange)
-        frame = exchange.frame
+        request.sent_over = self
+        request.due = min(now + request.response_timeout_s, request.give_up_at)
+        self._queue.append(request)
+        frame = request.frame
         self._outgoing.append(frame if self._older is None else in_version(frame, self._older))
-        self.kind = exchange.kind
+        self.kind = request.kind
         self.pending += 1
-        self.pending_bytes += exchange.size
+        self.pending_bytes += request.size
         self.carried += 1
 
     def flush(self) -> None:
@@ -234,13 +234,13 @@ class PoolConnection(asyncio.BufferedProtocol):
         if self._transport is not None and self._transport.is_closing():
             self._break("reset", "the connection was lost")
 
-    def abandon(self, exchange: PendingRequest, reason: str) -> None:
+    def abandon(self, request: PendingRequest, reason: str) -> None:
         """Stop using this connection, because the request ``exchange`` was cancelled or expired.
 
         The connection accepts no new requests, and closes once its other requests have finished.
         Nothing happens if the response to ``exchange`` has already arrived.
         """
-        if exchange in self._queue:
+        if request in self._queue:
             self._retire(reason)
 
     def expire(self, now: float) -> float:
@@ -250,13 +250,13 @@ class PoolConnection(asyncio.BufferedProtocol):
         """
         next_due = math.inf
         is_late = False
-        for exchange in self._queue:
-            if exchange.is_awaited:
-                if exchange.due <= now:
-                    exchange.end(ResponseLost("timeout", "no complete response arrived in time"))
+        for request in self._queue:
+            if request.is_awaited:
+                if request.due <= now:
+                    request.end(ResponseLost("timeout", "no complete response arrived in time"))
                     is_late = True
                 else:
-                    next_due = min(next_due, exchange.due)
+                    next_due = min(next_due, request.due)
         if is_late:
             self._retire("timeout")
         return next_due
@@ -321,19 +321,19 @@ class PoolConnection(asyncio.BufferedProtocol):
         queue = self._queue
         next_response = self._wire.next_response
         while queue:
-            exchange = queue[0]
-            decoded = next_response(exchange.operation)
+            request = queue[0]
+            decoded = next_response(request.operation)
             if decoded is NEED_DATA:
                 return
             is_farewell = type(decoded.response) is NotUnderstood
-            if decoded.correlation != exchange.correlation and not is_farewell:
+            if decoded.correlation != request.correlation and not is_farewell:
                 raise RemoteProtocolError(
                     "The server sent a response with another request's correlation ID."
                 )
             queue.popleft()
             self.pending -= 1
-            self.pending_bytes -= exchange.size
-            exchange.end(decoded)
+            self.pending_bytes -= request.size
+            request.end(decoded)
             if is_farewell:
                 self._break(
                     "protocol", "the node could not decode an earlier request on this connection"
@@ -347,7 +347,7 @@ class PoolConnection(asyncio.BufferedProtocol):
     def _retire(self, reason: str) -> None:
         if self.state is PoolConnectionState.OPEN:
             self._leave_open(PoolConnectionState.RETIRING, reason)
-        if not any(exchange.is_awaited for exchange in self._queue):
+        if not any(request.is_awaited for request in self._queue):
             self.abort(reason)
 
     def _break(self, reason: str, detail: str, *, malformed: bool = False) -> None:
@@ -355,10 +355,10 @@ class PoolConnection(asyncio.BufferedProtocol):
         if self.state is PoolConnectionState.CLOSED:
             return
         self._leave_open(PoolConnectionState.CLOSED, reason)
-        broken = self._queue
+        lost_requests = self._queue
         self._queue = deque()
-        for exchange in broken:
-            exchange.end(ResponseLost(reason, detail, is_malformed=malformed))
+        for request in lost_requests:
+            request.end(ResponseLost(reason, detail, is_malformed=malformed))
             malformed = False
         if self._transport is not None:
             self._transport.abort()
@@ -390,7 +390,7 @@ class Dialler:
 
     def __init__(
         self,
-        address: Address,
+        address: NodeAddress,
         *,
         options: PoolOptions,
         limits: Limits,
@@ -438,7 +438,7 @@ class Dialler:
         Raises:
             IdentityRejectedError: The node rejected the credentials.
         """
-        result: asyncio.Future[RequestEnd] = self._loop.create_future()
+        future: asyncio.Future[RequestEnd] = self._loop.create_future()
         identify = Identify()
         if self._key_pair is not None:
             identify = self._key_pair.proof(time.time_ns() // 1_000_000)
@@ -446,7 +446,7 @@ class Dialler:
         frame = ClientConnection(self._limits, version).request(identify, None)
         ends_at = self._loop.time() + self._options.connect_timeout_s
         request = PendingRequest(
-            *(Operation.IDENTIFY, Sharing.ALONE, frame, None, result),
+            *(Operation.IDENTIFY, Sharing.ALONE, frame, None, future),
             wait_until=ends_at,
             response_timeout_s=self._options.connect_timeout_s,
             give_up_at=ends_at,
@@ -454,28 +454,28 @@ class Dialler:
         connection.send(request, self._loop.time())
         connection.flush()
         try:
-            ended = await result
+            result = await future
         except asyncio.CancelledError:  # possibly just as the response arrived
             connection.abort("cancelled")
             raise
         connection.carried = 0
-        if isinstance(ended, ResponseReceived) and isinstance(ended.response, Identified):
+        if isinstance(result, ResponseReceived) and isinstance(result.response, Identified):
             return None
         connection.abort("identity")
-        if isinstance(ended, ResponseReceived) and isinstance(ended.response, Failure):
-            raise self._identity_error(ended.response, identify)
+        if isinstance(result, ResponseReceived) and isinstance(result.response, ErrorResponse):
+            raise self._identity_error(result.response, identify)
         return (
-            ended.detail
-            if isinstance(ended, ResponseLost)
+            result.detail
+            if isinstance(result, ResponseLost)
             else "the node did not understand the request"
         )
 
-    def _identity_error(self, failure: Failure, request: Identify) -> IdentityRejectedError:
-        is_silent = request.api_key is None and request.public_key is None
-        said = "requires a key" if is_silent else "rejected the key"
+    def _identity_error(self, failure: ErrorResponse, request: Identify) -> IdentityRejectedError:
+        has_no_key = request.api_key is None and request.public_key is None
+        problem = "requires a key" if has_no_key else "rejected the key"
         detail = text_of(failure.fields, "detail")
-        what = detail or "set LANDED_API_KEY to a key from `landed log keygen`"
-        return IdentityRejectedError(f"{self._address} {said} ({failure.code}): {what}")
+        advice = detail or "set LANDED_API_KEY to a key from `landed log keygen`"
+        return IdentityRejectedError(f"{self._address} {problem} ({failure.code}): {advice}")
 
     async def _open(self, version: int) -> PoolConnection:
         """Connect to each resolved IP address until one succeeds.
@@ -484,7 +484,7 @@ class Dialler:
         """
         loop = self._loop
 
-        def make() -> PoolConnection:
+        def create_protocol() -> PoolConnection:
             return PoolConnection(
                 loop,
                 self._limits,
@@ -495,19 +495,19 @@ class Dialler:
 
         host, port = self._address
         if self._address.is_socket_file:
-            transport, connection = await loop.create_unix_connection(make, host)
+            transport, connection = await loop.create_unix_connection(create_protocol, host)
             connection.connection_made(transport)
             return connection
-        found = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
-        addresses = list(dict.fromkeys(info[4][:2] for info in found))
+        address_infos = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        addresses = list(dict.fromkeys(info[4][:2] for info in address_infos))
         ends_at = loop.time() + self._options.connect_timeout_s
         failure: OSError = OSError(f"host {host!r} did not resolve to any address")
-        for at, address in enumerate(addresses):
-            share_s = (ends_at - loop.time()) / (len(addresses) - at)
+        for index, address in enumerate(addresses):
+            share_s = (ends_at - loop.time()) / (len(addresses) - index)
             try:
                 async with asyncio.timeout(share_s):
                     transport, connection = await loop.create_connection(
-                        make,
+                        create_protocol,
                         *address,
                         ssl=self._tls,
                         server_hostname=host if self._tls else None,

@@ -64,9 +64,9 @@ class EmbeddedLog(Log):
         self._check_owner()
         response: WireResponse
         if isinstance(request, ListAggregates):
-            listed: asyncio.Future[WireResponse] = asyncio.get_running_loop().create_future()
-            list_page(request, self._engine, listed.set_result, num_shards=1)
-            response = await asyncio.shield(listed)
+            future: asyncio.Future[WireResponse] = asyncio.get_running_loop().create_future()
+            list_page(request, self._engine, future.set_result, num_shards=1)
+            response = await asyncio.shield(future)
         else:
             check_values(request)
             response = await self._submit(request, timeout_s)

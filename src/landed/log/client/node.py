@@ -21,7 +21,7 @@ from landed.log.client.connection import (
     Sharing,
     flush_all,
 )
-from landed.log.client.options import Address, PoolOptions
+from landed.log.client.options import NodeAddress, PoolOptions
 from landed.log.errors import (
     CircuitOpenError,
     ConnectFailedError,
@@ -134,7 +134,7 @@ def assign(
     dialling: int,
     breaker: BreakerState,
     now: float,
-    terms: PoolLimits,
+    limits: PoolLimits,
 ) -> Assignment[W, C]:
     """Decide which connection each queued request is sent on, and return the plan.
 
@@ -149,7 +149,7 @@ def assign(
     closes = [
         connection
         for connection in connections
-        if connection.is_open and is_stale(connection, now, terms.idle_s)
+        if connection.is_open and is_stale(connection, now, limits.idle_s)
     ]
     candidates = [
         _Candidate(connection)
@@ -158,7 +158,7 @@ def assign(
         and now < connection.ends_at
         and connection not in closes  # a busy old one drains
     ]
-    dials = _Dials(dialling, _dials_left(len(connections), dialling, breaker, terms), terms.depth)
+    dials = _Dials(dialling, _dials_left(len(connections), dialling, breaker, limits), limits.depth)
     sends: list[tuple[W, C]] = []
     is_blocked = False
     for waiter in waiting:
@@ -166,12 +166,14 @@ def assign(
         # An earlier request of its kind waits for a dial.
         is_held = bool(dials.room) and kind in dials.room
         candidate = (
-            None if is_held else _own_kind(kind, candidates, terms) or _last_used(candidates)
+            None
+            if is_held
+            else _find_same_kind(kind, candidates, limits) or _find_last_used(candidates)
         )
         if candidate is None:
             if dials.cover(kind):
                 continue
-            candidate = None if is_held else _any_kind(kind, candidates, terms)
+            candidate = None if is_held else _find_least_busy(kind, candidates, limits)
         if candidate is None:
             is_blocked = True
             break
@@ -195,10 +197,10 @@ class _Candidate(Generic[C]):
         self.count = connection.pending
         self.bytes = connection.pending_bytes
 
-    def has_room(self, terms: PoolLimits) -> bool:
+    def has_room(self, limits: PoolLimits) -> bool:
         return (
-            self.count < terms.depth
-            and self.bytes < terms.bytes_max
+            self.count < limits.depth
+            and self.bytes < limits.bytes_max
             and self.kind is not Sharing.ALONE
             and self.connection.is_writable
         )
@@ -218,12 +220,12 @@ class _Dials:
 
     __slots__ = ("_depth", "_free", "_left", "begun", "covered", "room")
 
-    def __init__(self, under_way: int, left: int, depth: int) -> None:
+    def __init__(self, dialling: int, left: int, depth: int) -> None:
         self.begun = 0
         self.covered = 0
         self.room: dict[Sharing, int] = {}
         """Remaining capacity of the pending connections, by kind."""
-        self._free = under_way
+        self._free = dialling
         self._left = left
         self._depth = depth
 
@@ -247,15 +249,15 @@ class _Dials:
         return True
 
 
-def _dials_left(connections: int, dialling: int, breaker: BreakerState, terms: PoolLimits) -> int:
+def _dials_left(connections: int, dialling: int, breaker: BreakerState, limits: PoolLimits) -> int:
     if breaker is BreakerState.OPEN:
         return 0
-    dials_max = 1 if breaker is BreakerState.TRIAL else terms.dials_max
-    return max(0, min(terms.cap - connections - dialling, dials_max - dialling))
+    dials_max = 1 if breaker is BreakerState.TRIAL else limits.dials_max
+    return max(0, min(limits.cap - connections - dialling, dials_max - dialling))
 
 
-def _own_kind(
-    kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
+def _find_same_kind(
+    kind: Sharing, candidates: list[_Candidate[C]], limits: PoolLimits
 ) -> _Candidate[C] | None:
     """Return the busiest connection that carries requests of this ``kind`` and has room for more.
 
@@ -266,14 +268,14 @@ def _own_kind(
         if (
             candidate.kind is kind
             and candidate.count
-            and candidate.has_room(terms)
+            and candidate.has_room(limits)
             and (best is None or candidate.count > best.count)
         ):
             best = candidate
     return best
 
 
-def _last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
+def _find_last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
     """Return the most recently used idle connection, so that the others can reach their idle timeout."""
     best = None
     for candidate in candidates:
@@ -286,8 +288,8 @@ def _last_used(candidates: list[_Candidate[C]]) -> _Candidate[C] | None:
     return best
 
 
-def _any_kind(
-    kind: Sharing, candidates: list[_Candidate[C]], terms: PoolLimits
+def _find_least_busy(
+    kind: Sharing, candidates: list[_Candidate[C]], limits: PoolLimits
 ) -> _Candidate[C] | None:
     """Return the least busy connection, whatever kind of request it carries.
 
@@ -297,7 +299,7 @@ def _any_kind(
     if kind is Sharing.ALONE:
         return best
     for candidate in candidates:
-        if candidate.has_room(terms) and (best is None or candidate.count < best.count):
+        if candidate.has_room(limits) and (best is None or candidate.count < best.count):
             best = candidate
     return best
 
@@ -327,11 +329,11 @@ class Breaker:
             return BreakerState.CLOSED
         return BreakerState.OPEN if now < self._open_until else BreakerState.TRIAL
 
-    def failed(self, now: float) -> None:
+    def record_failure(self, now: float) -> None:
         """Record a failed connection attempt, which suspends further attempts for the cooldown period."""
         self._open_until = now + self._cooldown_s
 
-    def succeeded(self) -> None:
+    def record_success(self) -> None:
         """Record a successful connection attempt, which allows further attempts."""
         self._open_until = None
 
@@ -342,7 +344,7 @@ AGE_JITTER: Final = 0.1
 """Relative jitter of the maximum age, so that connections do not all expire at once."""
 
 
-_ENDED_THERE: Final = frozenset({"eof", "reset", "unsolicited"})
+_CLOSED_BY_PEER: Final = frozenset({"eof", "reset", "unsolicited"})
 
 
 class NodeStats(NamedTuple):
@@ -378,7 +380,7 @@ class Node:
 
     def __init__(
         self,
-        address: Address,
+        address: NodeAddress,
         *,
         options: PoolOptions,
         limits: Limits,
@@ -397,7 +399,7 @@ class Node:
         self._watch = watch
         self._on_event = on_event
         self._jitter = jitter
-        self._terms = PoolLimits(
+        self._pool_limits = PoolLimits(
             cap=options.max_connections,
             dials_max=options.max_concurrent_dials,
             depth=options.pipeline_depth,
@@ -409,8 +411,8 @@ class Node:
             options=options,
             limits=limits,
             loop=loop,
-            on_settled=self._settled,
-            on_gone=self._connection_gone,
+            on_settled=self._on_capacity,
+            on_gone=self._on_connection_gone,
         )
         self._breaker = Breaker(options.breaker_cooldown_s)
         self._waiting: dict[PendingRequest, None] = {}
@@ -426,29 +428,29 @@ class Node:
 
     # --- Called by the pool ---
 
-    def submit(self, exchange: PendingRequest) -> None:
+    def submit(self, request: PendingRequest) -> None:
         """Queue a request, to be sent in the next event loop iteration at the earliest.
 
         The delay lets the loop notice idle connections that the peer has already closed.
         """
         if self._is_closed:
-            exchange.end(RequestNotSent(PoolClosedError()))
+            request.end(RequestNotSent(PoolClosedError()))
             return
-        self._waiting[exchange] = None
-        self._watch(exchange.due)
+        self._waiting[request] = None
+        self._watch(request.due)
         self._schedule()
 
-    def abandon(self, exchange: PendingRequest) -> None:
+    def abandon(self, request: PendingRequest) -> None:
         """Stop tracking a request whose caller was cancelled.
 
         An unsent request is removed from the queue. If the request was already sent, the connection
         that carries it accepts no further requests.
         """
-        if exchange in self._waiting:
-            self._drop(exchange)
+        if request in self._waiting:
+            self._drop(request)
             self._schedule()  # it may have blocked later requests
-        elif isinstance(exchange.sent_over, PoolConnection):
-            exchange.sent_over.abandon(exchange, "cancelled")
+        elif isinstance(request.sent_over, PoolConnection):
+            request.sent_over.abandon(request, "cancelled")
 
     def expire(self, now: float) -> float:
         """Fail timed-out requests, and close connections that are too old or idle for too long.
@@ -458,12 +460,12 @@ class Node:
         next_due = math.inf
         # Computed first, because removing a request shifts the queue.
         covered = set(islice(self._waiting, self._covered))
-        for exchange in list(self._waiting):
-            is_covered = exchange in covered
-            due = exchange.give_up_at if is_covered else exchange.due
+        for request in list(self._waiting):
+            is_covered = request in covered
+            due = request.give_up_at if is_covered else request.due
             if due <= now:
-                exchange.end(RequestNotSent(_waited_error(self.name, is_covered=is_covered)))
-                self._drop(exchange)
+                request.end(RequestNotSent(_wait_timeout_error(self.name, is_covered=is_covered)))
+                self._drop(request)
             else:
                 next_due = min(next_due, due)
         has_timeout = False
@@ -474,11 +476,13 @@ class Node:
         for connection in list(self._connections):
             if connection.is_open and not connection.pending:
                 # A firewall may have silently dropped all idle connections. Each would cost a timeout.
-                if has_timeout or is_stale(connection, now, self._terms.idle_s):
+                if has_timeout or is_stale(connection, now, self._pool_limits.idle_s):
                     connection.close("expired")
                 else:
                     next_due = min(
-                        next_due, connection.idle_since + self._terms.idle_s, connection.ends_at
+                        next_due,
+                        connection.idle_since + self._pool_limits.idle_s,
+                        connection.ends_at,
                     )
         self._schedule()
         return next_due
@@ -489,8 +493,8 @@ class Node:
         Queued and new requests fail, connection attempts are cancelled, and idle connections close.
         """
         self._is_closed = True
-        for exchange in self._waiting:
-            exchange.end(RequestNotSent(PoolClosedError()))
+        for request in self._waiting:
+            request.end(RequestNotSent(PoolClosedError()))
         self._waiting.clear()
         for dial in self._dials:
             dial.cancel()
@@ -499,12 +503,12 @@ class Node:
                 connection.close("closing")
         self._notify_if_closed()
 
-    def cut(self) -> None:
+    def abort_connections(self) -> None:
         """Close all connections, including those with pending requests."""
         for connection in list(self._connections):
             connection.abort("closing")
 
-    async def gone(self) -> None:
+    async def wait_closed(self) -> None:
         """Wait until all connections are closed and all connection attempts have ended."""
         await self._gone.wait()
 
@@ -533,31 +537,31 @@ class Node:
     def _schedule(self) -> None:
         if self._waiting and not self._is_scheduled:
             self._is_scheduled = True
-            self._loop.call_soon(self._turn)
+            self._loop.call_soon(self._dispatch)
 
-    def _turn(self) -> None:
+    def _dispatch(self) -> None:
         """Assign queued requests to connections and send them, without yielding to the event loop."""
         self._is_scheduled = False
         for connection in self._connections:
             connection.notice_end()
         now = self._loop.time()
         plan = assign(
-            self._awaited(now),
+            self._live_requests(now),
             list(self._connections),
             dialling=len(self._dials),
             breaker=self._breaker.state(now),
             now=now,
-            terms=self._terms,
+            terms=self._pool_limits,
         )
         for connection in plan.closes:
             connection.close("expired")
         earliest = math.inf
-        for exchange, connection in plan.sends:
-            del self._waiting[exchange]
+        for request, connection in plan.sends:
+            del self._waiting[request]
             if connection.carried:
                 self._reuses += 1
-            connection.send(exchange, now)
-            earliest = min(earliest, exchange.due)
+            connection.send(request, now)
+            earliest = min(earliest, request.due)
         flush_all([connection for _exchange, connection in plan.sends])
         self._watch(earliest)
         for _ in range(plan.dials):
@@ -566,9 +570,9 @@ class Node:
             self._watch(now)  # a request that lost its dial may already be overdue
         self._covered = plan.covered
         if plan.rejects_rest:
-            for exchange in list(self._awaited(now))[plan.covered :]:
-                del self._waiting[exchange]
-                exchange.end(
+            for request in list(self._live_requests(now))[plan.covered :]:
+                del self._waiting[request]
+                request.end(
                     RequestNotSent(
                         CircuitOpenError(
                             f"A recent connection attempt to {self.name} failed. Retry later."
@@ -576,22 +580,20 @@ class Node:
                     )
                 )
 
-    def _awaited(self, now: float) -> Iterator[PendingRequest]:
+    def _live_requests(self, now: float) -> Iterator[PendingRequest]:
         """Yield the queued requests that are neither cancelled nor past their deadline.
 
         Skipping an expired request guarantees that it never reaches the server. See rule P4 in
         docs/development/rules.
         """
         return (
-            exchange
-            for exchange in self._waiting
-            if exchange.is_awaited and exchange.give_up_at > now
+            request for request in self._waiting if request.is_awaited and request.give_up_at > now
         )
 
-    def _drop(self, exchange: PendingRequest) -> None:
+    def _drop(self, request: PendingRequest) -> None:
         """Remove a request from the queue, and cancel a connection attempt that is no longer needed."""
-        position = next(at for at, waiting in enumerate(self._waiting) if waiting is exchange)
-        del self._waiting[exchange]
+        position = next(index for index, waiting in enumerate(self._waiting) if waiting is request)
+        del self._waiting[request]
         if position < self._covered:
             self._covered -= 1
             if len(self._dials) > len(self._waiting):
@@ -603,39 +605,39 @@ class Node:
         self._dials_begun += 1
         dial = self._loop.create_task(self._dial(), name=f"dial {self.name}")
         self._dials[dial] = None
-        dial.add_done_callback(self._dial_over)
+        dial.add_done_callback(self._on_dial_done)
 
     async def _dial(self) -> None:
         """Open one connection to the server, and add it to the pool or report the failure."""
         try:
             async with asyncio.timeout(self._options.connect_timeout_s):
                 connection = await self._dialler.connect()
-        except IdentityRejectedError as rejected:
-            text = str(rejected)
-            self._dial_failed(lambda: IdentityRejectedError(text))
+        except IdentityRejectedError as rejection:
+            text = str(rejection)
+            self._on_dial_failed(lambda: IdentityRejectedError(text))
         except TimeoutError:
             text = (
                 f"Connecting to {self.name} timed out after {self._options.connect_timeout_s:g} s."
             )
-            self._dial_failed(lambda: ConnectTimeoutError(text))
+            self._on_dial_failed(lambda: ConnectTimeoutError(text))
         except (OSError, UnicodeError) as failure:
             text = f"{self.name}: {failure}"
-            self._dial_failed(lambda: ConnectFailedError(text))
+            self._on_dial_failed(lambda: ConnectFailedError(text))
         else:
-            self._breaker.succeeded()
-            self._join(connection)
+            self._breaker.record_success()
+            self._add_connection(connection)
 
-    def _join(self, connection: PoolConnection) -> None:
+    def _add_connection(self, connection: PoolConnection) -> None:
         age_s = self._options.max_connection_age_s
         if age_s is not None:
             spread = 1 + AGE_JITTER * (2 * self._jitter.random() - 1)
             connection.ends_at = self._loop.time() + age_s * spread
         self._connections[connection] = None
         self._on_event("pool.dialled", {"node": self.name})
-        self._settled(connection)
+        self._on_capacity(connection)
 
-    def _dial_failed(self, error: Callable[[], NotSentError]) -> None:
-        self._breaker.failed(self._loop.time())
+    def _on_dial_failed(self, error: Callable[[], NotSentError]) -> None:
+        self._breaker.record_failure(self._loop.time())
         self._on_event("pool.dial_failed", {"node": self.name, "error": str(error())})
         self._fail_waiters(error)
 
@@ -646,12 +648,12 @@ class Node:
         """
         if any(connection.is_open for connection in self._connections):
             return
-        for exchange in list(self._waiting)[: self._terms.depth]:
-            del self._waiting[exchange]
-            exchange.end(RequestNotSent(error()))
-        self._covered = max(0, self._covered - self._terms.depth)
+        for request in list(self._waiting)[: self._pool_limits.depth]:
+            del self._waiting[request]
+            request.end(RequestNotSent(error()))
+        self._covered = max(0, self._covered - self._pool_limits.depth)
 
-    def _dial_over(self, dial: asyncio.Task[None]) -> None:
+    def _on_dial_done(self, dial: asyncio.Task[None]) -> None:
         del self._dials[dial]
         self._schedule()
         self._notify_if_closed()
@@ -660,7 +662,7 @@ class Node:
 
     # --- Connections ---
 
-    def _settled(self, connection: PoolConnection) -> None:
+    def _on_capacity(self, connection: PoolConnection) -> None:
         """Handle a connection that has gained spare capacity, by scheduling queued requests.
 
         If the connection is idle, start its idle timer, or close it if the pool is closing.
@@ -668,17 +670,17 @@ class Node:
         if self._is_closed and connection.is_open and not connection.pending:
             connection.close("closing")
         elif not connection.pending:
-            self._watch(connection.idle_since + self._terms.idle_s)
+            self._watch(connection.idle_since + self._pool_limits.idle_s)
         self._schedule()
 
-    def _connection_gone(self, connection: PoolConnection) -> None:
+    def _on_connection_gone(self, connection: PoolConnection) -> None:
         """Remove a closed connection, so that it no longer counts toward the connection limit."""
         if connection not in self._connections:
             return  # the attempt was cancelled before the connection was added
         del self._connections[connection]
         self._discards[connection.reason] += 1
         self._on_event("pool.discarded", {"node": self.name, "reason": connection.reason})
-        if not connection.carried and connection.reason in _ENDED_THERE:
+        if not connection.carried and connection.reason in _CLOSED_BY_PEER:
             # Treat this as a failed attempt. Otherwise, the node would reconnect in a loop.
             text = f"{self.name} closed a new connection ({connection.reason})"
             self._fail_waiters(lambda: ConnectFailedError(text))
@@ -690,7 +692,7 @@ class Node:
             self._gone.set()
 
 
-def _waited_error(name: str, *, is_covered: bool) -> NotSentError:
+def _wait_timeout_error(name: str, *, is_covered: bool) -> NotSentError:
     if is_covered:
         return ConnectTimeoutError(f"Could not connect to {name} before the call's deadline.")
     return PoolExhaustedError(f"Timed out waiting for a free connection to {name}.")

@@ -138,7 +138,7 @@ class PoolOptions:
         if (
             (self.api_key or self.identity_key)
             and not self.tls
-            and not all(a.startswith("/") for a in addresses)
+            and not all(address.startswith("/") for address in addresses)
         ):
             raise ConfigurationError(
                 "api_key and identity_key require TLS, but the connection is unencrypted. "
@@ -171,7 +171,7 @@ class PoolOptions:
             )
 
 
-class Address(NamedTuple):
+class NodeAddress(NamedTuple):
     """The host and port of a log server, or the path of its Unix socket."""
 
     host: str
@@ -189,7 +189,7 @@ class Address(NamedTuple):
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
-def parse_address(text: str, *, default_port: int | None = None) -> Address:
+def parse_address(text: str, *, default_port: int | None = None) -> NodeAddress:
     """Parse ``host:port``, ``[IPv6 address]:port`` or a Unix socket path.
 
     The port can be omitted if ``default_port`` is given.
@@ -198,7 +198,7 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
         ConfigurationError: The address is invalid.
     """
     if text.startswith("/"):
-        return Address(text, 0)
+        return NodeAddress(text, 0)
     bracketed = re.fullmatch(r"\[([^\]]+)\](?::(\d{1,5}))?", text)
     plain = re.fullmatch(r"([^:\[\]]+)(?::(\d{1,5}))?", text)
     match = bracketed or plain
@@ -210,7 +210,7 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
         raise ConfigurationError(f"Address {text!r} needs a port from 1 to 65535.")
     if bracketed:
         try:
-            return Address(str(ipaddress.IPv6Address(host)), port)
+            return NodeAddress(str(ipaddress.IPv6Address(host)), port)
         except ValueError:
             raise ConfigurationError(
                 f"Invalid IPv6 address: {text!r}. Use a form such as [::1]:10000."
@@ -219,10 +219,10 @@ def parse_address(text: str, *, default_port: int | None = None) -> Address:
         raise ConfigurationError(
             f"Invalid host name: {text!r}. Use a form such as log.example.com:10000."
         )
-    return Address(host.lower(), port)
+    return NodeAddress(host.lower(), port)
 
 
-def pool_options(addresses: Sequence[str], given: Mapping[str, object]) -> PoolOptions:
+def pool_options(addresses: Sequence[str], options: Mapping[str, object]) -> PoolOptions:
     """Build ``PoolOptions`` from keyword arguments or URL query strings.
 
     Raises:
@@ -231,11 +231,11 @@ def pool_options(addresses: Sequence[str], given: Mapping[str, object]) -> PoolO
     kinds = {field.name: str(field.type) for field in fields(PoolOptions)}
     del kinds["addresses"]
     values: dict[str, Any] = {}
-    for name, value in given.items():
+    for name, value in options.items():
         kind = kinds.get(name)
         if kind is None:
-            known = ", ".join(sorted(kinds))
-            raise ConfigurationError(f"Unknown pool option {name!r}. Valid options: {known}")
+            names = ", ".join(sorted(kinds))
+            raise ConfigurationError(f"Unknown pool option {name!r}. Valid options: {names}")
         values[name] = _parse(name, kind, value) if isinstance(value, str) else value
     return PoolOptions(addresses=addresses, **values)
 

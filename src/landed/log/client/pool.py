@@ -26,7 +26,7 @@ from landed.log.client.connection import (
     Sharing,
 )
 from landed.log.client.node import Node, NodeStats
-from landed.log.client.options import Address, Consistency, PoolOptions, parse_address
+from landed.log.client.options import Consistency, NodeAddress, PoolOptions, parse_address
 from landed.log.errors import (
     BusyError,
     ConnectionLostError,
@@ -81,17 +81,17 @@ class AddressBook:
     succeeds, fails or is redirected.
     """
 
-    def __init__(self, configured: Sequence[Address]) -> None:
+    def __init__(self, configured: Sequence[NodeAddress]) -> None:
         self._configured = tuple(configured)
-        self._discovered: list[Address] = []
+        self._discovered: list[NodeAddress] = []
         self.leader = self._configured[0]
 
     @property
-    def known(self) -> tuple[Address, ...]:
+    def known(self) -> tuple[NodeAddress, ...]:
         """The configured addresses, followed by the discovered ones from oldest to newest."""
         return (*self._configured, *self._discovered)
 
-    def redirected(self, to: Address) -> None:
+    def record_redirect(self, to: NodeAddress) -> None:
         """Record that a server named ``to`` as the leader, and send later requests there first."""
         if to not in self.known:
             if len(self._discovered) == DISCOVERED_MAX:
@@ -99,7 +99,7 @@ class AddressBook:
             self._discovered.append(to)
         self.leader = to
 
-    def confirmed(self, address: Address, *, guess: Address) -> None:
+    def confirm_leader(self, address: NodeAddress, *, guess: NodeAddress) -> None:
         """Remember that the server at ``address`` accepted a write, and so is the cluster's leader.
 
         ``guess`` is the address that was presumed to be the leader when that write began. Nothing
@@ -108,7 +108,7 @@ class AddressBook:
         if self.leader == guess:
             self.leader = address
 
-    def demote(self, address: Address) -> None:
+    def demote(self, address: NodeAddress) -> None:
         """Stop treating ``address`` as the leader, and try the next known server first instead.
 
         Does nothing if ``address`` is not the presumed leader.
@@ -117,7 +117,7 @@ class AddressBook:
             known = self.known
             self.leader = known[(known.index(address) + 1) % len(known)]
 
-    def in_order(self) -> tuple[Address, ...]:
+    def in_order(self) -> tuple[NodeAddress, ...]:
         """Return the presumed leader, followed by the other addresses."""
         return (self.leader, *(address for address in self.known if address != self.leader))
 
@@ -128,24 +128,24 @@ class LeaderSearch:
     Start with the address in ``first``, then call ``next()`` for each further address.
     """
 
-    __slots__ = ("_book", "_count", "_named", "_visits", "first")
+    __slots__ = ("_book", "_count", "_redirect", "_visits", "first")
 
-    def __init__(self, book: AddressBook, first: Address) -> None:
+    def __init__(self, book: AddressBook, first: NodeAddress) -> None:
         self._book = book
         self.first = first
         """The presumed leader."""
-        self._visits: dict[Address, int] | None = None
+        self._visits: dict[NodeAddress, int] | None = None
         self._count = 1
-        self._named: Address | None = None
+        self._redirect: NodeAddress | None = None
 
-    def next(self) -> Address | None:
+    def next(self) -> NodeAddress | None:
         """Return the next node to try, or ``None`` if all were tried."""
         if self._visits is None:
             self._visits = {self.first: 1}
         visits = self._visits
         known = self._book.known
-        address = self._named
-        self._named = None
+        address = self._redirect
+        self._redirect = None
         if self._count > VISITS_MAX * len(known):
             return None
         if address is None or visits.get(address, 0) == VISITS_MAX:
@@ -155,10 +155,10 @@ class LeaderSearch:
             self._count += 1
         return address
 
-    def redirected(self, to: Address) -> None:
+    def record_redirect(self, to: NodeAddress) -> None:
         """Follow a redirect to the cluster's leader: make the address ``to`` the next one to try."""
-        self._named = to
-        self._book.redirected(to)
+        self._redirect = to
+        self._book.record_redirect(to)
 
 
 # --- The state of one call across retries and redirects.
@@ -178,7 +178,7 @@ class PoolCall:
 
     __slots__ = ("attempts", "ends_at", "guess", "policy", "served_by", "tried")
 
-    def __init__(self, policy: RequestPolicy, *, ends_at: float, guess: Address) -> None:
+    def __init__(self, policy: RequestPolicy, *, ends_at: float, guess: NodeAddress) -> None:
         self.policy = policy
         self.ends_at = ends_at
         """Deadline in loop time, or infinity."""
@@ -216,13 +216,13 @@ class Cluster:
             max_frame_size=options.max_response_bytes,
         )
         self._encoder = ClientConnection(self._limits, CLIENT_VERSIONS[0])
-        self._nodes: dict[Address, Node] = {}
+        self._nodes: dict[NodeAddress, Node] = {}
         self._loop: asyncio.AbstractEventLoop | None = None
         self._process = 0
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = math.inf
         self._prefix = jitter.randbytes(8)
-        self._stamped = 0
+        self._request_count = 0
 
     # --- Calls ---
 
@@ -250,7 +250,7 @@ class Cluster:
 
     async def exchange(
         self,
-        address: Address,
+        address: NodeAddress,
         request: WireRequest,
         kind: Sharing,
         call: PoolCall,
@@ -272,8 +272,8 @@ class Cluster:
             asyncio.CancelledError: The caller was cancelled. If the request was already sent, the
                 server may still execute it.
         """
-        self._stamped += 1
-        correlation = self._prefix + self._stamped.to_bytes(8, "big")
+        self._request_count += 1
+        correlation = self._prefix + self._request_count.to_bytes(8, "big")
         frame = self._encoder.request(request, correlation)
         assert self._loop is not None
         exchange = PendingRequest(
@@ -299,7 +299,7 @@ class Cluster:
                 call.attempts += 1
                 call.served_by = node.name
 
-    def node(self, address: Address) -> Node:
+    def node(self, address: NodeAddress) -> Node:
         """Return the ``Node`` that holds the connections to a server, creating it on first use."""
         node = self._nodes.get(address)
         if node is None:
@@ -352,14 +352,14 @@ class Cluster:
         try:
             async with asyncio.timeout(grace_s):
                 for node in nodes:
-                    await node.gone()
+                    await node.wait_closed()
         except TimeoutError:
             self.on_event("pool.cut_off", {"grace_s": grace_s})
         finally:
             for node in nodes:
-                node.cut()
+                node.abort_connections()
         for node in nodes:
-            await node.gone()
+            await node.wait_closed()
         if self._timer is not None:
             self._timer.cancel()
 
@@ -414,9 +414,9 @@ _NO_USE_ELSEWHERE: Final = (PoolClosedError, PoolExhaustedError)
 MutationResponse = Appended | Trimmed | Deleted
 _LEADERLESS: Final = (NotLeaderError, NotSentError, ConnectionLostError)
 """Errors that can indicate that there is currently no leader."""
-_DONE: Final = (Appended, Trimmed, Deleted)
+_MUTATION_RESPONSES: Final = (Appended, Trimmed, Deleted)
 ReadResponse = Page | Details | FeedPage | ProbedLog | ListedAggregates
-_SEEN: Final = (Page, Details, FeedPage, ProbedLog, ListedAggregates)
+_READ_RESPONSES: Final = (Page, Details, FeedPage, ProbedLog, ListedAggregates)
 ReadRequest = Read | GetDetails | FeedRead | Probe | ListAggregates
 
 
@@ -432,14 +432,14 @@ async def send_mutation(cluster: Cluster, request: Mutation, call: PoolCall) -> 
         LogRejectedError: A node rejected the request.
     """
     first = cluster.book.leader
-    ended = await cluster.exchange(first, request, _CHANGE, call)
-    if type(ended) is ResponseReceived and isinstance(ended.response, _DONE):
-        return ended.response  # fast path
+    result = await cluster.exchange(first, request, _CHANGE, call)
+    if type(result) is ResponseReceived and isinstance(result.response, _MUTATION_RESPONSES):
+        return result.response  # fast path
     search = LeaderSearch(cluster.book, first)
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     wait_s = SEARCH_FIRST_S
-    done = await _try_nodes(cluster, search, ended, request, call)
-    while done is None:
+    response = await _try_nodes(cluster, search, result, request, call)
+    while response is None:
         left_s = search_until - cluster.now()
         if left_s > 0:
             await asyncio.sleep(min(left_s, wait_s * (0.5 + 0.5 * cluster.jitter.random())))
@@ -448,13 +448,13 @@ async def send_mutation(cluster: Cluster, request: Mutation, call: PoolCall) -> 
         wait_s = min(2 * wait_s, SEARCH_LAST_S)
         call.tried.clear()
         search = LeaderSearch(cluster.book, cluster.book.leader)
-        ended = await cluster.exchange(search.first, request, Sharing.CHANGE, call)
-        done = await _try_nodes(cluster, search, ended, request, call)
-    return done
+        result = await cluster.exchange(search.first, request, Sharing.CHANGE, call)
+        response = await _try_nodes(cluster, search, result, request, call)
+    return response
 
 
 async def _try_nodes(
-    cluster: Cluster, search: LeaderSearch, ended: RequestEnd, request: Mutation, call: PoolCall
+    cluster: Cluster, search: LeaderSearch, result: RequestEnd, request: Mutation, call: PoolCall
 ) -> MutationResponse | None:
     """Send a write, trim or delete to one server after another until the leader accepts it.
 
@@ -463,14 +463,14 @@ async def _try_nodes(
 
     See rule P18 in docs/development/rules.
     """
-    address: Address | None = search.first
+    address: NodeAddress | None = search.first
     while address is not None:
-        outcome = await _retry_while_busy(cluster, address, ended, request, call)
+        outcome = await _retry_while_busy(cluster, address, result, request, call)
         if not isinstance(outcome, LandedError):
-            cluster.book.confirmed(address, guess=call.guess)
+            cluster.book.confirm_leader(address, guess=call.guess)
             return outcome
         if isinstance(outcome, NotLeaderError):
-            _redirected(cluster, search, address, outcome)
+            _follow_redirect(cluster, search, address, outcome)
         elif isinstance(outcome, NotSentError) and not isinstance(outcome, _NO_USE_ELSEWHERE):
             cluster.book.demote(address)
         else:
@@ -480,28 +480,28 @@ async def _try_nodes(
             return None
         address = search.next()
         if address is not None:
-            ended = await cluster.exchange(address, request, Sharing.CHANGE, call)
+            result = await cluster.exchange(address, request, Sharing.CHANGE, call)
     return None
 
 
-def _redirected(
-    cluster: Cluster, search: LeaderSearch, address: Address, error: NotLeaderError
+def _follow_redirect(
+    cluster: Cluster, search: LeaderSearch, address: NodeAddress, error: NotLeaderError
 ) -> bool:
     """Update the search for the leader after a server responded that it is not the leader.
 
     Return ``True`` if the response named a valid leader address, which is then tried next.
     """
-    leader = _reachable(cluster, error.leader_address)
+    leader = _translate_address(cluster, error.leader_address)
     cluster.on_event("pool.redirected", {"from": str(address), "to": str(leader)})
     if leader is None:
         cluster.book.demote(address)
         return False
-    search.redirected(leader)
+    search.record_redirect(leader)
     return True
 
 
 async def _retry_while_busy(
-    cluster: Cluster, address: Address, ended: RequestEnd, request: Mutation, call: PoolCall
+    cluster: Cluster, address: NodeAddress, result: RequestEnd, request: Mutation, call: PoolCall
 ) -> MutationResponse | LandedError:
     """Resend a request to the same server, with backoff, while that server reports it is busy.
 
@@ -510,7 +510,7 @@ async def _retry_while_busy(
     wait_s = BUSY_FIRST_S
     retries = call.policy.busy_retries
     while True:
-        outcome = _classify_result(ended, request)
+        outcome = _classify_result(result, request)
         if not isinstance(outcome, LandedError):
             return outcome
         call.annotate(outcome)
@@ -525,21 +525,21 @@ async def _retry_while_busy(
         retries -= 1
         wait_s = min(2 * wait_s, BUSY_LAST_S)
         await asyncio.sleep(delay_s)
-        ended = await cluster.exchange(address, request, Sharing.CHANGE, call)
+        result = await cluster.exchange(address, request, Sharing.CHANGE, call)
 
 
-def _classify_result(ended: RequestEnd, request: Mutation) -> MutationResponse | LandedError:
+def _classify_result(result: RequestEnd, request: Mutation) -> MutationResponse | LandedError:
     """Convert the result of an attempt to a successful response or an error."""
-    if isinstance(ended, RequestNotSent):
-        return ended.error
-    if isinstance(ended, ResponseLost):
-        error = OutcomeUnknownError(ended.reason, detail=ended.detail)
-        if ended.is_malformed:
-            error.__cause__ = RemoteProtocolError(ended.detail)
+    if isinstance(result, RequestNotSent):
+        return result.error
+    if isinstance(result, ResponseLost):
+        error = OutcomeUnknownError(result.reason, detail=result.detail)
+        if result.is_malformed:
+            error.__cause__ = RemoteProtocolError(result.detail)
         return error
-    if isinstance(ended.response, _DONE):
-        return ended.response
-    return error_of(operation_of(request), ended.response)
+    if isinstance(result.response, _MUTATION_RESPONSES):
+        return result.response
+    return error_of(operation_of(request), result.response)
 
 
 def _no_leader_error(call: PoolCall) -> NotSentError:
@@ -548,7 +548,7 @@ def _no_leader_error(call: PoolCall) -> NotSentError:
     error: NotSentError
     if len(call.tried) == 1 and isinstance(last, NotSentError):
         return last
-    if all(isinstance(why, PoolUnavailableError) for _address, why in call.tried):
+    if all(isinstance(reason, PoolUnavailableError) for _address, reason in call.tried):
         names = ", ".join(address for address, _why in call.tried)
         error = PoolUnavailableError(f"Recent connection attempts to all nodes failed: {names}")
     else:
@@ -557,7 +557,7 @@ def _no_leader_error(call: PoolCall) -> NotSentError:
     return call.annotate(error)
 
 
-def _reachable(cluster: Cluster, advertised: str | None) -> Address | None:
+def _translate_address(cluster: Cluster, advertised: str | None) -> NodeAddress | None:
     """Convert the address in a server's redirect to one that this client can connect to.
 
     Return ``None`` if it is invalid.
@@ -593,16 +593,16 @@ async def send_read(
     search_until = min(cluster.now() + cluster.options.leader_search_timeout_s, call.ends_at)
     pause_s = SEARCH_FIRST_S
     while True:
-        found = await _try_read_nodes(cluster, request, kind, call, wait_s=wait_s)
-        if not isinstance(found, LandedError):
-            return found
+        outcome = await _try_read_nodes(cluster, request, kind, call, wait_s=wait_s)
+        if not isinstance(outcome, LandedError):
+            return outcome
         left_s = search_until - cluster.now()
         if (
             left_s <= 0
-            or not isinstance(found, _LEADERLESS)
-            or isinstance(found, _NO_USE_ELSEWHERE)
+            or not isinstance(outcome, _LEADERLESS)
+            or isinstance(outcome, _NO_USE_ELSEWHERE)
         ):
-            raise found
+            raise outcome
         await asyncio.sleep(min(left_s, pause_s * (0.5 + 0.5 * cluster.jitter.random())))
         pause_s = min(2 * pause_s, SEARCH_LAST_S)
 
@@ -615,37 +615,37 @@ async def _try_read_nodes(
     Return the successful response, or the last error.
     """
     search = LeaderSearch(cluster.book, cluster.book.leader)
-    address: Address | None = search.first
-    last: LandedError | None = None
-    while address is not None and (last is None or cluster.now() < call.ends_at):
-        ended = await _send_read(cluster, address, request, kind, call, wait_s=wait_s)
-        is_named = False
-        if isinstance(ended, ResponseReceived):
-            if isinstance(ended.response, _SEEN):
-                return ended.response
-            last = call.annotate(error_of(operation_of(request), ended.response))
-            if not isinstance(last, NotLeaderError):
-                return last
-            is_named = _redirected(cluster, search, address, last)
-        elif isinstance(ended, RequestNotSent):
-            last = call.annotate(ended.error)
-            if isinstance(last, _NO_USE_ELSEWHERE):
-                return last
+    address: NodeAddress | None = search.first
+    last_error: LandedError | None = None
+    while address is not None and (last_error is None or cluster.now() < call.ends_at):
+        result = await _send_read(cluster, address, request, kind, call, wait_s=wait_s)
+        has_redirect = False
+        if isinstance(result, ResponseReceived):
+            if isinstance(result.response, _READ_RESPONSES):
+                return result.response
+            last_error = call.annotate(error_of(operation_of(request), result.response))
+            if not isinstance(last_error, NotLeaderError):
+                return last_error
+            has_redirect = _follow_redirect(cluster, search, address, last_error)
+        elif isinstance(result, RequestNotSent):
+            last_error = call.annotate(result.error)
+            if isinstance(last_error, _NO_USE_ELSEWHERE):
+                return last_error
             cluster.book.demote(address)
         else:
-            last = call.annotate(_read_error(ended))
-            if not isinstance(last, ConnectionLostError):
-                return last
-        if call.policy.consistency is Consistency.LEADER_STRICT and not is_named:
+            last_error = call.annotate(_read_error(result))
+            if not isinstance(last_error, ConnectionLostError):
+                return last_error
+        if call.policy.consistency is Consistency.LEADER_STRICT and not has_redirect:
             break
         address = search.next()
-    assert last is not None
-    return last
+    assert last_error is not None
+    return last_error
 
 
 async def _send_read(
     cluster: Cluster,
-    address: Address,
+    address: NodeAddress,
     request: ReadRequest,
     kind: Sharing,
     call: PoolCall,
@@ -660,30 +660,30 @@ async def _send_read(
     """
     if isinstance(request, Probe) and cluster.node(address).has_extensions:
         kind = Sharing.READ  # this server will not disconnect, and SafeLoop asks after many reads
-    ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
+    result = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
     if operation_of(request) not in EXTENSIONS:
-        return ended
+        return result
     node = cluster.node(address)
-    if _is_hung_up(ended) and not node.has_extensions:
-        ended = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
-        if _is_hung_up(ended):
+    if _is_disconnect(result) and not node.has_extensions:
+        result = await cluster.exchange(address, request, kind, call, wait_s=wait_s)
+        if _is_disconnect(result):
             return ResponseReceived(NotUnderstood(), None)
-    if isinstance(ended, ResponseReceived) and isinstance(ended.response, FeedPage | ProbedLog):
+    if isinstance(result, ResponseReceived) and isinstance(result.response, FeedPage | ProbedLog):
         node.has_extensions = True
-    return ended
+    return result
 
 
-def _is_hung_up(ended: RequestEnd) -> bool:
+def _is_disconnect(result: RequestEnd) -> bool:
     # Closing a socket with unread input sends a reset instead of EOF.
-    return isinstance(ended, ResponseLost) and ended.reason in ("eof", "reset")
+    return isinstance(result, ResponseLost) and result.reason in ("eof", "reset")
 
 
-def _read_error(broken: ResponseLost) -> LandedError:
-    if broken.reason == "timeout":
-        return ReadTimeoutError(broken.detail)
-    if broken.is_malformed:
-        return RemoteProtocolError(broken.detail)
-    return ConnectionLostError(f"{broken.reason}: {broken.detail}")
+def _read_error(lost: ResponseLost) -> LandedError:
+    if lost.reason == "timeout":
+        return ReadTimeoutError(lost.detail)
+    if lost.is_malformed:
+        return RemoteProtocolError(lost.detail)
+    return ConnectionLostError(f"{lost.reason}: {lost.detail}")
 
 
 # --- The client for remote log servers.
@@ -762,9 +762,9 @@ class Pool(Log):
             NoFeedError: The server does not support Landed's protocol extensions.
         """
         call = self._cluster.begin(self._policy, timeout_s)
-        found = await send_read(self._cluster, Probe(), Sharing.ALONE, call)
-        assert isinstance(found, ProbedLog)
-        return LogInfo(*found)
+        probed = await send_read(self._cluster, Probe(), Sharing.ALONE, call)
+        assert isinstance(probed, ProbedLog)
+        return LogInfo(*probed)
 
     async def close(self, *, grace_s: float | None = None) -> None:
         """Reject new requests, wait for pending ones and close all connections. Idempotent.

@@ -33,7 +33,7 @@ ENTRIES_MAX: Final = 1_000
 """Maximum buffered entries per reader. A reader that falls further behind reads the log."""
 
 
-class Reader:
+class FeedBuffer:
     """A buffer of change feed entries for one ``Log.watch`` iterator."""
 
     def __init__(self) -> None:
@@ -65,10 +65,10 @@ class Reader:
 
         Return ``None`` if the buffer is incomplete, for example because it overflowed.
         """
-        taken = self._entries
+        entries = self._entries
         self._entries = []
         self.arrived.clear()
-        return taken
+        return entries
 
 
 class FeedFollower:
@@ -86,13 +86,13 @@ class FeedFollower:
     ) -> None:
         self._position = position
         self._feed = feed
-        self._readers: defaultdict[AggregateKey, set[Reader]] = defaultdict(set)
+        self._readers: defaultdict[AggregateKey, set[FeedBuffer]] = defaultdict(set)
         self._task: asyncio.Task[None] | None = None
 
     @contextmanager
-    def reading(self, key: AggregateKey) -> Iterator[Reader]:
+    def reading(self, key: AggregateKey) -> Iterator[FeedBuffer]:
         """Yield a buffer that receives the changes to an aggregate while the block runs."""
-        reader = Reader()
+        reader = FeedBuffer()
         self._readers[key].add(reader)
         if self._task is None:
             self._task = asyncio.create_task(self._follow())
@@ -152,7 +152,7 @@ class _AbsentError(AggregateMissingError):
     """
 
 
-_PASSING: Final = (
+_TRANSIENT_ERRORS: Final = (
     *(NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError),
     _AbsentError,
 )
@@ -183,7 +183,7 @@ class Watch:
                         self._last = batch
                         yield batch
                         self._last_success_at = self._now()  # do not count the consumer's time
-                except _PASSING as error:
+                except _TRANSIENT_ERRORS as error:
                     is_over = isinstance(error, PoolClosedError)
                     if is_over or self._now() - self._last_success_at > SILENT_S:
                         raise
@@ -215,7 +215,7 @@ class Watch:
                 entries = None
                 break
         if entries is None:
-            async for batch in self._missed():
+            async for batch in self._read_missed():
                 yield batch
         self._last_success_at = self._now()
 
@@ -233,7 +233,7 @@ class Watch:
         except (AggregateMissingError, TrimmedError):
             return False
 
-    async def _missed(self) -> AsyncIterator[Batch]:
+    async def _read_missed(self) -> AsyncIterator[Batch]:
         """Read and yield the event batches that this watcher has not yielded yet.
 
         The most recently yielded batch is also read, to detect a history that was replaced.
@@ -243,30 +243,30 @@ class Watch:
             AggregateMissingError: The aggregate was deleted, or its history was replaced.
         """
         last_version = self._after
-        is_there = not last_version
-        is_another = False
+        has_last_batch = not last_version
+        is_replaced = False
         try:
             async for batch in self._read_all(Read(self._key, ReadFilters(max(last_version, 1)))):
                 if batch.version <= last_version:
-                    is_there = True
-                    is_another = self._last not in (None, batch)
-                elif not is_another:
+                    has_last_batch = True
+                    is_replaced = self._last not in (None, batch)
+                elif not is_replaced:
                     yield batch
         except AggregateMissingError:
             if not last_version:
                 return
-        except TrimmedError as trimmed:
-            if trimmed.first_version != last_version + 1:
+        except TrimmedError as trim_error:
+            if trim_error.first_version != last_version + 1:
                 raise
             async for batch in self._read_all(Read(self._key, ReadFilters(last_version + 1))):
                 yield batch
             return
-        if is_another:
+        if is_replaced:
             raise AggregateMissingError(
                 f"The history of aggregate {self._key} was replaced while it was being watched. "
                 "Discard the state built from its events, and watch it again from the start."
             )
-        if not is_there:
+        if not has_last_batch:
             raise _AbsentError(
                 f"Aggregate {self._key} has no version {last_version}. It may have been deleted."
             )

@@ -113,8 +113,8 @@ def select(filters: ReadFilters, batch: Batch) -> Batch | None:
         return None
     if not has_event_conditions(filters):
         return batch
-    kept = tuple(event for event in batch.events if selects_event(filters, event))
-    return batch._replace(events=kept) if kept else None
+    events = tuple(event for event in batch.events if selects_event(filters, event))
+    return batch._replace(events=events) if events else None
 
 
 def _within(value: int, low: int | None, high: int | None) -> bool:

@@ -93,14 +93,14 @@ def validate_write(
     changes = []
     for part in write.parts:
         head = state.head(part.key)
-        lowest, highest = _sequences(part.events)
+        lowest, highest = _sequence_range(part.events)
         rejection = _check_existence(part, head)
         if rejection is None:
             key = part.key
-            taken = None
+            committed_seq = None
             in_flight = None
             if part.enforce_sequence:
-                taken = state.highest_seq(key, write.client_id)
+                committed_seq = state.highest_seq(key, write.client_id)
                 in_flight = state.in_flight(key, write.client_id)
             rejection = check_version_and_sequence(
                 key,
@@ -108,14 +108,16 @@ def validate_write(
                 head.version,
                 lowest,
                 highest,
-                taken,
+                committed_seq,
                 in_flight,
                 seq_jump_max,
             )
         if rejection is not None:
-            return _with_others(rejection, write.parts, state)
+            return _add_other_conflicts(rejection, write.parts, state)
         if part.events:
-            changes.append(AggregateChange(part.key, _appended(head, part, write, now_ms), highest))
+            changes.append(
+                AggregateChange(part.key, _head_after_append(head, part, write, now_ms), highest)
+            )
     return tuple(changes)
 
 
@@ -125,7 +127,7 @@ def check_version_and_sequence(
     version: int,
     lowest: int,
     highest: int,
-    taken: int | None,
+    committed_seq: int | None,
     in_flight: int | None,
     seq_jump_max: int,
 ) -> Rejection | None:
@@ -149,17 +151,17 @@ def check_version_and_sequence(
     # duplicate-sequence error instead would apply the write twice (rules W3, I13).
     if expected_version is not None and expected_version != version:
         return VersionConflict(key, expected_version, version)
-    if taken is None:
+    if committed_seq is None:
         return None
-    known = taken if in_flight is None or in_flight < taken else in_flight
+    used_seq = committed_seq if in_flight is None or in_flight < committed_seq else in_flight
     # "Already written" would be untrue if the flush fails (rules I3, I9).
     if in_flight is not None and in_flight >= lowest:
-        return SequenceInFlight(key, known, lowest)
-    if taken and lowest <= taken:  # 0 is not a sequence (rule I8)
-        return SequenceTaken(key, taken, lowest)
+        return SequenceInFlight(key, used_seq, lowest)
+    if committed_seq and lowest <= committed_seq:  # 0 is not a sequence (rule I8)
+        return SequenceTaken(key, committed_seq, lowest)
     # The highest sequence never decreases, so one huge value would lock the client out.
-    if seq_jump_max and highest > known + seq_jump_max:
-        return SequenceJump(key, known, highest)
+    if seq_jump_max and highest > used_seq + seq_jump_max:
+        return SequenceJump(key, used_seq, highest)
     return None
 
 
@@ -179,7 +181,7 @@ def validate_delete(
         head = state.head(part.key)
         if part.expected_version not in (None, head.version):
             conflict = VersionConflict(part.key, part.expected_version, head.version)
-            return _with_others(conflict, delete.parts, state)
+            return _add_other_conflicts(conflict, delete.parts, state)
         # Version and event_seq stay as they are: a later recreate may continue them (rule D4).
         deleted = replace(
             head,
@@ -216,7 +218,7 @@ def validate_trim(trim: Trim, state: KnownState, *, now_ms: int) -> AdmittedChan
     return (AggregateChange(trim.key, trimmed, 0),)
 
 
-def _with_others(
+def _add_other_conflicts(
     rejection: Rejection, parts: tuple[Part, ...] | tuple[DeletePart, ...], state: KnownState
 ) -> Rejection:
     """Extend a version conflict to list every conflicting aggregate in the request.
@@ -266,7 +268,7 @@ def _check_existence(part: Part, head: Head) -> Rejection | None:
     return None if part.allow_create else AggregateMissing(part.key)
 
 
-def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
+def _sequence_range(events: tuple[Event, ...]) -> tuple[int, int]:
     """Return the lowest and highest ``client_seq`` of the events, or ``(0, 0)`` if there are none.
 
     See rule I6 in docs/development/rules.
@@ -277,7 +279,7 @@ def _sequences(events: tuple[Event, ...]) -> tuple[int, int]:
     return min(seqs, default=0), max(seqs, default=0)
 
 
-def _appended(head: Head, part: Part, write: Write, now_ms: int) -> Head:
+def _head_after_append(head: Head, part: Part, write: Write, now_ms: int) -> Head:
     """Return an aggregate's version and status after one batch of events is appended.
 
     See rule W10 in docs/development/rules.

@@ -20,7 +20,7 @@ from landed.log.model.requests import PlainEvent, PlainWrite
 from landed.log.protocol import fields, packing
 from landed.log.protocol.fields import Cursor, MalformedBodyError
 from landed.log.protocol.messages import (
-    Failure,
+    ErrorResponse,
     ListAggregates,
     ListedOrgs,
     ListedTypes,
@@ -107,10 +107,10 @@ class _RequestForm(NamedTuple):
 
 def _request_form(shape: fields.FieldType, build: Callable[[Any], Decoded]) -> _RequestForm:
     reader = _Reader(shape)
-    plain = reader.read
+    read_fields = reader.read
 
     def read(body: bytes) -> Decoded:
-        return build(plain(body))
+        return build(read_fields(body))
 
     return _RequestForm(reader, read)
 
@@ -132,14 +132,14 @@ def _check_events(body: bytes) -> None:
         parts = _PARTS(body)[3].values()
     except msgspec.DecodeError:
         return  # the fallback decoder has its own limit
-    if (count := sum(map(_events_in, parts))) > EVENTS_MAX:
+    if (count := sum(map(_count_events, parts))) > EVENTS_MAX:
         raise MalformedBodyError(
             f"The message is too large: it has {count} events in one request. "
             f"The limit is {EVENTS_MAX}."
         )
 
 
-def _events_in(part: msgspec.Raw) -> int:
+def _count_events(part: msgspec.Raw) -> int:
     """Return the number of events for one aggregate in a write, without decoding them."""
     start = bytes(memoryview(part)[1:6])
     size = {0xDC: 2, 0xDD: 4}.get(start[0], 0)
@@ -251,23 +251,23 @@ def encode_request(request: WireRequest, correlation: Correlation) -> bytes:
         raise MalformedBodyError(str(error)) from None
 
 
-def _twin(declared: Any) -> Any:
+def _build_struct_type(declared: Any) -> Any:
     """Build the msgspec struct type that has the same fields as a named tuple type.
 
     Converting a named tuple to this struct type makes msgspec validate every field.
     """
     if hasattr(declared, "_fields"):
         hints = get_type_hints(declared, include_extras=True).items()
-        twins = [(name, _twin(hint)) for name, hint in hints]
+        struct_fields = [(name, _build_struct_type(hint)) for name, hint in hints]
         return msgspec.defstruct(
-            declared.__name__, twins, array_like=True, forbid_unknown_fields=True
+            declared.__name__, struct_fields, array_like=True, forbid_unknown_fields=True
         )
     if get_origin(declared) is tuple:
-        return list[_twin(get_args(declared)[0])]  # type: ignore[misc]  # built at run time
+        return list[_build_struct_type(get_args(declared)[0])]  # type: ignore[misc]  # built at run time
     return declared
 
 
-_CHECKED: Final = {kind: _twin(kind) for kind in get_args(WireRequest)}
+_CHECKED: Final = {kind: _build_struct_type(kind) for kind in get_args(WireRequest)}
 
 
 def check_types(request: WireRequest) -> None:
@@ -309,7 +309,9 @@ def decode_response(operation: Operation, body: bytes) -> tuple[WireResponse, Co
     return form.build(*raw), raw[0]
 
 
-def encode_response(response: WireResponse | Failure, correlation: Correlation) -> bytes | None:
+def encode_response(
+    response: WireResponse | ErrorResponse, correlation: Correlation
+) -> bytes | None:
     """Encode the body of a success response. Return ``None`` for any other response."""
     layout = packing.ELEMENTS.get(type(response))
     return None if layout is None else _encode(layout(response, correlation))

@@ -48,7 +48,7 @@ from landed.log.model import (
 from landed.log.protocol.messages import (
     EXTENSIONS,
     MUTATIONS,
-    Failure,
+    ErrorResponse,
     NotUnderstood,
     Operation,
     WireResponse,
@@ -56,7 +56,7 @@ from landed.log.protocol.messages import (
 
 # --- Conversion between the log's rejections and the protocol's error responses.
 #
-# Codes that Landed servers never send remain a ``Failure``, which preserves the code.
+# Codes that Landed servers never send remain a ``ErrorResponse``, which preserves the code.
 
 Fields = Mapping[str, object]
 
@@ -169,8 +169,8 @@ def text_of(fields: Fields, name: str) -> str | None:
     return value if isinstance(value, str) else None
 
 
-def failure_of(operation: Operation, response: WireResponse) -> Failure:
-    """Convert a rejection, such as ``VersionConflict``, to the generic error response ``Failure``.
+def failure_of(operation: Operation, response: WireResponse) -> ErrorResponse:
+    """Convert a rejection, such as ``VersionConflict``, to the generic error response ``ErrorResponse``.
 
     The result has the rejection's protocol error code, and those of its fields that are set.
 
@@ -189,13 +189,19 @@ def failure_of(operation: Operation, response: WireResponse) -> Failure:
     details = response[:3] if isinstance(response, VersionConflict) else response
     values = details[len(details) - len(names) :]
     # An empty string is equivalent to a missing field.
-    fields = {n: v for n, v in zip(names, values, strict=True) if v is not None and v != ""}
+    fields = {
+        name: value
+        for name, value in zip(names, values, strict=True)
+        if value is not None and value != ""
+    }
     if isinstance(response, SequenceJump):
         fields["detail"] = JUMP_ALLOWED_BY
-    return Failure(code, fields)
+    return ErrorResponse(code, fields)
 
 
-def rejection_of(operation: Operation, failure: Failure) -> Rejection | Unknown | Failure:
+def rejection_of(
+    operation: Operation, failure: ErrorResponse
+) -> Rejection | Unknown | ErrorResponse:
     """Convert a generic error response to a specific one, such as ``VersionConflict``.
 
     Return ``failure`` unchanged if no class exists for its error code.
@@ -225,12 +231,12 @@ _FREE_TEXT: Final = frozenset({"detail", "parse_error", "validation_error", "com
 """Human-readable fields, which may be truncated. A truncated address would be misleading."""
 
 
-def _room(failure: Failure, body_max: int, *, has_correlation: bool) -> int:
+def _text_bytes_max(failure: ErrorResponse, body_max: int, *, has_correlation: bool) -> int:
     """Return how many bytes of an error frame are available for its message text."""
     return body_max - 1 - (18 if has_correlation else 1) - (3 if failure.code < 2**16 else 5) - 3
 
 
-def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
+def text_for(failure: ErrorResponse, *, body_max: int, has_correlation: bool) -> str:
     """Return the message text of an error response, shortened to fit a ``body_max``-byte body.
 
     The text is ``failure.fields`` as JSON, or ``failure.text`` if that is set and there are no
@@ -240,10 +246,10 @@ def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
     The JSON must stay free of added whitespace, because the protocol's Rust client searches for the
     exact string ``"leader_address":"``.
     """
-    room = _room(failure, body_max, has_correlation=has_correlation)
-    fields = {name: _printable(value) for name, value in failure.fields.items()}
+    room = _text_bytes_max(failure, body_max, has_correlation=has_correlation)
+    fields = {name: _make_printable(value) for name, value in failure.fields.items()}
     if not fields and failure.text:
-        return str(_printable(failure.text)).encode()[:room].decode(errors="ignore")
+        return str(_make_printable(failure.text)).encode()[:room].decode(errors="ignore")
     encoded = msgspec.json.encode(fields)
     while len(encoded) > room:
         _shorten(fields, len(encoded) - room)
@@ -251,7 +257,7 @@ def text_for(failure: Failure, *, body_max: int, has_correlation: bool) -> str:
     return encoded.decode()
 
 
-def _printable(value: object) -> object:
+def _make_printable(value: object) -> object:
     """Replace characters that UTF-8 cannot encode, such as surrogates in file names."""
     return value.encode(errors="replace").decode() if isinstance(value, str) else value
 
@@ -274,19 +280,19 @@ def _shorten(fields: dict[str, object], excess: int) -> None:
     del fields[max(fields, key=lambda name: len(msgspec.json.encode(fields[name])) + len(name))]
 
 
-def failure_from(code: int, text: str) -> Failure:
-    """Build a ``Failure`` from the code and message text of an error response.
+def failure_from(code: int, text: str) -> ErrorResponse:
+    """Build a ``ErrorResponse`` from the code and message text of an error response.
 
-    If the text is a JSON object, it is parsed into ``Failure.fields``. Any other text is stored
-    unchanged in ``Failure.text``.
+    If the text is a JSON object, it is parsed into ``ErrorResponse.fields``. Any other text is stored
+    unchanged in ``ErrorResponse.text``.
     """
     try:
         fields = msgspec.json.decode(text)
     except (msgspec.DecodeError, RecursionError):
         fields = None
     if isinstance(fields, dict):
-        return Failure(code, fields)
-    return Failure(code, {}, text)
+        return ErrorResponse(code, fields)
+    return ErrorResponse(code, {}, text)
 
 
 # --- The protocol's error codes, and the exception that each one raises.
@@ -303,10 +309,10 @@ class CodeClass(Enum):
     READ_SIDE = "the request was a read"
 
 
-_MakeError = Callable[["Code", Failure, AggregateKey | None], LandedError]
+_MakeError = Callable[["Code", ErrorResponse, AggregateKey | None], LandedError]
 
 
-class Code(NamedTuple):
+class ErrorCode(NamedTuple):
     """One protocol error code, with its name, meaning, detail fields and exception factory."""
 
     code: int
@@ -318,7 +324,9 @@ class Code(NamedTuple):
     error: _MakeError
 
 
-def error_of(operation: Operation, response: WireResponse | Failure | NotUnderstood) -> LandedError:
+def error_of(
+    operation: Operation, response: WireResponse | ErrorResponse | NotUnderstood
+) -> LandedError:
     """Return the exception to raise for an error response.
 
     For a write, the exception reports an unknown outcome unless the error code guarantees that
@@ -330,18 +338,18 @@ def error_of(operation: Operation, response: WireResponse | Failure | NotUnderst
     """
     if isinstance(response, NotUnderstood):
         return _not_understood(operation)
-    failure = response if isinstance(response, Failure) else failure_of(operation, response)
+    failure = response if isinstance(response, ErrorResponse) else failure_of(operation, response)
     key = getattr(response, "key", None)
     row = TABLE.get(failure.code)
     is_change = operation in MUTATIONS
     if row is None:
-        return _unlisted(failure, is_change=is_change)
+        return _unlisted_code_error(failure, is_change=is_change)
     if row.cls is CodeClass.UNKNOWN or (is_change and row.cls is CodeClass.READ_SIDE):
         # A read changes nothing, whatever the code is (rule A2).
-        return (_unknown if is_change else _node_failed)(row, failure, key)
+        return (_unknown_outcome_error if is_change else _node_failed)(row, failure, key)
     if row.error is _too_large and not is_change:
         # A write error in response to a read is still a rejection.
-        return LogRejectedError(_described(row, failure), code=row.code)
+        return LogRejectedError(_describe(row, failure), code=row.code)
     error = row.error(row, failure, key)
     if isinstance(response, VersionConflict) and isinstance(error, VersionConflictError):
         error.others = response.others
@@ -357,7 +365,7 @@ def _not_understood(operation: Operation) -> LandedError:
     )
 
 
-def _unlisted(failure: Failure, *, is_change: bool) -> LandedError:
+def _unlisted_code_error(failure: ErrorResponse, *, is_change: bool) -> LandedError:
     message = f"The node responded with unknown error code {failure.code}."
     if is_change:
         return OutcomeUnknownError("server", detail=message, code=failure.code)
@@ -367,29 +375,33 @@ def _unlisted(failure: Failure, *, is_change: bool) -> LandedError:
 # --- Errors ---------------------------------------------------------------------------------------
 
 
-def _described(row: Code, failure: Failure) -> str:
+def _describe(row: ErrorCode, failure: ErrorResponse) -> str:
     detail = text_of(failure.fields, "detail")
     return f"{row.meaning} ({row.code})" + (f": {detail}" if detail else "")
 
 
-def _plain(kind: type[LogRejectedError]) -> _MakeError:
+def _error_builder(kind: type[LogRejectedError]) -> _MakeError:
     """Return a function that builds an exception from just a message and a protocol error code."""
-    return lambda row, failure, _key: kind(_described(row, failure), code=row.code)
+    return lambda row, failure, _key: kind(_describe(row, failure), code=row.code)
 
 
-_missing: Final = _plain(AggregateMissingError)
-_closed: Final = _plain(AggregateClosedError)
-_node_failed: Final = _plain(NodeFailedError)
-_not_allowed: Final = _plain(NotAllowedError)
+_missing_error: Final = _error_builder(AggregateMissingError)
+_closed_error: Final = _error_builder(AggregateClosedError)
+_node_failed: Final = _error_builder(NodeFailedError)
+_not_allowed: Final = _error_builder(NotAllowedError)
 
 
-def _invalid(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
-    return InvalidWriteError(_described(row, failure), code=row.code, fields=dict(failure.fields))
+def _invalid_error(
+    row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None
+) -> LandedError:
+    return InvalidWriteError(_describe(row, failure), code=row.code, fields=dict(failure.fields))
 
 
-def _misrouted(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
+def _misrouted_error(
+    row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None
+) -> LandedError:
     return InvalidWriteError(
-        f"{_described(row, failure)}. One write cannot span shards. Keep each organization on one "
+        f"{_describe(row, failure)}. One write cannot span shards. Keep each organization on one "
         "shard: start Celeriant with `--routing-rule org_id`, or `landed log serve` with "
         "`--set routing_rule=org_id`.",
         code=row.code,
@@ -397,7 +409,7 @@ def _misrouted(row: Code, failure: Failure, _key: AggregateKey | None) -> Landed
     )
 
 
-def _too_large(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
+def _too_large(row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None) -> LandedError:
     size, allowed = (number_of(failure.fields, name) for name in ("size", "allowed"))
     unit = text_of(failure.fields, "detail") or "bytes"
     return RequestTooLargeError(
@@ -405,24 +417,26 @@ def _too_large(row: Code, failure: Failure, _key: AggregateKey | None) -> Landed
     )
 
 
-def _unknown(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
-    return OutcomeUnknownError("server", detail=_described(row, failure), code=row.code)
+def _unknown_outcome_error(
+    row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None
+) -> LandedError:
+    return OutcomeUnknownError("server", detail=_describe(row, failure), code=row.code)
 
 
-def _busy(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
+def _busy_error(row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None) -> LandedError:
     seconds = failure.fields.get("retry_after")
-    known = isinstance(seconds, (int, float)) and not isinstance(seconds, bool) and seconds >= 0
-    retry_after_s = float(seconds) if known else None  # type: ignore[arg-type]  # checked above
+    is_valid = isinstance(seconds, (int, float)) and not isinstance(seconds, bool) and seconds >= 0
+    retry_after_s = float(seconds) if is_valid else None  # type: ignore[arg-type]  # checked above
     return BusyError(retry_after_s=retry_after_s, code=row.code)
 
 
-def _not_leader(row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
+def _not_leader(row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None) -> LandedError:
     # The reference server sends an empty address if the leader is unknown.
     address = text_of(failure.fields, "leader_address") or None
     return NotLeaderError(leader_address=address, code=row.code)
 
 
-def _conflict(row: Code, failure: Failure, key: AggregateKey | None) -> LandedError:
+def _conflict(row: ErrorCode, failure: ErrorResponse, key: AggregateKey | None) -> LandedError:
     return VersionConflictError(
         expected=number_of(failure.fields, "expected_version"),
         actual=number_of(failure.fields, "current_aggregate_version"),
@@ -431,7 +445,7 @@ def _conflict(row: Code, failure: Failure, key: AggregateKey | None) -> LandedEr
     )
 
 
-def _sequence(kind: type[SequenceTakenError | SequenceInFlightError]) -> _MakeError:
+def _sequence_error_builder(kind: type[SequenceTakenError | SequenceInFlightError]) -> _MakeError:
     return lambda _row, failure, key: kind(
         highest_seq=number_of(failure.fields, "last_client_seq"),
         attempted_seq=number_of(failure.fields, "attempted_client_seq"),
@@ -439,11 +453,13 @@ def _sequence(kind: type[SequenceTakenError | SequenceInFlightError]) -> _MakeEr
     )
 
 
-_taken: Final = _sequence(SequenceTakenError)
-_in_flight: Final = _sequence(SequenceInFlightError)
+_taken_error: Final = _sequence_error_builder(SequenceTakenError)
+_in_flight: Final = _sequence_error_builder(SequenceInFlightError)
 
 
-def _trimmed(_row: Code, failure: Failure, _key: AggregateKey | None) -> LandedError:
+def _trimmed_error(
+    _row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None
+) -> LandedError:
     return TrimmedError(
         requested=number_of(failure.fields, "requested"),
         first_version=number_of(failure.fields, "minimum_available"),
@@ -465,90 +481,90 @@ _D = ("detail",)
 _LEADER = ("leader_address",)
 
 # fmt: off
-_ROWS: Iterable[Code] = (
+_ROWS: Iterable[ErrorCode] = (
     # reads
-    Code(1000, "READ_UNAVAILABLE_VERSION", _READ, "the version was trimmed", ("requested", "minimum_available"), _trimmed),
-    Code(1001, "READ_AGGREGATE_NOT_EXISTS", _READ, "the aggregate does not exist or was deleted", (), _missing),
-    Code(1002, "READ_CACHE_LOAD_LOCK_TIMEOUT", _READ, "loading the aggregate timed out", (), _node_failed),
-    Code(1003, "READ_CACHE_LOAD_FILE_SCAN", _READ, "scanning the log failed", _D, _node_failed),
-    Code(1004, "READ_FETCH_DATABLOCKS", _READ, "the events could not be read", (*_D, "log_id"), _node_failed),
-    Code(1005, "READ_FETCH_METABLOCKS", _READ, "the batches could not be read", _D, _node_failed),
+    ErrorCode(1000, "READ_UNAVAILABLE_VERSION", _READ, "the version was trimmed", ("requested", "minimum_available"), _trimmed_error),
+    ErrorCode(1001, "READ_AGGREGATE_NOT_EXISTS", _READ, "the aggregate does not exist or was deleted", (), _missing_error),
+    ErrorCode(1002, "READ_CACHE_LOAD_LOCK_TIMEOUT", _READ, "loading the aggregate timed out", (), _node_failed),
+    ErrorCode(1003, "READ_CACHE_LOAD_FILE_SCAN", _READ, "scanning the log failed", _D, _node_failed),
+    ErrorCode(1004, "READ_FETCH_DATABLOCKS", _READ, "the events could not be read", (*_D, "log_id"), _node_failed),
+    ErrorCode(1005, "READ_FETCH_METABLOCKS", _READ, "the batches could not be read", _D, _node_failed),
     # writes
-    Code(2000, "WRITE_EMPTY_EVENTS_LIST", _N, "a part of the write has no events", (), _invalid),
-    Code(2001, "WRITE_ZERO_EVENT_TYPE", _N, "event type 0 is reserved", ("client_seq",), _invalid),
-    Code(2002, "WRITE_CLIENT_IDEMPOTENCY_VIOLATION", _A, "the client sequence was already used", _SEQS, _taken),
-    Code(2003, "WRITE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version does not match", _VERSIONS, _conflict),
-    Code(2004, "WRITE_FAILED_TO_SERIALISE_DATABLOCKS", _N, "the batch could not be encoded", _D, _invalid),
-    Code(2005, "WRITE_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist, and allow_create is false", (), _missing),
-    Code(2006, "WRITE_AGGREGATE_RECREATE_NOT_ALLOWED", _N, "the aggregate was permanently deleted", (), _closed),
-    Code(2007, "WRITE_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
-    Code(2008, "WRITE_FSYNC_ERROR", _U, "the flush failed", _D, _unknown),
-    Code(2009, "WRITE_CACHE_AGGREGATE_CLIENT_ERROR", _R, "the highest sequence could not be loaded", _D, _node_failed),
-    Code(2010, "WRITE_AGGREGATE_EXISTS_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
-    Code(2011, "WRITE_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
-    Code(2012, "WRITE_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy),
-    Code(2013, "WRITE_INFLIGHT_DUPLICATE", CodeClass.IN_FLIGHT, "the sequence is in flight", _SEQS, _in_flight),
+    ErrorCode(2000, "WRITE_EMPTY_EVENTS_LIST", _N, "a part of the write has no events", (), _invalid_error),
+    ErrorCode(2001, "WRITE_ZERO_EVENT_TYPE", _N, "event type 0 is reserved", ("client_seq",), _invalid_error),
+    ErrorCode(2002, "WRITE_CLIENT_IDEMPOTENCY_VIOLATION", _A, "the client sequence was already used", _SEQS, _taken_error),
+    ErrorCode(2003, "WRITE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version does not match", _VERSIONS, _conflict),
+    ErrorCode(2004, "WRITE_FAILED_TO_SERIALISE_DATABLOCKS", _N, "the batch could not be encoded", _D, _invalid_error),
+    ErrorCode(2005, "WRITE_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist, and allow_create is false", (), _missing_error),
+    ErrorCode(2006, "WRITE_AGGREGATE_RECREATE_NOT_ALLOWED", _N, "the aggregate was permanently deleted", (), _closed_error),
+    ErrorCode(2007, "WRITE_REPLICATION_ERROR", _U, "replication failed", _D, _unknown_outcome_error),
+    ErrorCode(2008, "WRITE_FSYNC_ERROR", _U, "the flush failed", _D, _unknown_outcome_error),
+    ErrorCode(2009, "WRITE_CACHE_AGGREGATE_CLIENT_ERROR", _R, "the highest sequence could not be loaded", _D, _node_failed),
+    ErrorCode(2010, "WRITE_AGGREGATE_EXISTS_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
+    ErrorCode(2011, "WRITE_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
+    ErrorCode(2012, "WRITE_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy_error),
+    ErrorCode(2013, "WRITE_INFLIGHT_DUPLICATE", CodeClass.IN_FLIGHT, "the sequence is in flight", _SEQS, _in_flight),
     # schemas
-    Code(2020, "REGISTER_SCHEMA_ALREADY_EXISTS", _A, "the schema already exists", _TYPE, _invalid),
-    Code(2021, "REGISTER_SCHEMA_INVALID", _N, "the schema is unusable", ("schema_type", "parse_error"), _invalid),
-    Code(2022, "WRITE_SCHEMA_VALIDATION_FAILED", _N, "an event does not match its schema", (*_TYPE, "client_seq", "validation_error"), _invalid),
-    Code(2023, "WRITE_SCHEMA_COMPILATION_FAILED", _N, "the stored schema is unusable", (*_TYPE, "client_seq", "compilation_error"), _invalid),
-    Code(2024, "REGISTER_SCHEMA_UNSUPPORTED_TYPE", _N, "unknown kind of schema", ("schema_type",), _invalid),
-    Code(2025, "REGISTER_SCHEMA_CACHE_LOAD_ERROR", _R, "the schemas could not be loaded", _D, _node_failed),
-    Code(2026, "REGISTER_SCHEMA_FSYNC_ERROR", _U, "the flush failed", _D, _unknown),
-    Code(2027, "REGISTER_SCHEMA_CANNOT_ACCEPT_WRITES", _R, "not the leader", _LEADER, _not_leader),
-    Code(2028, "REGISTER_SCHEMA_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
-    Code(2029, "REGISTER_SCHEMA_COORDINATION_FAILED", _U, "some shards did not confirm", ("failed_shard_count", "total_shards"), _unknown),
+    ErrorCode(2020, "REGISTER_SCHEMA_ALREADY_EXISTS", _A, "the schema already exists", _TYPE, _invalid_error),
+    ErrorCode(2021, "REGISTER_SCHEMA_INVALID", _N, "the schema is unusable", ("schema_type", "parse_error"), _invalid_error),
+    ErrorCode(2022, "WRITE_SCHEMA_VALIDATION_FAILED", _N, "an event does not match its schema", (*_TYPE, "client_seq", "validation_error"), _invalid_error),
+    ErrorCode(2023, "WRITE_SCHEMA_COMPILATION_FAILED", _N, "the stored schema is unusable", (*_TYPE, "client_seq", "compilation_error"), _invalid_error),
+    ErrorCode(2024, "REGISTER_SCHEMA_UNSUPPORTED_TYPE", _N, "unknown kind of schema", ("schema_type",), _invalid_error),
+    ErrorCode(2025, "REGISTER_SCHEMA_CACHE_LOAD_ERROR", _R, "the schemas could not be loaded", _D, _node_failed),
+    ErrorCode(2026, "REGISTER_SCHEMA_FSYNC_ERROR", _U, "the flush failed", _D, _unknown_outcome_error),
+    ErrorCode(2027, "REGISTER_SCHEMA_CANNOT_ACCEPT_WRITES", _R, "not the leader", _LEADER, _not_leader),
+    ErrorCode(2028, "REGISTER_SCHEMA_REPLICATION_ERROR", _U, "replication failed", _D, _unknown_outcome_error),
+    ErrorCode(2029, "REGISTER_SCHEMA_COORDINATION_FAILED", _U, "some shards did not confirm", ("failed_shard_count", "total_shards"), _unknown_outcome_error),
     # Landed extensions
-    Code(2900, "WRITE_SEQUENCE_JUMP", _N, "the client sequence is too far above the highest one", (*_SEQS, "detail"), _invalid),
-    Code(2901, "WRITE_TOO_LARGE", _N, "the write is too large", ("size", "allowed", "detail"), _too_large),
+    ErrorCode(2900, "WRITE_SEQUENCE_JUMP", _N, "the client sequence is too far above the highest one", (*_SEQS, "detail"), _invalid_error),
+    ErrorCode(2901, "WRITE_TOO_LARGE", _N, "the write is too large", ("size", "allowed", "detail"), _too_large),
     # trims
-    Code(3000, "TRIM_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist or was deleted", (), _missing),
-    Code(3001, "TRIM_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
-    Code(3002, "TRIM_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
-    Code(3003, "TRIM_FSYNC_ERROR", _U, "the flush failed", _D, _unknown),
-    Code(3004, "TRIM_INDEX_OUT_OF_RANGE", _N, "keep_from is above the current version", ("requested", "max_aggregate_version"), _invalid),
-    Code(3005, "TRIM_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
-    Code(3006, "TRIM_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy),
+    ErrorCode(3000, "TRIM_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist or was deleted", (), _missing_error),
+    ErrorCode(3001, "TRIM_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
+    ErrorCode(3002, "TRIM_REPLICATION_ERROR", _U, "replication failed", _D, _unknown_outcome_error),
+    ErrorCode(3003, "TRIM_FSYNC_ERROR", _U, "the flush failed", _D, _unknown_outcome_error),
+    ErrorCode(3004, "TRIM_INDEX_OUT_OF_RANGE", _N, "keep_from is above the current version", ("requested", "max_aggregate_version"), _invalid_error),
+    ErrorCode(3005, "TRIM_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
+    ErrorCode(3006, "TRIM_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy_error),
     # deletes
-    Code(4000, "DELETE_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist or was deleted", (), _missing),
-    Code(4001, "DELETE_EMPTY_DELETE_LIST", _N, "the request contains no aggregates", (), _invalid),
-    Code(4002, "DELETE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version does not match", _VERSIONS, _conflict),
-    Code(4003, "DELETE_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
-    Code(4004, "DELETE_REPLICATION_ERROR", _U, "replication failed", _D, _unknown),
-    Code(4005, "DELETE_FSYNC_ERROR", _U, "the flush failed", _D, _unknown),
-    Code(4006, "DELETE_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
-    Code(4007, "DELETE_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy),
+    ErrorCode(4000, "DELETE_AGGREGATE_NOT_EXISTS", _N, "the aggregate does not exist or was deleted", (), _missing_error),
+    ErrorCode(4001, "DELETE_EMPTY_DELETE_LIST", _N, "the request contains no aggregates", (), _invalid_error),
+    ErrorCode(4002, "DELETE_OPTIMISTIC_CONCURRENCY_VIOLATION", _N, "the expected version does not match", _VERSIONS, _conflict),
+    ErrorCode(4003, "DELETE_CACHE_ERROR", _R, "the aggregate could not be loaded", _D, _node_failed),
+    ErrorCode(4004, "DELETE_REPLICATION_ERROR", _U, "replication failed", _D, _unknown_outcome_error),
+    ErrorCode(4005, "DELETE_FSYNC_ERROR", _U, "the flush failed", _D, _unknown_outcome_error),
+    ErrorCode(4006, "DELETE_NOT_LEADER", _R, "not the leader", _LEADER, _not_leader),
+    ErrorCode(4007, "DELETE_REPLICATION_BACKPRESSURE", _R, "the node is overloaded", (), _busy_error),
     # lists, replication, details, watch
-    Code(5000, "LIST_ORGS_DISK_READ", _READ, "the list failed", _D, _node_failed),
-    Code(5001, "LIST_AGGREGATE_TYPES_DISK_READ", _READ, "the list failed", _D, _node_failed),
-    Code(5002, "LIST_AGGREGATES_DISK_READ", _READ, "the list failed", _D, _node_failed),
-    Code(6000, "REPLICATION_BATCH_FSYNC", _READ, "replication between nodes failed", (), _node_failed),
-    Code(6001, "REPLICATION_BATCH_SERIALISE_DATABLOCKS", _READ, "replication between nodes failed", (), _node_failed),
-    Code(6002, "REPLICATION_BATCH_WAL_SEQ_GAP", _READ, "replication between nodes failed", (), _node_failed),
-    Code(7000, "EXISTS_CACHE_ERROR", _READ, "the aggregate could not be loaded", _D, _node_failed),
-    Code(7001, "EXISTS_AGGREGATE_NOT_EXISTS", _READ, "the aggregate was never written", (), _missing),
-    Code(7002, "EXISTS_METABLOCK_READ_ERROR", _READ, "the aggregate could not be read", _D, _node_failed),
-    Code(8000, "WATCH_REQUEST_INVALID", _READ, "the watch is malformed", (), _invalid),
-    Code(8001, "WATCH_LATENCY_TOO_HIGH", _READ, "the requested latency is too high", ("requested_ms", "max_ms"), _invalid),
-    Code(8002, "WATCH_READ_IO", _READ, "the watch failed", _D, _node_failed),
-    Code(8003, "WATCH_READ_SERIALIZATION", _READ, "the watch failed", _D, _node_failed),
-    Code(8004, "WATCH_READ_OTHER", _READ, "the watch failed", _D, _node_failed),
-    Code(8005, "WATCH_TOO_MANY_SUBSCRIBERS", _READ, "too many subscribers", ("active_subscribers", "max_subscribers"), _node_failed),
+    ErrorCode(5000, "LIST_ORGS_DISK_READ", _READ, "the list failed", _D, _node_failed),
+    ErrorCode(5001, "LIST_AGGREGATE_TYPES_DISK_READ", _READ, "the list failed", _D, _node_failed),
+    ErrorCode(5002, "LIST_AGGREGATES_DISK_READ", _READ, "the list failed", _D, _node_failed),
+    ErrorCode(6000, "REPLICATION_BATCH_FSYNC", _READ, "replication between nodes failed", (), _node_failed),
+    ErrorCode(6001, "REPLICATION_BATCH_SERIALISE_DATABLOCKS", _READ, "replication between nodes failed", (), _node_failed),
+    ErrorCode(6002, "REPLICATION_BATCH_WAL_SEQ_GAP", _READ, "replication between nodes failed", (), _node_failed),
+    ErrorCode(7000, "EXISTS_CACHE_ERROR", _READ, "the aggregate could not be loaded", _D, _node_failed),
+    ErrorCode(7001, "EXISTS_AGGREGATE_NOT_EXISTS", _READ, "the aggregate was never written", (), _missing_error),
+    ErrorCode(7002, "EXISTS_METABLOCK_READ_ERROR", _READ, "the aggregate could not be read", _D, _node_failed),
+    ErrorCode(8000, "WATCH_REQUEST_INVALID", _READ, "the watch is malformed", (), _invalid_error),
+    ErrorCode(8001, "WATCH_LATENCY_TOO_HIGH", _READ, "the requested latency is too high", ("requested_ms", "max_ms"), _invalid_error),
+    ErrorCode(8002, "WATCH_READ_IO", _READ, "the watch failed", _D, _node_failed),
+    ErrorCode(8003, "WATCH_READ_SERIALIZATION", _READ, "the watch failed", _D, _node_failed),
+    ErrorCode(8004, "WATCH_READ_OTHER", _READ, "the watch failed", _D, _node_failed),
+    ErrorCode(8005, "WATCH_TOO_MANY_SUBSCRIBERS", _READ, "too many subscribers", ("active_subscribers", "max_subscribers"), _node_failed),
     # routing, identity, load
-    Code(9000, "SHARD_ROUTING_NO_KEY", _N, "the request has no routing key", (), _invalid),
-    Code(9001, "SHARD_ROUTING_MULTIPLE_SHARDS", _N, "the aggregates are on different shards", ("num_shards",), _misrouted),
-    Code(9002, "SHARD_ROUTING_INCOMPATIBLE_FILTERS", _N, "the request has no routing key, or the shard does not exist", (*_D, "num_shards"), _invalid),
-    Code(10001, "IDENTIFY_INVALID_NONCE", _N, "the nonce is malformed or outside the window", (), _not_allowed),
-    Code(10002, "IDENTIFY_INVALID_SIGNATURE", _N, "the key or the signature is invalid", (), _not_allowed),
-    Code(10003, "IDENTIFY_MISMATCH", _N, "the client id is not the verified one", (), _not_allowed),
-    Code(10004, "IDENTIFY_REQUIRED", _N, "the node requires authentication", (), _not_allowed),
-    Code(10005, "AUTH_REQUIRED", _N, "the node requires an API key", (), _not_allowed),
-    Code(10006, "AUTH_INVALID_KEY", _N, "the API key is malformed or unknown", (), _not_allowed),
-    Code(10007, "AUTH_INSUFFICIENT_PERMISSIONS", _N, "permission denied", (), _not_allowed),
-    Code(11000, "SERVER_BUSY", _R, "the node is overloaded", (), _busy),
+    ErrorCode(9000, "SHARD_ROUTING_NO_KEY", _N, "the request has no routing key", (), _invalid_error),
+    ErrorCode(9001, "SHARD_ROUTING_MULTIPLE_SHARDS", _N, "the aggregates are on different shards", ("num_shards",), _misrouted_error),
+    ErrorCode(9002, "SHARD_ROUTING_INCOMPATIBLE_FILTERS", _N, "the request has no routing key, or the shard does not exist", (*_D, "num_shards"), _invalid_error),
+    ErrorCode(10001, "IDENTIFY_INVALID_NONCE", _N, "the nonce is malformed or outside the window", (), _not_allowed),
+    ErrorCode(10002, "IDENTIFY_INVALID_SIGNATURE", _N, "the key or the signature is invalid", (), _not_allowed),
+    ErrorCode(10003, "IDENTIFY_MISMATCH", _N, "the client id is not the verified one", (), _not_allowed),
+    ErrorCode(10004, "IDENTIFY_REQUIRED", _N, "the node requires authentication", (), _not_allowed),
+    ErrorCode(10005, "AUTH_REQUIRED", _N, "the node requires an API key", (), _not_allowed),
+    ErrorCode(10006, "AUTH_INVALID_KEY", _N, "the API key is malformed or unknown", (), _not_allowed),
+    ErrorCode(10007, "AUTH_INSUFFICIENT_PERMISSIONS", _N, "permission denied", (), _not_allowed),
+    ErrorCode(11000, "SERVER_BUSY", _R, "the node is overloaded", (), _busy_error),
 )
 # fmt: on
 
-TABLE: Final[Mapping[int, Code]] = {row.code: row for row in _ROWS}
+TABLE: Final[Mapping[int, ErrorCode]] = {row.code: row for row in _ROWS}
 """All error codes of the protocol, by number."""

@@ -34,7 +34,7 @@ from landed.log.protocol.messages import (
     RESPONSE_TYPES,
     RESPONSES_VARIABLE,
     VERSION,
-    Failure,
+    ErrorResponse,
     FrameBuffer,
     Header,
     Identified,
@@ -65,23 +65,23 @@ def decompressor(dictionary: bytes) -> Callable[[bytes, int], bytes]:
         )
     reader = zstandard.ZstdDecompressor(dict_data=zstandard.ZstdCompressionDict(dictionary))
 
-    def plain(body: bytes, size: int) -> bytes:
+    def decompress(body: bytes, size: int) -> bytes:
         try:
             # zstandard ignores max_output_size if the frame declares its own size.
             if zstandard.frame_content_size(body) not in (-1, size):
                 raise MalformedBodyError(
                     "The body's decompressed size differs from the size in its header."
                 )
-            found: bytes = reader.decompress(body, max_output_size=size)
+            decompressed: bytes = reader.decompress(body, max_output_size=size)
         except zstandard.ZstdError as error:
             raise MalformedBodyError(f"The message body cannot be decompressed: {error}") from None
-        if len(found) != size:
+        if len(decompressed) != size:
             raise MalformedBodyError(
                 "The body's decompressed size differs from the size in its header."
             )
-        return found
+        return decompressed
 
-    return plain
+    return decompress
 
 
 # --- The supported protocol versions.
@@ -100,7 +100,7 @@ class ProtocolVersion(NamedTuple):
     number: int
     requests: Mapping[int, RequestForm]
     """By message type."""
-    encode_response: Callable[[WireResponse | Failure, Correlation], bytes | None]
+    encode_response: Callable[[WireResponse | ErrorResponse, Correlation], bytes | None]
     encode_error: Callable[[int, str, Correlation], bytes]
     encode_conflict: Callable[[VersionConflict, Correlation], bytes] | None
     """``None`` if this version reports conflicts as ordinary errors."""
@@ -157,7 +157,7 @@ VERSIONS: Final[Mapping[int, ProtocolVersion]] = {
 }
 """All versions that the server supports."""
 
-OURS: Final = VERSIONS[VERSION]
+DEFAULT_VERSION: Final = VERSIONS[VERSION]
 """The version assumed until a connection's first frame arrives."""
 
 
@@ -211,7 +211,7 @@ class Received(NamedTuple):
     operation: Operation
     size: int
     """Bytes of the frame, header included."""
-    version: ProtocolVersion = OURS
+    version: ProtocolVersion = DEFAULT_VERSION
     """The protocol version of the request and its response."""
 
 
@@ -260,7 +260,7 @@ class ServerConnection:
         self._buffer = FrameBuffer()
         self._state = ConnectionState.FRESH
         self._next = NEXT_STATE[ConnectionState.FRESH]
-        self._version = OURS
+        self._version = DEFAULT_VERSION
         self._violation: ProtocolViolation | None = None
 
     @property
@@ -283,21 +283,21 @@ class ServerConnection:
         Stops after ``count_max`` requests, or at a request that is larger than ``size_max`` bytes
         or of any other kind. Use ``next_request`` to decode that one.
         """
-        found: list[ReceivedPlain] = []
+        writes: list[ReceivedPlain] = []
         version = self._version
         number = version.number
         if self._state is not _OPEN or number not in CLIENT_VERSIONS:  # the MessagePack versions
-            return found
+            return writes
         data = self._buffer.rest()
         start = 0
         received = len(data)
         while count_max > 0 and (body_at := start + HEADER_SIZE) <= received:
-            its_number, type, length, plain_length, compression = _header_at(data, start)
+            frame_version, type, length, plain_length, compression = _header_at(data, start)
             size = HEADER_SIZE + length
             end = body_at + length
             if (
                 type != _WRITE_TYPE
-                or its_number != number
+                or frame_version != number
                 or compression
                 or length != plain_length
                 or size > size_max
@@ -306,11 +306,11 @@ class ServerConnection:
                 or (read := codec.read_plain_write(data[body_at:end])) is None
             ):
                 break
-            found.append(ReceivedPlain(read[0], read[1], _WRITE, size, version))
+            writes.append(ReceivedPlain(read[0], read[1], _WRITE, size, version))
             start = end
             count_max -= 1
         del data[:start]
-        return found
+        return writes
 
     def next_request(self) -> Received | Literal[NeedData.NEED_DATA] | ProtocolViolation:
         """Decode and return the next buffered request, or ``NEED_DATA`` if it is incomplete.
@@ -326,12 +326,12 @@ class ServerConnection:
         version = self._version
         if number != version.number:
             if not self._switch_version(number):
-                return self._violated(f"protocol version {number}", None)
+                return self._record_violation(f"protocol version {number}", None)
             version = self._version
-        known = version.requests.get(type)
-        if known is None:
+        request_form = version.requests.get(type)
+        if request_form is None:
             return self._reject(header)
-        operation, read, is_fixed = known
+        operation, read, is_fixed = request_form
         # Inlined equivalent of ``Header.flaw``, for speed.
         if (
             compression
@@ -345,7 +345,7 @@ class ServerConnection:
         state = self._next.get(operation)
         if state is not self._state:
             if state is None:
-                return self._violated(
+                return self._record_violation(
                     f"{operation.name} is not allowed in this connection state",
                     version.not_understood,
                 )
@@ -353,11 +353,11 @@ class ServerConnection:
         try:
             request, correlation = read(body)
         except MalformedBodyError as error:
-            return self._violated(f"{operation.name}: {error}", version.not_understood)
+            return self._record_violation(f"{operation.name}: {error}", version.not_understood)
         return _new(Received, (request, correlation, operation, HEADER_SIZE + length, version))
 
     def response(
-        self, received: Received | ReceivedPlain, response: WireResponse | Failure
+        self, received: Received | ReceivedPlain, response: WireResponse | ErrorResponse
     ) -> bytes:
         """Encode a response as the bytes to send. Responses must be sent in request order."""
         correlation = received.correlation
@@ -374,10 +374,10 @@ class ServerConnection:
             if version.encode_conflict is not None and isinstance(response, VersionConflict):
                 body = version.encode_conflict(response, correlation)
                 return frame(CONFLICT_TYPES[operation], body, version=version.number)
-            rejected = (
-                response if isinstance(response, Failure) else failure_of(operation, response)
+            failure = (
+                response if isinstance(response, ErrorResponse) else failure_of(operation, response)
             )
-            return _error_frame(rejected, correlation, version)
+            return _error_frame(failure, correlation, version)
         if len(body) > self._limits.max_frame_size:
             # This needs a single oversized batch, which exists only if a limit was lowered later.
             detail = f"the response has {len(body)} bytes, which exceeds max_frame_size"
@@ -411,11 +411,13 @@ class ServerConnection:
             # would treat the outcome as unknown and retry indefinitely.
             is_understood = not header.flaw(body_max=2**32)
             farewell = self._version.not_understood if is_understood else None
-            return self._violated(flaw, farewell, still_to_come=still_to_come)
+            return self._record_violation(flaw, farewell, still_to_come=still_to_come)
         reason = f"unknown message type {header.type}"
-        return self._violated(reason, self._version.not_understood, still_to_come=still_to_come)
+        return self._record_violation(
+            reason, self._version.not_understood, still_to_come=still_to_come
+        )
 
-    def _violated(
+    def _record_violation(
         self, reason: str, farewell: bytes | None, *, still_to_come: int = 0
     ) -> ProtocolViolation:
         self._state, self._next = ConnectionState.BROKEN, NEXT_STATE[ConnectionState.BROKEN]
@@ -424,7 +426,9 @@ class ServerConnection:
         return self._violation
 
 
-def _error_frame(failure: Failure, correlation: bytes | None, version: ProtocolVersion) -> bytes:
+def _error_frame(
+    failure: ErrorResponse, correlation: bytes | None, version: ProtocolVersion
+) -> bytes:
     body_max = FIXED_BODY_MAX - version.error_bytes
     text = text_for(failure, body_max=body_max, has_correlation=correlation is not None)
     body = version.encode_error(failure.code, text, correlation)
@@ -434,7 +438,7 @@ def _error_frame(failure: Failure, correlation: bytes | None, version: ProtocolV
 class ResponseReceived(NamedTuple):
     """A response that the client has decoded, with the correlation ID of its request."""
 
-    response: WireResponse | Failure | NotUnderstood
+    response: WireResponse | ErrorResponse | NotUnderstood
     correlation: bytes | None
     """The echoed correlation ID, which the caller must check (rule P8).
 
@@ -526,7 +530,7 @@ class ClientConnection:
             or length != plain_length
             or length > FIXED_BODY_MAX
         ) and (flaw := self._flaw_of(header, operation)):
-            raise self._broken(flaw)
+            raise self._mark_broken(flaw)
         body = self._buffer.take(length)
         if body is None:
             return NEED_DATA
@@ -536,15 +540,15 @@ class ClientConnection:
             if is_success:
                 decoded = _new(ResponseReceived, codec.decode_response(operation, body))
                 if operation is _IDENTIFY:
-                    self._identified(decoded.response)
+                    self._enable_decompression(decoded.response)
                 return decoded
             return self._decode_failure(type, body, operation)
         except MalformedBodyError as error:
-            raise self._broken(
+            raise self._mark_broken(
                 f"The server sent an invalid response to {operation.name}: {error}"
             ) from None
 
-    def _identified(self, response: WireResponse | Failure | NotUnderstood) -> None:
+    def _enable_decompression(self, response: WireResponse | ErrorResponse | NotUnderstood) -> None:
         """Enable decompression if the server's handshake included a compression dictionary."""
         if isinstance(response, Identified) and response.dictionary is not None:
             self._decompress = decompressor(response.dictionary)
@@ -557,23 +561,23 @@ class ClientConnection:
             code, text, correlation = codec.decode_error(body)
             return ResponseReceived(rejection_of(operation, failure_from(code, text)), correlation)
         codec.check_protocol_error(body)
-        self._broken("the node could not decode a request and is closing the connection")
+        self._mark_broken("the node could not decode a request and is closing the connection")
         return ResponseReceived(NotUnderstood(), None)
 
     def _flaw_of(self, header: Header, operation: Operation) -> str | None:
         if header.version != self._version:
             return f"the response uses unexpected protocol version {header.version}"
-        known = {RESPONSE_TYPES[operation], ERROR_TYPE, PROTOCOL_ERROR_TYPE}
+        expected_types = {RESPONSE_TYPES[operation], ERROR_TYPE, PROTOCOL_ERROR_TYPE}
         if self._version > VERSION:
-            known.add(CONFLICT_TYPES.get(operation, ERROR_TYPE))
-        if header.type not in known:
+            expected_types.add(CONFLICT_TYPES.get(operation, ERROR_TYPE))
+        if header.type not in expected_types:
             return f"unexpected message type {header.type} in response to {operation.name}"
         is_variable = header.type in RESPONSES_VARIABLE
         body_max = self._limits.max_frame_size if is_variable else FIXED_BODY_MAX
         may_compress = is_variable and self._decompress is not None
         return header.flaw(body_max=body_max, may_compress=may_compress)
 
-    def _broken(self, flaw: str) -> RemoteProtocolError:
+    def _mark_broken(self, flaw: str) -> RemoteProtocolError:
         self._state, self._next = _BROKEN, NEXT_STATE[_BROKEN]
         self._flaw = flaw
         self._buffer.clear()

@@ -65,7 +65,7 @@ class Cursor:
         """Read a boolean. Integers are not accepted."""
         byte = self._peek()
         if byte not in {_FALSE, _TRUE}:
-            raise self._unexpected("a boolean")
+            raise self._unexpected_error("a boolean")
         self._pos += 1
         return byte == _TRUE
 
@@ -84,15 +84,15 @@ class Cursor:
             if value >> (8 * size - 1) == 0:
                 return value
             self._pos = start
-        raise self._unexpected("a non-negative integer")
+        raise self._unexpected_error("a non-negative integer")
 
     def id_bytes(self) -> bytes:
         """Read a 128-bit ID, encoded as binary data or as an integer, and return its 16 bytes."""
         if self._peek() != 0xC4:
             return self.integer().to_bytes(16, "big")
-        data = self._sized(_BIN[0xC4])
+        data = self._read_sized(_BIN[0xC4])
         if len(data) != 16:
-            raise self._unexpected("16 bytes")
+            raise self._unexpected_error("16 bytes")
         return data
 
     def id(self) -> UUID:
@@ -103,7 +103,7 @@ class Cursor:
         """Read a byte string, encoded as MessagePack binary, a string or an array of integers."""
         byte = self._peek()
         if byte in _BIN:
-            return self._sized(_BIN[byte])
+            return self._read_sized(_BIN[byte])
         if byte in _STR or 0xA0 <= byte <= 0xBF:
             return self._text_bytes(byte)
         return bytes(self.byte_list())
@@ -112,17 +112,17 @@ class Cursor:
         """Read a list of byte values, encoded as a MessagePack integer array or as binary data."""
         byte = self._peek()
         if byte in _BIN:
-            return list(self._sized(_BIN[byte]))
+            return list(self._read_sized(_BIN[byte]))
         values = [self.integer() for _ in range(self.array())]
         if values and max(values) > 0xFF:
-            raise self._unexpected("integers below 256")
+            raise self._unexpected_error("integers below 256")
         return values
 
     def text(self) -> str:
         """Read a UTF-8 string."""
         byte = self._peek()
         if not (byte in _STR or 0xA0 <= byte <= 0xBF):
-            raise self._unexpected("a string")
+            raise self._unexpected_error("a string")
         try:
             return self._text_bytes(byte).decode()
         except UnicodeDecodeError:
@@ -133,22 +133,22 @@ class Cursor:
         byte = self._peek()
         if 0x90 <= byte <= 0x9F:
             self._pos += 1
-            return self._counted(byte & 0x0F, bytes_each=1)
+            return self._check_count(byte & 0x0F, bytes_each=1)
         if byte in _ARRAY:
-            return self._counted(self._number(_ARRAY[byte]), bytes_each=1)
-        raise self._unexpected("an array")
+            return self._check_count(self._number(_ARRAY[byte]), bytes_each=1)
+        raise self._unexpected_error("an array")
 
     def map(self) -> int:
         """Read a map's header and return how many pairs follow."""
         byte = self._peek()
         if 0x80 <= byte <= 0x8F:
             self._pos += 1
-            return self._counted(byte & 0x0F, bytes_each=2)
+            return self._check_count(byte & 0x0F, bytes_each=2)
         if byte in _MAP:
-            return self._counted(self._number(_MAP[byte]), bytes_each=2)
-        raise self._unexpected("a map")
+            return self._check_count(self._number(_MAP[byte]), bytes_each=2)
+        raise self._unexpected_error("a map")
 
-    def _counted(self, count: int, *, bytes_each: int) -> int:
+    def _check_count(self, count: int, *, bytes_each: int) -> int:
         """Check the declared length of an array or map, and return it.
 
         The elements must fit in the remaining bytes. All arrays and maps in one message may have at
@@ -182,12 +182,12 @@ class Cursor:
         self._pos = end
         return int.from_bytes(self._data[start:end], "big")
 
-    def _sized(self, size: int) -> bytes:
+    def _read_sized(self, size: int) -> bytes:
         return self._bytes(self._number(size))
 
     def _text_bytes(self, byte: int) -> bytes:
         if byte in _STR:
-            return self._sized(_STR[byte])
+            return self._read_sized(_STR[byte])
         self._pos += 1
         return self._bytes(byte & 0x1F)
 
@@ -202,9 +202,9 @@ class Cursor:
         self._pos = end
         return data
 
-    def _unexpected(self, wanted: str) -> MalformedBodyError:
+    def _unexpected_error(self, expected: str) -> MalformedBodyError:
         return MalformedBodyError(
-            f"The message is malformed: {wanted} is expected at byte {self._pos}."
+            f"The message is malformed: {expected} is expected at byte {self._pos}."
         )
 
 
@@ -324,8 +324,8 @@ def struct(name: str, *fields: tuple[str, FieldType], optional_last: int = 0) ->
             raise MalformedBodyError(
                 f"The message is malformed: {name} has {at_most} fields, not {count}."
             )
-        found = [shape.read(cursor) for shape in shapes[:count]]
-        return (*found, *[None] * (at_most - count))
+        values = [shape.read(cursor) for shape in shapes[:count]]
+        return (*values, *[None] * (at_most - count))
 
     fast = tuple[tuple(shape.fast for shape in shapes)]  # type: ignore[misc,valid-type]  # built at run time
     return FieldType(name, fast, read)

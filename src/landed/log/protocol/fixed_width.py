@@ -163,10 +163,10 @@ def map_of(key: Form, value: Form) -> Form:
                 f"The message is too large: it has {count} aggregates in one request. "
                 f"The limit is {AGGREGATES_MAX}."
             )
-        found = {key.read(body): value.read(body) for _ in range(count)}
-        if len(found) < count:
+        entries = {key.read(body): value.read(body) for _ in range(count)}
+        if len(entries) < count:
             raise MalformedBodyError("An aggregate key occurs twice in the message.")
-        return found
+        return entries
 
     def write(out: bytearray, values: Any) -> None:
         raise NotImplementedError
@@ -245,20 +245,20 @@ def encode_response(response: Any, correlation: bytes | None) -> bytes | None:
     form = _RESPONSES.get(type(response))
     if form is None:
         return None
-    return _written(form, packing.ELEMENTS[type(response)](response, correlation))
+    return _encode(form, packing.ELEMENTS[type(response)](response, correlation))
 
 
 def encode_error(code: int, text: str, correlation: bytes | None) -> bytes:
     """Encode the body of an error response. The caller must shorten ``text`` to fit a frame."""
-    return _written(_ERROR, (correlation, code, text))
+    return _encode(_ERROR, (correlation, code, text))
 
 
 def encode_conflict(conflict: VersionConflict, correlation: bytes | None) -> bytes:
     """Encode the body of a version conflict response, which lists each conflicting aggregate."""
-    return _written(_CONFLICTS, packing.conflict_elements(conflict, correlation))
+    return _encode(_CONFLICTS, packing.conflict_elements(conflict, correlation))
 
 
-def _written(form: Form, elements: tuple[Any, ...]) -> bytes:
+def _encode(form: Form, elements: tuple[Any, ...]) -> bytes:
     out = bytearray()
     form.write(out, elements)
     return bytes(out)

@@ -15,7 +15,7 @@ from landed._internal.errors import (
     require_package,
 )
 from landed.log.ids import ClientId
-from landed.log.protocol.messages import Failure, Identify
+from landed.log.protocol.messages import ErrorResponse, Identify
 
 BITS_MAX: Final = 2048
 """The largest key that fits into an ``Identify`` message."""
@@ -86,7 +86,7 @@ def client_id_of(public: bytes) -> ClientId:
     return ClientId(UUID(bytes=sha256(public).digest()[15::-1]))
 
 
-def verify_proof(identify: Identify, now_ms: int) -> bytes | Failure:
+def verify_proof(identify: Identify, now_ms: int) -> bytes | ErrorResponse:
     """Verify the RSA signature and the signed timestamp in a client's handshake.
 
     Return the client's DER-encoded public key, or an error response if the signature is invalid or
@@ -94,25 +94,25 @@ def verify_proof(identify: Identify, now_ms: int) -> bytes | Failure:
     """
     if import_optional("cryptography") is None:
         detail = f"the server cannot verify a key pair: {install_hint('cryptography')}"
-        return Failure(WRONG_SIGNATURE, {"detail": detail})
+        return ErrorResponse(WRONG_SIGNATURE, {"detail": detail})
     from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm  # noqa: PLC0415
     from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415
     from cryptography.hazmat.primitives.asymmetric import padding, rsa  # noqa: PLC0415
 
     nonce = identify.nonce or ""
     if not (nonce.isascii() and nonce.isdigit() and len(nonce) <= len(str(2**64))):
-        return Failure(WRONG_TIME)
+        return ErrorResponse(WRONG_TIME)
     if not now_ms - AGE_MAX_MS <= int(nonce) <= now_ms + AHEAD_MAX_MS:
-        return Failure(WRONG_TIME, {"detail": "the clocks differ by more than a minute"})
+        return ErrorResponse(WRONG_TIME, {"detail": "the clocks differ by more than a minute"})
     try:
         public = base64.b64decode(identify.public_key or "", validate=True)
         signature = base64.b64decode(identify.signature or "", validate=True)
         key = serialization.load_der_public_key(public)
         if not isinstance(key, rsa.RSAPublicKey) or key.key_size > BITS_MAX:
-            return Failure(WRONG_SIGNATURE)
+            return ErrorResponse(WRONG_SIGNATURE)
         if key.public_numbers().e.bit_length() > EXPONENT_BITS_MAX:
-            return Failure(WRONG_SIGNATURE)
+            return ErrorResponse(WRONG_SIGNATURE)
         key.verify(signature, nonce.encode(), padding.PKCS1v15(), hashes.SHA256())
     except (binascii.Error, ValueError, InvalidSignature, UnsupportedAlgorithm):
-        return Failure(WRONG_SIGNATURE)
+        return ErrorResponse(WRONG_SIGNATURE)
     return public

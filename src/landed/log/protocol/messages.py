@@ -66,8 +66,8 @@ class Identify(NamedTuple):
 
         Values are omitted because some are secret.
         """
-        given = ", ".join(name for name, value in self._asdict().items() if value is not None)
-        return f"Identify({given})"
+        names = ", ".join(name for name, value in self._asdict().items() if value is not None)
+        return f"Identify({names})"
 
 
 class AccessLevel(IntEnum):
@@ -215,7 +215,7 @@ class Changes(NamedTuple):
     changes: tuple[Change, ...]
 
 
-class Failure(NamedTuple):
+class ErrorResponse(NamedTuple):
     """An error response that has no class of its own, identified only by its error code.
 
     ``codes.error_of`` converts it to an exception.

@@ -131,8 +131,8 @@ def list_request(kind: Callable[..., WireRequest]) -> Callable[[Any], Decoded]:
 def watch_request(raw: Any) -> Decoded:
     """Convert the decoded fields of a WatchRequest message to ``WatchChanges``."""
     correlation, latency_ms, shard, *sets = raw
-    wanted = [None if each is None else frozenset(each) for each in sets]
-    return WatchChanges(latency_ms, shard, *wanted), correlation
+    filters = [None if members is None else frozenset(members) for members in sets]
+    return WatchChanges(latency_ms, shard, *filters), correlation
 
 
 def listed_aggregates(_correlation: Correlation, rows: Any, cursor: int | None) -> ListedAggregates:
@@ -140,11 +140,11 @@ def listed_aggregates(_correlation: Correlation, rows: Any, cursor: int | None) 
 
     Of each aggregate's statistics, only the version range and the last change time are kept.
     """
-    found = [
+    aggregates = [
         ListedAggregate(_key((org, kind, id_)), is_deleted, numbers[3], numbers[4], numbers[8])
         for is_deleted, org, kind, id_, *numbers in rows
     ]
-    return ListedAggregates(tuple(found), cursor)
+    return ListedAggregates(tuple(aggregates), cursor)
 
 
 def feed_request(raw: Any) -> Decoded:
@@ -240,7 +240,7 @@ def _ids(key: AggregateKey) -> tuple[bytes, bytes, bytes]:
     return packed[:16], packed[16:32], packed[32:]
 
 
-def _once(count: int, parts: dict[Any, Any]) -> dict[Any, Any]:
+def _check_distinct(count: int, parts: dict[Any, Any]) -> dict[Any, Any]:
     if len(parts) != count:
         raise MalformedBodyError("An aggregate key occurs twice in the request.")
     return parts
@@ -263,7 +263,7 @@ def request_tuple(request: WireRequest, correlation: Correlation) -> tuple[Any, 
                 )
                 for part in parts
             }
-            return correlation, client_id, user_id, _once(len(parts), writes)
+            return correlation, client_id, user_id, _check_distinct(len(parts), writes)
         case Read(key, filters):
             return correlation, _ids(key), filters
         case GetDetails(key):
@@ -279,9 +279,9 @@ def request_tuple(request: WireRequest, correlation: Correlation) -> tuple[Any, 
                 )
                 for part in delete_parts
             }
-            return correlation, client_id, user_id, _once(len(delete_parts), deletes)
+            return correlation, client_id, user_id, _check_distinct(len(delete_parts), deletes)
         case WatchChanges():
-            lists = [None if each is None else sorted(each) for each in request[2:]]
+            lists = [None if members is None else sorted(members) for members in request[2:]]
             return (correlation, *request[:2], *lists)
         case FeedRead() | Identify() | Probe() | ListOrgs() | ListTypes() | ListAggregates():
             return (correlation, *request)
@@ -294,8 +294,8 @@ def conflict_elements(conflict: VersionConflict, correlation: Correlation) -> tu
     """
     key, expected, actual, others = conflict
     assert key is not None  # the key is None only on a client
-    found = [(_ids(key), expected, actual), *[(_ids(key), *rest) for key, *rest in others]]
-    return correlation, sorted(found)
+    conflicts = [(_ids(key), expected, actual), *[(_ids(key), *rest) for key, *rest in others]]
+    return correlation, sorted(conflicts)
 
 
 def version_conflict(
@@ -322,8 +322,11 @@ def _appended_elements(response: Appended, correlation: Correlation) -> tuple[An
 
 
 def _feed_elements(response: FeedPage, correlation: Correlation) -> tuple[Any, ...]:
-    sent = [(e.position, _ids(e.key), e.kind, e.version, e.batch) for e in response.entries]
-    return correlation, sent, response.next_after, response.is_at_end
+    entries = [
+        (entry.position, _ids(entry.key), entry.kind, entry.version, entry.batch)
+        for entry in response.entries
+    ]
+    return correlation, entries, response.next_after, response.is_at_end
 
 
 def _changes_elements(response: Changes, _correlation: Correlation) -> tuple[Any, ...]:

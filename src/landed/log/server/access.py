@@ -35,7 +35,7 @@ from landed.log.model.requests import PlainWrite
 from landed.log.protocol.key_pair import client_id_of, verify_proof
 from landed.log.protocol.messages import (
     AccessLevel,
-    Failure,
+    ErrorResponse,
     Identified,
     Identify,
     ListRequest,
@@ -61,7 +61,7 @@ Right = Literal["read", "write", "delete"]
 """What a caller may do. Each right includes those before it."""
 
 
-class _Entry(msgspec.Struct, forbid_unknown_fields=True):
+class _CallerEntry(msgspec.Struct, forbid_unknown_fields=True):
     """One client's credential and permissions, as listed in the server's callers file."""
 
     client_id: str
@@ -84,43 +84,43 @@ class Caller(NamedTuple):
     has_proven_id: bool = False
     """Whether ``client_id`` comes from a key pair presented with an API key, not from the file."""
 
-    def check_permission(self, request: Any) -> Failure | None:
+    def check_permission(self, request: Any) -> ErrorResponse | None:
         """Return the rejection if the caller may not make this request, or ``None``."""
         if isinstance(request, (PlainWrite, Write, Trim, Delete)):
             if self.client_id is not None and request.client_id != self.client_id:
                 detail = f"{self.name} must use client ID {self.client_id}, not {request.client_id}"
-                return Failure(WRONG_CLIENT, {"detail": detail})
+                return ErrorResponse(WRONG_CLIENT, {"detail": detail})
             if self.may == "read":
-                return Failure(NOT_ALLOWED, {"detail": f"{self.name} has read-only access"})
+                return ErrorResponse(NOT_ALLOWED, {"detail": f"{self.name} has read-only access"})
             if self.may != "delete" and isinstance(request, (Trim, Delete)):
                 detail = (
                     f'{self.name} may not trim or delete; set may = "delete" in the callers file'
                 )
-                return Failure(NOT_ALLOWED, {"detail": detail})
+                return ErrorResponse(NOT_ALLOWED, {"detail": detail})
         if self.organisation is None or isinstance(request, Probe | FeedRead):
             return None  # see `restrict_feed`
         if isinstance(request, ListRequest | WatchChanges):
-            asked = (
+            organisations = (
                 request.orgs
                 if isinstance(request, WatchChanges)
                 else {getattr(request, "org", None)}
             )
-            if asked == {self.organisation}:
+            if organisations == {self.organisation}:
                 return None
             detail = f"{self.name} is restricted to organization {self.organisation}; filter by it"
-            return Failure(NOT_ALLOWED, {"detail": detail})
+            return ErrorResponse(NOT_ALLOWED, {"detail": detail})
         keys = [part.key for part in request.parts] if hasattr(request, "parts") else [request.key]
         if any(key.org != self.organisation for key in keys):
             detail = f"{self.name} is restricted to organization {self.organisation}"
-            return Failure(NOT_ALLOWED, {"detail": detail})
+            return ErrorResponse(NOT_ALLOWED, {"detail": detail})
         return None
 
     def restrict_feed(self, page: FeedPage) -> FeedPage:
         """Return a page of the feed without the entries of organizations that the caller cannot read."""
         if self.organisation is None:
             return page
-        own = tuple(entry for entry in page.entries if entry.key.org == self.organisation)
-        return page._replace(entries=own)
+        entries = tuple(entry for entry in page.entries if entry.key.org == self.organisation)
+        return page._replace(entries=entries)
 
     @property
     def identified(self) -> Identified:
@@ -141,7 +141,7 @@ class Access:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._callers = _read(path)
+        self._callers = _read_callers(path)
 
     def reload(self) -> None:
         """Reload the clients' credentials and permissions from the configuration file.
@@ -149,7 +149,7 @@ class Access:
         Raises:
             ConfigurationError: The file is invalid. The previous permissions stay in effect.
         """
-        self._callers = _read(self._path)
+        self._callers = _read_callers(self._path)
 
     @property
     def needs_certificates(self) -> bool:
@@ -158,10 +158,10 @@ class Access:
 
     def is_current(self, caller: Caller) -> bool:
         """Return whether a caller that authenticated earlier still has the same permissions."""
-        known = self._callers.get(caller.proof)
-        if known is not None and caller.has_proven_id:
-            known = known._replace(client_id=caller.client_id, has_proven_id=True)
-        return known == caller
+        current = self._callers.get(caller.proof)
+        if current is not None and caller.has_proven_id:
+            current = current._replace(client_id=caller.client_id, has_proven_id=True)
+        return current == caller
 
     def by_certificate(self, certificate: Mapping[str, Any] | None) -> Caller | None:
         """Return the caller whose name appears in a TLS client certificate, or ``None``.
@@ -174,37 +174,37 @@ class Access:
                 return caller
         return None
 
-    def by_key(self, asked: Identify) -> Caller | Failure:
+    def by_key(self, identify: Identify) -> Caller | ErrorResponse:
         """Authenticate a client by API key or RSA key pair.
 
         Return the client's identity and permissions, or an error response. If the client presents
         both credentials, the API key determines its permissions and the key pair determines its
         client id.
         """
-        presented = asked.public_key if asked.api_key is None else asked.api_key
+        presented = identify.public_key if identify.api_key is None else identify.api_key
         if presented is None:
-            return Failure(KEY_MISSING)
+            return ErrorResponse(KEY_MISSING)
         try:
             key = base64.b64decode(presented, validate=True)
         except (binascii.Error, ValueError):
-            return Failure(KEY_MISSING if asked.api_key is None else KEY_UNKNOWN)
-        if asked.api_key is not None and len(key) != KEY_BYTES:
-            return Failure(
+            return ErrorResponse(KEY_MISSING if identify.api_key is None else KEY_UNKNOWN)
+        if identify.api_key is not None and len(key) != KEY_BYTES:
+            return ErrorResponse(
                 KEY_UNKNOWN
             )  # a public key is no secret, so it must not pass as an API key
         # The lookup is by hash, so its timing reveals nothing about the key.
-        caller = self._callers.get(hashed(key))
+        caller = self._callers.get(hash_key(key))
         if caller is None:  # checked first, because verifying a signature is expensive
-            if asked.api_key is not None:
-                return Failure(KEY_UNKNOWN)
+            if identify.api_key is not None:
+                return ErrorResponse(KEY_UNKNOWN)
             detail = "set LANDED_API_KEY, or register the key pair with `landed log keygen`"
-            return Failure(KEY_MISSING, {"detail": detail})
-        if asked.public_key is None:
+            return ErrorResponse(KEY_MISSING, {"detail": detail})
+        if identify.public_key is None:
             return caller
-        public = verify_proof(asked, now_ms())
-        if isinstance(public, Failure):
+        public = verify_proof(identify, now_ms())
+        if isinstance(public, ErrorResponse):
             return public
-        if asked.api_key is None:
+        if identify.api_key is None:
             return caller
         return caller._replace(client_id=client_id_of(public), has_proven_id=True)
 
@@ -214,19 +214,19 @@ def now_ms() -> int:
     return time.time_ns() // 1_000_000
 
 
-def hashed(key: bytes) -> str:
+def hash_key(key: bytes) -> str:
     """Return a key's SHA-256 hash in the form that the callers file uses, ``sha256:<hex>``."""
     return _HASHED + sha256(key).hexdigest()
 
 
-def _read(path: Path) -> dict[str, Caller]:
+def _read_callers(path: Path) -> dict[str, Caller]:
     try:
         if path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
             raise ConfigurationError(
                 f"{path} is writable by other users, who could grant themselves access. "
                 f"Run: chmod go-w {path}"
             )
-        entries = msgspec.convert(tomllib.loads(path.read_text("utf-8")), dict[str, _Entry])
+        entries = msgspec.convert(tomllib.loads(path.read_text("utf-8")), dict[str, _CallerEntry])
     except (OSError, UnicodeError, tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
         raise ConfigurationError(f"Cannot load the callers file {path}: {error}") from None
     callers: dict[str, Caller] = {}
@@ -270,8 +270,8 @@ _NAMED_MAX: Final = 3
 """Maximum aggregate keys listed in one event."""
 
 
-def record(
-    on_event: EventCallback, who: str, request: Any, response: WireResponse | Failure
+def record_audit_event(
+    on_event: EventCallback, who: str, request: Any, response: WireResponse | ErrorResponse
 ) -> None:
     """Emit an audit event for a request that was rejected or that removed data from the log.
 
@@ -281,7 +281,7 @@ def record(
         request: The client's request.
         response: The server's response to the request.
     """
-    if isinstance(response, Failure):
+    if isinstance(response, ErrorResponse):
         details = {"code": response.code, "why": response.fields.get("detail", "")}
     else:
         details = {"outcome": type(response).__name__}

@@ -46,12 +46,12 @@ class Server:
             access=access,
             on_first=self._start_sweeping,
             on_empty=self._on_empty,
-            on_engine_stopped=self._engine_stopped,
+            on_engine_stopped=self._on_engine_stopped,
         )
         self._tls = tls
         self._listening: asyncio.Server | Handshakes | None = None
         self._sweeper: asyncio.TimerHandle | None = None
-        self._stood_still_s = 0.0
+        self._suspended_s = 0.0
         self._stopped = asyncio.Event()
         self._empty = asyncio.Event()
         self._empty.set()
@@ -169,16 +169,16 @@ class Server:
 
     def _start_sweeping(self) -> None:
         self._empty.clear()
-        self._shared.now = self._loop.time() - self._stood_still_s
+        self._shared.now = self._loop.time() - self._suspended_s
         if self._sweeper is None:
             self._sweeper = self._loop.call_later(self._sweep_s, self._sweep)
 
     def _sweep(self) -> None:
-        now = self._loop.time() - self._stood_still_s
+        now = self._loop.time() - self._suspended_s
         late_s = now - self._shared.now - self._sweep_s
         if late_s > SUSPENDED_S:
             # Do not count the suspension as idle time, because client input is still unread.
-            self._stood_still_s += late_s
+            self._suspended_s += late_s
             now -= late_s
         self._shared.now = now
         for session in list(self._shared.sessions):
@@ -190,7 +190,7 @@ class Server:
     def _on_empty(self) -> None:
         self._empty.set()
 
-    def _engine_stopped(self) -> None:
+    def _on_engine_stopped(self) -> None:
         """Abort all connections when the storage engine stops.
 
         No responses are sent, because the outcomes of pending requests are unknown.

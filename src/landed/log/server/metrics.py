@@ -75,7 +75,10 @@ _READERS: Final[Mapping[Metric, _Reader]] = dict(
         _counter("landed_dropped_idle_total", "dropped_idle", "Connections closed for being idle."),
         (
             Metric("landed_requests_total", "counter", ("operation",), "Requests received."),
-            lambda server, _: {op.name.lower(): n for op, n in server.counters.requests.items()},
+            lambda server, _: {
+                operation.name.lower(): count
+                for operation, count in server.counters.requests.items()
+            },
         ),
         (
             Metric("landed_events_total", "counter", ("name",), "Log events emitted."),

@@ -39,7 +39,7 @@ from landed.log.protocol.key_pair import client_id_of, verify_proof
 from landed.log.protocol.messages import (
     MUTATIONS,
     Changes,
-    Failure,
+    ErrorResponse,
     Identified,
     Identify,
     ListRequest,
@@ -50,7 +50,14 @@ from landed.log.protocol.messages import (
     WireRequest,
     WireResponse,
 )
-from landed.log.server.access import UNKNOWN_CALLER, WRONG_CLIENT, Access, Caller, now_ms, record
+from landed.log.server.access import (
+    UNKNOWN_CALLER,
+    WRONG_CLIENT,
+    Access,
+    Caller,
+    now_ms,
+    record_audit_event,
+)
 from landed.log.server.state import LATENCY_MAX_MS, Share, Shared, Watcher
 from landed.log.storage.interface import Engine
 from landed.log.storage.listing import list_page
@@ -58,7 +65,7 @@ from landed.log.storage.listing import list_page
 # --- Dispatch of requests to the storage engine or the server's own handlers.
 
 
-def _identified(identify: Identify) -> Identified | Failure:
+def _identify(identify: Identify) -> Identified | ErrorResponse:
     """Return the response to a client's handshake on a server without access control.
 
     If the client sent an RSA signature, it is still verified. The response then holds the client ID
@@ -67,17 +74,17 @@ def _identified(identify: Identify) -> Identified | Failure:
     if None in (identify.public_key, identify.nonce, identify.signature):
         return Identified()
     public = verify_proof(identify, now_ms())
-    return public if isinstance(public, Failure) else Identified(client_id_of(public))
+    return public if isinstance(public, ErrorResponse) else Identified(client_id_of(public))
 
 
-def _check_watch_routing(wanted: WatchChanges, limits: Limits) -> Misrouted | None:
+def _check_watch_routing(watch: WatchChanges, limits: Limits) -> Misrouted | None:
     """Return the rejection of a watch that does not select exactly one shard, or ``None``."""
     count = limits.num_shards
-    if wanted.shard is not None:
-        return None if wanted.shard < count else Misrouted(True, count, "there is no such shard")
+    if watch.shard is not None:
+        return None if watch.shard < count else Misrouted(True, count, "there is no such shard")
     if count == 1:
         return None
-    ids = (wanted.orgs, wanted.types, wanted.ids)[ROUTING_RULES.index(limits.routing_rule)]
+    ids = (watch.orgs, watch.types, watch.ids)[ROUTING_RULES.index(limits.routing_rule)]
     if not ids:
         return Misrouted(True, count, f"set shard_id, or filter by {limits.routing_rule}")
     if len({id_.int % count for id_ in ids}) > 1:
@@ -88,7 +95,7 @@ def _check_watch_routing(wanted: WatchChanges, limits: Limits) -> Misrouted | No
 def dispatch(
     request: Request | Identify | Probe | ListRequest,
     engine: Engine,
-    done: Callable[[WireResponse | Failure], None],
+    done: Callable[[WireResponse | ErrorResponse], None],
     num_shards: int,
 ) -> None:
     """Start executing a request.
@@ -96,7 +103,7 @@ def dispatch(
     The callback ``done`` receives the response, immediately or later.
     """
     if isinstance(request, Identify):
-        done(_identified(request))
+        done(_identify(request))
     elif isinstance(request, Probe):
         identity = engine.identity
         done(ProbedLog(identity.log_id, identity.restore_epoch, engine.position))
@@ -134,22 +141,22 @@ class PipelinedRequest(Struct, eq=False):
 
     pipeline: RequestPipeline
     received: Received | ReceivedPlain
-    response: WireResponse | Failure | None = None
+    response: WireResponse | ErrorResponse | None = None
 
-    def done(self, response: WireResponse | Failure) -> None:
+    def done(self, response: WireResponse | ErrorResponse) -> None:
         """Set this request's response, to be sent after the responses to all earlier requests.
 
         Does nothing if the request already has a response.
         """
         if self.response is None:
             self.response = response
-            line = self.pipeline
-            line.running -= 1
-            line.is_alone = False
+            pipeline = self.pipeline
+            pipeline.running -= 1
+            pipeline.is_alone = False
             if type(response) is Unknown:
-                line.on_unknown_outcome()
-            if line.exchanges[0] is self:
-                line.on_ready()
+                pipeline.on_unknown_outcome()
+            if pipeline.exchanges[0] is self:
+                pipeline.on_ready()
 
 
 class RequestPipeline:
@@ -245,7 +252,7 @@ class RequestPipeline:
         """Whether the client has sent data that has not been processed as requests yet."""
         return self.undecoded > 0 or self._held is not None
 
-    def know(self, caller: Caller) -> None:
+    def set_caller(self, caller: Caller) -> None:
         """Record who the client authenticated as, and allow it to send full-size requests.
 
         Until a client has authenticated, its requests are limited to 16 KiB.
@@ -258,15 +265,15 @@ class RequestPipeline:
     def receive(self, data: memoryview) -> None:
         """Buffer a copy of received bytes."""
         self.undecoded += len(data)
-        self._shared.admission.arrived(len(data))
+        self._shared.admission.record_arrival(len(data))
         self._wire.receive(data)
 
     def advance(self) -> int:
         """Decode and start as many buffered requests as possible. Return the number decoded."""
-        taken = 0
+        decoded = 0
         if self.watcher is not None:
             if self.undecoded:
-                self._violated(
+                self._record_violation(
                     ProtocolViolation("a watching client must not send requests", None, 0)
                 )
             return 0
@@ -274,9 +281,9 @@ class RequestPipeline:
             if self._held is not None:
                 if self.running:
                     break
-                held = self._held
+                received = self._held
                 self._held = None
-                self._start(held)
+                self._start(received)
                 continue
             room = self._requests_max - len(self.exchanges)
             if room <= 0 or not self.undecoded:
@@ -284,8 +291,8 @@ class RequestPipeline:
             count = self._take_plain_writes(room) or self._take_one()
             if not count:
                 break
-            taken += count
-        return taken
+            decoded += count
+        return decoded
 
     def _take_plain_writes(self, room: int) -> int:
         """Start the consecutive single-event write requests in the input buffer, and return their number."""
@@ -299,12 +306,14 @@ class RequestPipeline:
         shared.counters.requests[_WRITE] += len(writes)
         for received in writes:
             self.undecoded -= received.size
-            shared.admission.started(received.size)
+            shared.admission.record_start(received.size)
             exchange = self._begin(received)
             if caller is not None:
                 self.owed_s += REQUEST_S
                 if (rejection := caller.check_permission(received.request)) is not None:
-                    record(shared.on_event, caller.name, received.request.as_write(), rejection)
+                    record_audit_event(
+                        shared.on_event, caller.name, received.request.as_write(), rejection
+                    )
                     exchange.done(rejection)
                     continue
             shared.engine.submit_plain(received.request, exchange.done)
@@ -320,21 +329,21 @@ class RequestPipeline:
         if received is NEED_DATA:
             return 0
         if isinstance(received, ProtocolViolation):
-            self._violated(received)
+            self._record_violation(received)
             return 0
         self.undecoded -= received.size
-        shared.admission.started(received.size)
+        shared.admission.record_start(received.size)
         shared.counters.requests[received.operation] += 1
         cost_s = _cost_s(received) if received.size > WEIGHED_BYTES else 0.0
         if self.caller is not None:
             self.owed_s += REQUEST_S + cost_s
         elif cost_s > LIGHT_S:
             self.owed_s += cost_s
-        if early := self._admit(received.request):
-            self._begin(received).done(early)
+        if early_response := self._admit(received.request):
+            self._begin(received).done(early_response)
         elif isinstance(received.request, Write):
             exchange = self._begin(received)
-            done = exchange.done if cost_s < TURN_S else self._weighed(exchange, cost_s)
+            done = exchange.done if cost_s < TURN_S else self._metered_callback(exchange, cost_s)
             shared.engine.submit(received.request, done)
         elif self.running:
             self._held = received
@@ -370,7 +379,7 @@ class RequestPipeline:
             if not is_detached:
                 frames.append(frame_of(received, response))
         if size:
-            self._shared.admission.finished(size)
+            self._shared.admission.record_finish(size)
         if self.watcher is not None and (changes := self.watcher.take()) is not None:
             frames.append(frame_of(self.watched, changes))
         return frames
@@ -378,7 +387,7 @@ class RequestPipeline:
     def end(self) -> None:
         """Prepare to close the connection by ending any long poll for new log entries."""
         self._is_ending = True
-        self._cut_feed()
+        self._end_long_poll()
 
     def detach(self) -> None:
         """Discard all further responses, because the client has disconnected.
@@ -386,7 +395,7 @@ class RequestPipeline:
         Writes, trims and deletes that were fully received are still executed.
         """
         self.is_detached = True
-        self._cut_feed()
+        self._end_long_poll()
 
     def discard(self) -> None:
         """Discard input that is not yet decoded, and end the client's change subscription, if any."""
@@ -398,9 +407,9 @@ class RequestPipeline:
         undecoded = self.undecoded
         self.undecoded = 0
         if undecoded:
-            self._shared.admission.dropped(undecoded)
+            self._shared.admission.record_discard(undecoded)
 
-    def _admit(self, request: WireRequest) -> Identified | Failure | Misrouted | None:
+    def _admit(self, request: WireRequest) -> Identified | ErrorResponse | Misrouted | None:
         """Return the response to a request that must not be executed, or ``None``."""
         shared = self._shared
         if shared.access is not None and (self.caller is None or isinstance(request, Identify)):
@@ -409,7 +418,7 @@ class RequestPipeline:
         if rejection is None:
             return None
         who = self.address if self.caller is None else self.caller.name
-        record(shared.on_event, who, request, rejection)
+        record_audit_event(shared.on_event, who, request, rejection)
         # The protocol reports a routing error before a missing permission.
         if isinstance(request, Write | Delete):
             return check_routing(request, shared.limits) or rejection
@@ -417,7 +426,7 @@ class RequestPipeline:
             return _check_watch_routing(request, shared.limits) or rejection
         return rejection
 
-    def _check_permission(self, request: WireRequest) -> Failure | None:
+    def _check_permission(self, request: WireRequest) -> ErrorResponse | None:
         if self.caller is not None:
             return self.caller.check_permission(request)
         proven = self._proven_id
@@ -427,77 +436,81 @@ class RequestPipeline:
             and request.client_id != proven
         ):
             detail = f"this connection must use client ID {proven}, not {request.client_id}"
-            return Failure(WRONG_CLIENT, {"detail": detail})
+            return ErrorResponse(WRONG_CLIENT, {"detail": detail})
         return None
 
-    def _authenticate(self, access: Access, request: WireRequest) -> Identified | Failure:
+    def _authenticate(self, access: Access, request: WireRequest) -> Identified | ErrorResponse:
         """Check a client's credentials, and return the result of the handshake.
 
         An unauthenticated client gets an error response and is then disconnected.
         """
         if isinstance(request, Identify):
-            found = self.caller or access.by_key(request)
-            if isinstance(found, Caller):
-                self.know(found)
-                return found.identified
+            result = self.caller or access.by_key(request)
+            if isinstance(result, Caller):
+                self.set_caller(result)
+                return result.identified
         else:
             detail = "set LANDED_API_KEY, or use a client certificate listed in the callers file"
-            found = Failure(UNKNOWN_CALLER, {"detail": detail})
-        record(self._shared.on_event, self.address, request, found)
-        self._violated(
-            ProtocolViolation(f"the client is not authenticated ({found.code})", None, 0)
+            result = ErrorResponse(UNKNOWN_CALLER, {"detail": detail})
+        record_audit_event(self._shared.on_event, self.address, request, result)
+        self._record_violation(
+            ProtocolViolation(f"the client is not authenticated ({result.code})", None, 0)
         )
-        return found
+        return result
 
     def _start(self, received: Received) -> None:
         """Start a request that must not run concurrently with others on this connection."""
         request, _correlation, operation, size, _version = received
         shared = self._shared
         if self.is_detached and operation not in MUTATIONS:
-            shared.admission.finished(size)
+            shared.admission.record_finish(size)
             return
         exchange = self._begin(received)
         self.is_alone = True
         if isinstance(request, WatchChanges):
             self._watch(exchange, request)
             return
-        done: Callable[[WireResponse | Failure], None] = exchange.done
+        done: Callable[[WireResponse | ErrorResponse], None] = exchange.done
         if operation in MUTATIONS:
-            done = partial(self._removed, exchange)
+            done = partial(self._respond_to_removal, exchange)
         elif isinstance(request, FeedRead):
-            done = partial(self._fed, exchange)
+            done = partial(self._respond_with_feed, exchange)
         else:
-            done = self._weighed(exchange, 0.0)
+            done = self._metered_callback(exchange, 0.0)
         if self._is_ending and isinstance(request, FeedRead):
             request = request._replace(wait_ms=0)
         dispatch(request, shared.engine, done, shared.limits.num_shards)
         if isinstance(exchange.response, Identified):
             self._proven_id = exchange.response.client_id
         elif isinstance(request, Identify):
-            self._violated(ProtocolViolation("the client's proof of identity is invalid", None, 0))
+            self._record_violation(
+                ProtocolViolation("the client's proof of identity is invalid", None, 0)
+            )
 
-    def _watch(self, exchange: PipelinedRequest, wanted: WatchChanges) -> None:
+    def _watch(self, exchange: PipelinedRequest, watch: WatchChanges) -> None:
         """Subscribe the client to change notifications, or reject its request to watch."""
-        latency_ms = wanted.latency_ms or 0
+        latency_ms = watch.latency_ms or 0
         owner = self.address if self.caller is None else self.caller.proof
-        if (misrouted := _check_watch_routing(wanted, self._shared.limits)) is not None:
+        if (misrouted := _check_watch_routing(watch, self._shared.limits)) is not None:
             exchange.done(misrouted)
         elif latency_ms > LATENCY_MAX_MS:
             details = {"requested_ms": latency_ms, "max_ms": LATENCY_MAX_MS}
-            exchange.done(Failure(LATENCY_TOO_HIGH, details))
-            self._violated(ProtocolViolation("the watch's latency is above the maximum", None, 0))
-        elif not self._shared.watches.has_room(wanted, owner):
+            exchange.done(ErrorResponse(LATENCY_TOO_HIGH, details))
+            self._record_violation(
+                ProtocolViolation("the watch's latency is above the maximum", None, 0)
+            )
+        elif not self._shared.watches.has_room(watch, owner):
             exchange.done(Busy())
         else:
             self.watched = exchange.received
             share = None if self.caller is None else self.share
-            self.watcher = self._shared.watches.begin(wanted, self.on_ready, owner, share)
+            self.watcher = self._shared.watches.begin(watch, self.on_ready, owner, share)
             exchange.done(Changes(()))
             self.is_alone = True
 
-    def _weighed(
+    def _metered_callback(
         self, exchange: PipelinedRequest, owed_s: float
-    ) -> Callable[[WireResponse | Failure], None]:
+    ) -> Callable[[WireResponse | ErrorResponse], None]:
         """Return a callback that sets a request's response and records how long the request took.
 
         The time is used to throttle clients that keep the server busy, and is recorded only for
@@ -509,13 +522,15 @@ class RequestPipeline:
         time = self._shared.time
         paid_until = time() + owed_s
 
-        def done(response: WireResponse | Failure) -> None:
+        def done(response: WireResponse | ErrorResponse) -> None:
             self.owed_s += max(0.0, time() - paid_until)
             exchange.done(response)
 
         return done
 
-    def _fed(self, exchange: PipelinedRequest, response: WireResponse | Failure) -> None:
+    def _respond_with_feed(
+        self, exchange: PipelinedRequest, response: WireResponse | ErrorResponse
+    ) -> None:
         """Respond with the caller's part of a page of the feed."""
         if self.caller is not None and isinstance(response, FeedPage):
             # A feed request mostly waits, so it is charged for its entries and not for its time.
@@ -523,12 +538,14 @@ class RequestPipeline:
             response = self.caller.restrict_feed(response)
         exchange.done(response)
 
-    def _removed(self, exchange: PipelinedRequest, response: WireResponse | Failure) -> None:
+    def _respond_to_removal(
+        self, exchange: PipelinedRequest, response: WireResponse | ErrorResponse
+    ) -> None:
         who = self.address if self.caller is None else self.caller.name
-        record(self._shared.on_event, who, exchange.received.request, response)
+        record_audit_event(self._shared.on_event, who, exchange.received.request, response)
         exchange.done(response)
 
-    def _cut_feed(self) -> None:
+    def _end_long_poll(self) -> None:
         """End the client's wait for new log entries, if any, by responding with an empty page.
 
         No entries are lost, because the client polls again from the same log position.
@@ -539,7 +556,7 @@ class RequestPipeline:
             if isinstance(request, FeedRead) and request.wait_ms:
                 exchange.done(FeedPage((), request.after, False))
 
-    def _violated(self, violation: ProtocolViolation) -> None:
+    def _record_violation(self, violation: ProtocolViolation) -> None:
         self.violation = violation
         self.discard()
         shared = self._shared

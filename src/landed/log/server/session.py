@@ -58,18 +58,18 @@ class Handshakes:
         self._limits = limits
         self._counters = counters
         self._on_event = on_event
-        self._under_way: dict[asyncio.Task[None], str] = {}
+        self._pending: dict[asyncio.Task[None], str] = {}
         """Pending handshakes and their networks, oldest first."""
         self._of_network: defaultdict[str, dict[asyncio.Task[None], None]] = defaultdict(dict)
         self._owed_s = 0.0
         self._accepting = asyncio.get_running_loop().create_task(self._accept())
 
     def __len__(self) -> int:
-        return len(self._under_way)
+        return len(self._pending)
 
     def close(self) -> None:
         """Stop accepting connections and cancel pending handshakes."""
-        for task in (self._accepting, *self._under_way):
+        for task in (self._accepting, *self._pending):
             task.cancel()
         self.sockets[0].close()
 
@@ -85,7 +85,7 @@ class Handshakes:
             network = network_of(address)
             self._make_room(network)
             task = loop.create_task(self._handshake(connection, network))
-            self._under_way[task] = network
+            self._pending[task] = network
             self._of_network[network][task] = None
             task.add_done_callback(self._forget)
             # Pause for as long as the handshakes took, to leave time for open connections.
@@ -94,11 +94,11 @@ class Handshakes:
             await asyncio.sleep(rest_s)
 
     def _make_room(self, network: str) -> None:
-        same = self._of_network.get(network, ())
-        if len(same) >= self._limits.address_handshakes_max:
-            oldest = next(iter(same))
-        elif len(self._under_way) >= self._limits.handshakes_max:
-            oldest = next(iter(self._under_way))
+        handshakes = self._of_network.get(network, ())
+        if len(handshakes) >= self._limits.address_handshakes_max:
+            oldest = next(iter(handshakes))
+        elif len(self._pending) >= self._limits.handshakes_max:
+            oldest = next(iter(self._pending))
         else:
             return
         self._forget(oldest)
@@ -107,11 +107,11 @@ class Handshakes:
         self._on_event("server.connection_rejected", {"handshakes": len(self), "address": network})
 
     def _forget(self, task: asyncio.Task[None]) -> None:
-        network = self._under_way.pop(task, None)
+        network = self._pending.pop(task, None)
         if network is not None:
-            same = self._of_network[network]
-            del same[task]
-            if not same:
+            handshakes = self._of_network[network]
+            del handshakes[task]
+            if not handshakes:
                 del self._of_network[network]
 
     async def _handshake(self, connection: socket.socket, network: str) -> None:
@@ -120,7 +120,7 @@ class Handshakes:
         try:
             try:
                 async with asyncio.timeout(limit_s):
-                    await _first_byte(loop, connection)
+                    await _wait_for_first_byte(loop, connection)
             except BaseException:
                 connection.close()
                 raise
@@ -131,17 +131,17 @@ class Handshakes:
         except (OSError, ValueError) as error:  # ssl raises both types
             if isinstance(error, ssl.SSLError):
                 self._owed_s += _HANDSHAKE_S
-            why = str(error) or "the client sent no data"
-            self._on_event("server.handshake_failed", {"address": network, "error": why})
+            reason = str(error) or "the client sent no data"
+            self._on_event("server.handshake_failed", {"address": network, "error": reason})
 
 
-async def _first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket) -> None:
+async def _wait_for_first_byte(loop: asyncio.AbstractEventLoop, connection: socket.socket) -> None:
     """Wait for the client's first byte before starting TLS, whose setup costs 300 KB and 0.5 ms."""
     connection.setblocking(False)
-    spoken = asyncio.Event()
-    loop.add_reader(connection, spoken.set)
+    is_readable = asyncio.Event()
+    loop.add_reader(connection, is_readable.set)
     try:
-        await spoken.wait()
+        await is_readable.wait()
     finally:
         loop.remove_reader(connection)
 
@@ -196,12 +196,12 @@ class Session(asyncio.BufferedProtocol):
         self._is_choked = False  # the transport's write buffer is full
         self._is_paused = False  # reading is paused
         self._is_crowded = False  # paused by the server's memory limit
-        self._is_resting = False  # paused by the caller's time budget
+        self._is_throttled = False  # paused by the caller's time budget
         self._is_input_over = False
         self._since = shared.now  # start of the current wait for the client
-        self._written = 0
-        self._taken = 0
-        self._taken_at = shared.now
+        self._written_bytes = 0
+        self._delivered_bytes = 0
+        self._delivered_at = shared.now
 
     # --- Transport callbacks ---
 
@@ -222,9 +222,9 @@ class Session(asyncio.BufferedProtocol):
         if shared.access is not None:
             caller = shared.access.by_certificate(transport.get_extra_info("peercert"))
             if caller is not None:
-                self._pipeline.know(caller)
+                self._pipeline.set_caller(caller)
         shared.counters.connections_opened += 1
-        shared.joined(self)
+        shared.add_session(self)
         self._since = shared.now
 
     def get_buffer(self, _sizehint: int) -> memoryview:
@@ -235,19 +235,19 @@ class Session(asyncio.BufferedProtocol):
     def buffer_updated(self, nbytes: int) -> None:
         """Copy the bytes out of the shared buffer and start any complete requests."""
         shared = self._shared
-        line = self._pipeline
+        pipeline = self._pipeline
         if self._phase is not _OPEN:
             return  # discard the input until the drain timeout
         shared.counters.received_bytes += nbytes
-        if not line.undecoded:
+        if not pipeline.undecoded:
             self._since = shared.now
         try:
-            line.receive(shared.buffer[:nbytes])
+            pipeline.receive(shared.buffer[:nbytes])
             self._advance()
         except Exception as error:  # noqa: BLE001  # a failure must affect only this session
             self._fail(error)
         else:
-            if line.undecoded:
+            if pipeline.undecoded:
                 self._pause_if_needed()
 
     def eof_received(self) -> bool:
@@ -264,7 +264,7 @@ class Session(asyncio.BufferedProtocol):
     def pause_writing(self) -> None:
         """Stop starting requests while the client is not reading its responses."""
         self._is_choked = True
-        self._taken_at = self._shared.now
+        self._delivered_at = self._shared.now
         self._shared.choked[self] = None
 
     def resume_writing(self) -> None:
@@ -301,11 +301,11 @@ class Session(asyncio.BufferedProtocol):
         """Send all ready responses in one write, then start any requests that were waiting."""
         self._is_flush_scheduled = False
         try:
-            line = self._pipeline
-            frames = line.take_responses()
+            pipeline = self._pipeline
+            frames = pipeline.take_responses()
             if frames:
                 self._send(frames)
-            if line.may_advance:
+            if pipeline.may_advance:
                 self._advance()
         except Exception as error:  # noqa: BLE001  # a failure must affect only this session
             self._fail(error)
@@ -337,20 +337,20 @@ class Session(asyncio.BufferedProtocol):
             return
         unsent = transport.get_write_buffer_size()
         if unsent:
-            taken = self._written - unsent
-            if taken > self._taken:
-                self._taken = taken
-                self._taken_at = now
-            elif now - self._taken_at > limits.send_timeout_s:
+            delivered = self._written_bytes - unsent
+            if delivered > self._delivered_bytes:
+                self._delivered_bytes = delivered
+                self._delivered_at = now
+            elif now - self._delivered_at > limits.send_timeout_s:
                 self.drop_slow("the client did not read its responses in time")
             self._since = now
             return
-        self._taken = self._written
-        self._taken_at = now
+        self._delivered_bytes = self._written_bytes
+        self._delivered_at = now
         if self._phase is SessionPhase.DRAINING:
             if now - self._since > limits.drain_timeout_s:
                 transport.abort()
-        elif not self._pipeline.is_settled or self._is_crowded or self._is_resting:
+        elif not self._pipeline.is_settled or self._is_crowded or self._is_throttled:
             self._since = now
         elif now - self._since > limits.idle_timeout_s and not transport.is_closing():
             # Closing TLS takes a while, and asyncio fails if a transport is closed twice.
@@ -392,24 +392,24 @@ class Session(asyncio.BufferedProtocol):
             return
         if self._phase is _OPEN:
             share = self._pipeline.share
-            if self._is_resting or (share is not None and share.must_wait()):
-                self._rest()
+            if self._is_throttled or (share is not None and share.must_wait()):
+                self._throttle()
                 return
         self._take_requests()
 
     def _take_requests(self) -> None:
-        line = self._pipeline
-        if line.advance():
-            if line.violation is None and self in self._shared.silent:
+        pipeline = self._pipeline
+        if pipeline.advance():
+            if pipeline.violation is None and self in self._shared.silent:
                 # Only a valid request protects a connection from eviction.
                 del self._shared.silent[self]
-                if line.share is not None:
-                    line.share.join(self)
+                if pipeline.share is not None:
+                    pipeline.share.join(self)
             self._since = self._shared.now
             self._shared.admission.leave(self)
-        if line.owed_s or line.share is not None:
+        if pipeline.owed_s or pipeline.share is not None:
             self._charge()
-        if line.violation is not None and self._phase is SessionPhase.OPEN:
+        if pipeline.violation is not None and self._phase is SessionPhase.OPEN:
             self._phase = SessionPhase.FINISHING
             self._schedule_flush()
 
@@ -420,7 +420,7 @@ class Session(asyncio.BufferedProtocol):
             return
         data = frames[0] if len(frames) == 1 else b"".join(frames)
         transport.write(data)
-        self._written += len(data)
+        self._written_bytes += len(data)
         self._since = shared.now
         counters = shared.counters
         counters.responses += len(frames)
@@ -433,10 +433,10 @@ class Session(asyncio.BufferedProtocol):
                 shared.relieve()
 
     def _pause_if_needed(self) -> None:
-        line = self._pipeline
-        if self._is_paused or self._phase is not _OPEN or not line.undecoded:
+        pipeline = self._pipeline
+        if self._is_paused or self._phase is not _OPEN or not pipeline.undecoded:
             return
-        is_full = line.undecoded > READ_AHEAD_BYTES and (line.is_blocked or self._is_choked)
+        is_full = pipeline.undecoded > READ_AHEAD_BYTES and (pipeline.is_blocked or self._is_choked)
         self._is_crowded = self._shared.admission.must_wait(self)
         if (is_full or self._is_crowded) and self._transport is not None:
             self._is_paused = True
@@ -448,30 +448,30 @@ class Session(asyncio.BufferedProtocol):
         If the requests were expensive and more are buffered, pause the connection so that other
         clients are served first.
         """
-        line = self._pipeline
-        cost_s = line.owed_s
-        line.owed_s = 0.0
-        share = line.share
+        pipeline = self._pipeline
+        cost_s = pipeline.owed_s
+        pipeline.owed_s = 0.0
+        share = pipeline.share
         if share is None:
-            share = line.share = Share(asyncio.get_running_loop())
+            share = pipeline.share = Share(asyncio.get_running_loop())
         if cost_s:
             share.charge(cost_s)
-        if cost_s >= TURN_S and line.may_advance:
+        if cost_s >= TURN_S and pipeline.may_advance:
             if self._phase is _OPEN:
-                self._rest()
+                self._throttle()
             else:
                 self._schedule_flush()  # a closing session is not throttled
 
-    def _rest(self) -> None:
+    def _throttle(self) -> None:
         """Stop reading from a client that has used more than its share of the server's time.
 
         ``resume`` is called when it may continue.
         """
         share = self._pipeline.share
         transport = self._transport
-        if self._is_resting or share is None or transport is None:
+        if self._is_throttled or share is None or transport is None:
             return
-        self._is_resting = True
+        self._is_throttled = True
         if not self._is_paused:
             self._is_paused = True
             transport.pause_reading()
@@ -479,7 +479,7 @@ class Session(asyncio.BufferedProtocol):
 
     def resume(self) -> None:
         """Start processing requests again after a pause for using too much server time."""
-        self._is_resting = False
+        self._is_throttled = False
         if self._phase is not _OPEN or self._is_choked:
             return  # processing resumes when that state ends
         try:
@@ -490,7 +490,7 @@ class Session(asyncio.BufferedProtocol):
             self._resume_if_possible()
 
     def _resume_if_possible(self) -> None:
-        is_held = self._is_crowded or self._is_resting
+        is_held = self._is_crowded or self._is_throttled
         if not self._is_paused or is_held or self._transport is None:
             return
         if self._pipeline.undecoded > READ_AHEAD_BYTES and (
@@ -529,7 +529,7 @@ class Session(asyncio.BufferedProtocol):
             return
         if violation is not None and violation.farewell:
             transport.write(violation.farewell)
-            self._written += len(violation.farewell)
+            self._written_bytes += len(violation.farewell)
         if self._is_input_over or not self._can_half_close:
             if not transport.is_closing():  # as in ``sweep``
                 transport.close()
@@ -564,4 +564,4 @@ class Session(asyncio.BufferedProtocol):
         self._release()
         if (share := self._pipeline.share) is not None:
             share.leave(self)
-        self._shared.left(self)
+        self._shared.remove_session(self)

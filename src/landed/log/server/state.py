@@ -88,21 +88,21 @@ class Admission:
         """The number of connections that are paused because requests are using too much memory."""
         return len(self._waiting)
 
-    def arrived(self, size: int) -> None:
+    def record_arrival(self, size: int) -> None:
         """Count bytes that were read from a socket toward the memory limit."""
         self.held += size
 
-    def started(self, size: int) -> None:
+    def record_start(self, size: int) -> None:
         """Record that a request of ``size`` bytes has been fully received and is now running."""
         self._running += size
 
-    def finished(self, size: int) -> None:
+    def record_finish(self, size: int) -> None:
         """Subtract completed requests from the memory in use, and resume paused connections."""
         self._running -= size
         self.held -= size
         self._wake()
 
-    def dropped(self, size: int) -> None:
+    def record_discard(self, size: int) -> None:
         """Release the memory counted for ``size`` bytes of discarded client input.
 
         Connections that were paused for lack of memory resume if enough is now free.
@@ -329,7 +329,7 @@ SLICE_S: Final = 0.005
 """Longest uninterrupted delivery for one caller."""
 
 
-class _Entry(NamedTuple):
+class _QueuedChange(NamedTuple):
     """A change feed entry without its events, which would use too much memory while queued."""
 
     position: int
@@ -347,12 +347,12 @@ class Watcher:
 
     def __init__(
         self,
-        wanted: WatchChanges,
+        watch: WatchChanges,
         after: int,
         loop: asyncio.AbstractEventLoop,
         on_ready: Callable[[], None],
     ) -> None:
-        self.wanted = wanted
+        self.watch = watch
         self.is_overrun = False
         """Whether changes were discarded. The connection must then be closed."""
         self.notified_at = loop.time()
@@ -360,23 +360,23 @@ class Watcher:
         self._after = after
         self._loop = loop
         self._on_ready = on_ready
-        self._latency_s = (wanted.latency_ms or 0) / 1000
+        self._latency_s = (watch.latency_ms or 0) / 1000
         self._pending: dict[tuple[AggregateKey, ChangeKind], Change] = {}
-        self._news_at = loop.time()
+        self._changes_sent_at = loop.time()
         self._is_due = False
         self._timer: asyncio.TimerHandle | None = None
 
-    def add(self, entry: _Entry) -> None:
+    def add(self, entry: _QueuedChange) -> None:
         """Queue a notification of a change to an aggregate, if it matches the client's filters."""
         key = entry.key
         version = entry.version
-        wanted = self.wanted
+        watch = self.watch
         if (
             entry.position <= self._after
-            or wanted.shard not in (None, entry.shard)
-            or (wanted.orgs is not None and key.org not in wanted.orgs)
-            or (wanted.types is not None and key.type not in wanted.types)
-            or (wanted.ids is not None and key.id not in wanted.ids)
+            or watch.shard not in (None, entry.shard)
+            or (watch.orgs is not None and key.org not in watch.orgs)
+            or (watch.types is not None and key.type not in watch.types)
+            or (watch.ids is not None and key.id not in watch.ids)
         ):
             return
         if entry.kind is FeedKind.TRIMMED:
@@ -401,10 +401,10 @@ class Watcher:
         changes = Changes(tuple(self._pending.values()))
         if self._pending:
             self._pending.clear()
-            self._news_at = self.notified_at
+            self._changes_sent_at = self.notified_at
         return changes
 
-    def speak(self) -> None:
+    def mark_due(self) -> None:
         """Mark the subscription's next notification as ready to send.
 
         If no changes are queued, the notification is an empty keep-alive.
@@ -420,15 +420,15 @@ class Watcher:
             self._timer.cancel()
 
     def _record_change(self, change: Change) -> None:
-        if self.wanted.kinds is not None and change.kind not in self.wanted.kinds:
+        if self.watch.kinds is not None and change.kind not in self.watch.kinds:
             return
         self._pending.pop((change.key, change.kind), None)  # move the change to the end
         self._pending[change.key, change.kind] = change
-        wait_s = self._latency_s and self._news_at + self._latency_s - self._loop.time()
+        wait_s = self._latency_s and self._changes_sent_at + self._latency_s - self._loop.time()
         if wait_s <= 0:
-            self.speak()
+            self.mark_due()
         elif self._timer is None:
-            self._timer = self._loop.call_later(wait_s, self.speak)
+            self._timer = self._loop.call_later(wait_s, self.mark_due)
 
 
 class _Owner:
@@ -441,9 +441,9 @@ class _Owner:
         self.name = name
         self.watchers: dict[Watcher, None] = {}
         self._share = share
-        self._backlog: deque[tuple[_Entry, dict[Watcher, None]]] = deque()
+        self._backlog: deque[tuple[_QueuedChange, dict[Watcher, None]]] = deque()
 
-    def enqueue(self, entry: _Entry, watchers: dict[Watcher, None]) -> None:
+    def enqueue(self, entry: _QueuedChange, watchers: dict[Watcher, None]) -> None:
         """Queue a log change for delivery to ``watchers``, the subscriptions that it may match."""
         self._backlog.append((entry, watchers))
         if len(self._backlog) > BACKLOG_MAX:
@@ -498,25 +498,25 @@ class Watches:
         """Watches by aggregate id and owner. Those without an id filter are under ``None``."""
         self._owners: dict[str, _Owner] = {}
         self._all: dict[Watcher, _Owner] = {}
-        self._looking: asyncio.TimerHandle | None = None
+        self._keep_alive_timer: asyncio.TimerHandle | None = None
         self._after = 0
-        self._is_asking = False
+        self._is_reading_feed = False
         self._names = 0
 
-    def has_room(self, wanted: WatchChanges, owner_name: str) -> bool:
+    def has_room(self, watch: WatchChanges, owner_name: str) -> bool:
         """Return whether a new subscription to changes would stay within the server's limits.
 
         ``owner_name`` is the subscriber's caller name, or its IP address if it is unauthenticated.
         """
-        if wanted.ids is None and (owner := self._owners.get(owner_name)) is not None:
+        if watch.ids is None and (owner := self._owners.get(owner_name)) is not None:
             unfiltered = self._by_id.get(None, {}).get(owner, ())
             if len(unfiltered) >= self._limits.unfiltered_watches_max:
                 return False
-        return self._names + _names_in(wanted) <= NAMES_MAX
+        return self._names + _names_in(watch) <= NAMES_MAX
 
     def begin(
         self,
-        wanted: WatchChanges,
+        watch: WatchChanges,
         on_ready: Callable[[], None],
         owner_name: str,
         share: Share | None,
@@ -528,31 +528,31 @@ class Watches:
             share: The caller's budget of processing time. With ``None``, the subscriptions of one
                 address get a common budget.
         """
-        watcher = Watcher(wanted, self._engine.position, self._loop, on_ready)
+        watcher = Watcher(watch, self._engine.position, self._loop, on_ready)
         owner = self._owners.get(owner_name)
         if owner is None:
             owner = self._owners[owner_name] = _Owner(owner_name, share or Share(self._loop))
         owner.watchers[watcher] = None
-        for id_ in _ids_of(wanted):
+        for id_ in _ids_of(watch):
             self._by_id[id_].setdefault(owner, {})[watcher] = None
         if not self._all:
             self._after = self._engine.position
-        if self._looking is None:
-            self._looking = self._loop.call_later(POLL_S, self._keep_alive)
+        if self._keep_alive_timer is None:
+            self._keep_alive_timer = self._loop.call_later(POLL_S, self._keep_alive)
         self._all[watcher] = owner
-        self._names += _names_in(wanted)
-        self._ask()
+        self._names += _names_in(watch)
+        self._read_feed()
         return watcher
 
     def end(self, watcher: Watcher) -> None:
         """Remove a client's subscription, so that it is no longer notified of changes to the log."""
         watcher.end()
         owner = self._all.pop(watcher)
-        self._names -= _names_in(watcher.wanted)
+        self._names -= _names_in(watcher.watch)
         del owner.watchers[watcher]
         if not owner.watchers:
             del self._owners[owner.name]
-        for id_ in _ids_of(watcher.wanted):
+        for id_ in _ids_of(watcher.watch):
             owners = self._by_id[id_]
             del owners[owner][watcher]
             if not owners[owner]:
@@ -564,40 +564,44 @@ class Watches:
         silent_since = self._loop.time() - KEEP_ALIVE_S
         for watcher in tuple(self._all):
             if watcher.notified_at <= silent_since:
-                watcher.speak()
-        self._looking = self._loop.call_later(POLL_S, self._keep_alive) if self._all else None
+                watcher.mark_due()
+        self._keep_alive_timer = (
+            self._loop.call_later(POLL_S, self._keep_alive) if self._all else None
+        )
 
-    def _ask(self) -> None:
-        if self._all and not self._is_asking:
-            self._is_asking = True
+    def _read_feed(self) -> None:
+        if self._all and not self._is_reading_feed:
+            self._is_reading_feed = True
             self._engine.submit(FeedRead(self._after, wait_ms=WAIT_MS), self._on_feed_page)
 
     def _on_feed_page(self, response: LogResponse) -> None:
-        self._is_asking = False
+        self._is_reading_feed = False
         if not isinstance(response, FeedPage):
-            self._loop.call_later(PAUSE_S, self._ask)
+            self._loop.call_later(PAUSE_S, self._read_feed)
             return
         self._after = response.next_after
         affected: dict[_Owner, None] = {}
-        for found in response.entries:
-            shard = shard_of(found.key, self._limits)
-            entry = _Entry(found.position, found.key, found.kind, found.version, shard)
-            for id_ in (found.key.id.bytes, None):
+        for feed_entry in response.entries:
+            shard = shard_of(feed_entry.key, self._limits)
+            entry = _QueuedChange(
+                feed_entry.position, feed_entry.key, feed_entry.kind, feed_entry.version, shard
+            )
+            for id_ in (feed_entry.key.id.bytes, None):
                 for owner, watchers in self._by_id.get(id_, {}).items():
                     owner.enqueue(entry, watchers)
                     affected[owner] = None
         for owner in affected:
             owner.deliver()
-        self._loop.call_later(GATHER_S, self._ask)
+        self._loop.call_later(GATHER_S, self._read_feed)
 
 
-def _names_in(wanted: WatchChanges) -> int:
-    return sum(len(names or ()) for names in (wanted.orgs, wanted.types, wanted.ids))
+def _names_in(watch: WatchChanges) -> int:
+    return sum(len(names or ()) for names in (watch.orgs, watch.types, watch.ids))
 
 
-def _ids_of(wanted: WatchChanges) -> Iterable[bytes | None]:
+def _ids_of(watch: WatchChanges) -> Iterable[bytes | None]:
     """Return bytes, because a client can choose UUIDs with equal hashes."""
-    return (None,) if wanted.ids is None else [id.bytes for id in wanted.ids]
+    return (None,) if watch.ids is None else [id.bytes for id in watch.ids]
 
 
 # --- State shared by all sessions of a server.
@@ -684,13 +688,13 @@ class Shared:
         self.crowded_buffer = self.buffer[:CROWDED_RECEIVE_BYTES]
         """The smaller receive buffer used while ``admission.is_full``."""
 
-    def joined(self, session: Served) -> None:
+    def add_session(self, session: Served) -> None:
         """Register a new client connection."""
         if not self.sessions:
             self.on_first()
         self.sessions[session] = self.silent[session] = None
 
-    def left(self, session: Served) -> None:
+    def remove_session(self, session: Served) -> None:
         """Unregister a client connection that is closed and has no unfinished requests."""
         self.sessions.pop(session, None)
         self.silent.pop(session, None)
@@ -712,9 +716,9 @@ class Shared:
         largest = None if self.shares is None else self.shares.largest()
         if largest is None or len(largest.connections) <= self.limits.connections_max // 2:
             return False
-        ended = next(iter(largest.connections))
-        largest.leave(ended)
-        ended.finish()
+        connection = next(iter(largest.connections))
+        largest.leave(connection)
+        connection.finish()
         return True
 
     def schedule_flush(self, session: Served) -> None:

@@ -42,7 +42,7 @@ from landed.log.protocol.connection import NEED_DATA, ProtocolViolation, Receive
 from landed.log.protocol.messages import (
     CLIENT_VERSIONS,
     HEADER,
-    Failure,
+    ErrorResponse,
     Identified,
     Identify,
     Probe,
@@ -224,16 +224,18 @@ class HostileNode:
 # --- steps ----------------------------------------------------------------------------------------
 
 
-def _whole(line: Line, received: Received, response: WireResponse | Failure | None = None) -> bytes:
+def _whole(
+    line: Line, received: Received, response: WireResponse | ErrorResponse | None = None
+) -> bytes:
     return line.wire.response(received, honest(received.request) if response is None else response)
 
 
-def reply(response: WireResponse | Failure | None = None) -> Step:
+def reply(response: WireResponse | ErrorResponse | None = None) -> Step:
     return lambda line, received: line.send(_whole(line, received, response))
 
 
 def error(code: int, **fields: object) -> Step:
-    return reply(Failure(code, fields))
+    return reply(ErrorResponse(code, fields))
 
 
 def hold() -> Step:

@@ -49,7 +49,7 @@ from landed.log.protocol.codes import (
     rejection_of,
     text_for,
 )
-from landed.log.protocol.messages import MUTATIONS, Failure, Operation
+from landed.log.protocol.messages import MUTATIONS, ErrorResponse, Operation
 
 KEY = AggregateKey(UUID(int=1), UUID(int=2), UUID(int=3))
 WRITE, TRIM, DELETE = Operation.WRITE, Operation.TRIM, Operation.DELETE
@@ -181,7 +181,7 @@ def test_the_error_code_table_assigns_every_code_the_category_that_the_log_proto
 @pytest.mark.parametrize("code", sorted(RAISED))
 def test_each_error_code_raises_its_exception_with_the_right_outcome(code):
     operation, kind, outcome = RAISED[code]
-    error = error_of(operation, Failure(code))
+    error = error_of(operation, ErrorResponse(code))
     assert type(error) is kind
     assert error.outcome is outcome
     assert error.code == code
@@ -192,7 +192,7 @@ def test_an_unrecognized_error_code_is_an_unknown_outcome_for_a_write_and_a_reje
     code,
 ):
     for operation in Operation:
-        error = error_of(operation, Failure(code))
+        error = error_of(operation, ErrorResponse(code))
         if operation in MUTATIONS:
             assert type(error) is OutcomeUnknownError
             assert error.outcome is Outcome.UNKNOWN
@@ -205,7 +205,7 @@ def test_an_unrecognized_error_code_is_an_unknown_outcome_for_a_write_and_a_reje
 @pytest.mark.parametrize("code", CLASSES[CodeClass.READ_SIDE])
 def test_a_write_answered_with_an_error_code_meant_for_reads_has_an_unknown_outcome(code):
     for operation in MUTATIONS:
-        assert error_of(operation, Failure(code)).outcome is Outcome.UNKNOWN
+        assert error_of(operation, ErrorResponse(code)).outcome is Outcome.UNKNOWN
 
 
 @pytest.mark.parametrize("code", CLASSES[CodeClass.UNKNOWN])
@@ -213,10 +213,10 @@ def test_a_durability_error_code_means_an_unknown_outcome_for_a_write_and_a_reje
     code,
 ):
     for operation in Operation:
-        error = error_of(operation, Failure(code))
+        error = error_of(operation, ErrorResponse(code))
         wanted = Outcome.UNKNOWN if operation in MUTATIONS else Outcome.REJECTED
         assert error.outcome is wanted
-    assert error_of(WRITE, Failure(code)).reason == "server"
+    assert error_of(WRITE, ErrorResponse(code)).reason == "server"
 
 
 def test_a_log_exceptions_recommended_retry_action_is_determined_by_its_error_code():
@@ -232,8 +232,8 @@ def test_a_log_exceptions_recommended_retry_action_is_determined_by_its_error_co
         2005: RetryAction.GIVE_UP,
         2900: RetryAction.GIVE_UP,
     }
-    assert {code: error_of(WRITE, Failure(code)).retry_action for code in moves} == moves
-    assert error_of(READ, Failure(1000)).retry_action is RetryAction.REREAD
+    assert {code: error_of(WRITE, ErrorResponse(code)).retry_action for code in moves} == moves
+    assert error_of(READ, ErrorResponse(1000)).retry_action is RetryAction.REREAD
 
 
 # --- fields that are missing or nonsense ----------------------------------------------------------
@@ -256,7 +256,7 @@ def test_an_error_response_keeps_its_code_when_its_text_is_not_a_json_object():
         "\x00",
     ):
         failure = failure_from(2007, text)
-        assert failure == Failure(2007, {}, text)
+        assert failure == ErrorResponse(2007, {}, text)
         error = error_of(WRITE, failure)
         assert type(error) is OutcomeUnknownError
         assert error.code == 2007
@@ -273,7 +273,7 @@ def test_a_number_missing_from_a_log_error_response_is_parsed_as_none_and_not_as
 # --- the text of an error frame -------------------------------------------------------------------
 
 
-def frame_body(failure: Failure, *, has_correlation: bool) -> bytes:
+def frame_body(failure: ErrorResponse, *, has_correlation: bool) -> bytes:
     from landed.log.protocol import codec
 
     text = text_for(failure, body_max=1007, has_correlation=has_correlation)
@@ -291,7 +291,7 @@ def test_a_truncated_log_error_response_stays_valid_json_and_keeps_its_numeric_f
     texts, has_correlation, code
 ):
     numbers = {"client_seq": 2**64 - 1, "num_shards": 3, "leader_address": "h" * 100 + ":1"}
-    failure = Failure(code, {**texts, **numbers})
+    failure = ErrorResponse(code, {**texts, **numbers})
     assert len(frame_body(failure, has_correlation=has_correlation)) <= 1007
     text = text_for(failure, body_max=1007, has_correlation=has_correlation)
     read = json.loads(text)
@@ -306,13 +306,15 @@ def test_a_truncated_log_error_response_stays_valid_json_and_keeps_its_numeric_f
 def test_encoding_an_oversized_error_response_truncates_it_to_within_8_bytes_of_the_size_limit(
     letter, has_correlation, code
 ):
-    body = frame_body(Failure(code, {"detail": letter * 5000}), has_correlation=has_correlation)
+    body = frame_body(
+        ErrorResponse(code, {"detail": letter * 5000}), has_correlation=has_correlation
+    )
     assert 1007 - 8 <= len(body) <= 1007
 
 
 def test_an_oversized_error_field_that_cannot_be_truncated_is_dropped():
     text = text_for(
-        Failure(2011, {"leader_address": "h" * 2000, "num_shards": 3}),
+        ErrorResponse(2011, {"leader_address": "h" * 2000, "num_shards": 3}),
         body_max=1007,
         has_correlation=True,
     )
@@ -323,7 +325,9 @@ def test_an_oversized_error_field_that_cannot_be_truncated_is_dropped():
 
 
 def every_error() -> list[LandedError]:
-    raised = [error_of(operation, Failure(code)) for code, (operation, _, _) in RAISED.items()]
+    raised = [
+        error_of(operation, ErrorResponse(code)) for code, (operation, _, _) in RAISED.items()
+    ]
     spoken = [error_of(operation, rejection) for operation, rejection, _, _ in SPOKEN]
     others = [
         E.LeaderNotFoundError([("a:1", E.ConnectFailedError("refused"))]),
@@ -358,5 +362,5 @@ def test_a_log_exceptions_message_omits_server_error_details_that_could_contain_
         "leader": "SECRET",
     }
     for code, (operation, _, _) in RAISED.items():
-        assert "SECRET" not in str(error_of(operation, Failure(code, quoted, "SECRET")))
-    assert error_of(WRITE, Failure(2022, quoted)).fields == quoted
+        assert "SECRET" not in str(error_of(operation, ErrorResponse(code, quoted, "SECRET")))
+    assert error_of(WRITE, ErrorResponse(2022, quoted)).fields == quoted

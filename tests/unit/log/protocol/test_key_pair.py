@@ -14,7 +14,7 @@ from landed.log.protocol.key_pair import (
     client_id_of,
     verify_proof,
 )
-from landed.log.protocol.messages import Failure
+from landed.log.protocol.messages import ErrorResponse
 from tests.unit.log.protocol.vectors import named
 
 PROOF = named("req_identify_rsa").value
@@ -59,4 +59,4 @@ def test_an_identity_proof_with_an_oversized_rsa_key_or_exponent_is_rejected(bit
         public_key=base64.b64encode(key.public_key().public_bytes(*form)).decode(),
         signature=base64.b64encode(signature).decode(),
     )
-    assert verify_proof(proof, SIGNED_MS) == Failure(WRONG_SIGNATURE)
+    assert verify_proof(proof, SIGNED_MS) == ErrorResponse(WRONG_SIGNATURE)

@@ -12,7 +12,7 @@ from landed.log.protocol.connection import (
     Received,
     ServerConnection,
 )
-from landed.log.protocol.messages import Failure, NotUnderstood, Operation
+from landed.log.protocol.messages import ErrorResponse, NotUnderstood, Operation
 from tests.unit.log.protocol.vectors import Vector, named, requests, section, successes
 
 LIMITS = Limits()
@@ -73,7 +73,9 @@ def test_each_example_error_of_the_specification_decodes_to_its_code_and_encodes
     responded = taken_by_a_client(vector.frame, Operation.WRITE)
     assert responded == (rejection_of(Operation.WRITE, failure), vector.correlation)
     received = Received(None, vector.correlation, Operation.WRITE, 0)
-    assert ServerConnection(LIMITS).response(received, Failure(code, {}, text)) == vector.frame
+    assert (
+        ServerConnection(LIMITS).response(received, ErrorResponse(code, {}, text)) == vector.frame
+    )
     if failure.fields:
         assert ServerConnection(LIMITS).response(received, failure) == vector.frame
 

@@ -16,7 +16,7 @@ from landed.log.protocol.connection import (
     Received,
     ServerConnection,
 )
-from landed.log.protocol.messages import Failure, Identify, Operation
+from landed.log.protocol.messages import ErrorResponse, Identify, Operation
 from tests.unit.log.protocol.vectors import OPERATION_OF_RESPONSE, Vector, named, section
 
 LIMITS = Limits()
@@ -85,7 +85,7 @@ def test_the_server_encodes_protocol_version_2_responses_exactly_as_in_the_speci
 @pytest.mark.parametrize("name", ["error_occ", "error_not_leader", "error_shard_routing"])
 def test_the_server_encodes_protocol_version_2_errors_exactly_as_in_the_specification(name: str):
     meant = named("res_" + name)
-    failure = Failure(meant.decoded["error_code"], {}, meant.decoded["error_message"])
+    failure = ErrorResponse(meant.decoded["error_code"], {}, meant.decoded["error_message"])
     received = Received(None, meant.correlation, Operation.WRITE, 0, VERSIONS[2])
     assert ServerConnection(LIMITS).response(received, failure) == named("v2_res_" + name).frame
 

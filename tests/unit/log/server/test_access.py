@@ -35,8 +35,8 @@ from landed.log.model import (
     Write,
 )
 from landed.log.protocol.key_pair import WRONG_SIGNATURE, KeyPair
-from landed.log.protocol.messages import Failure, Identified, Identify
-from landed.log.server.access import KEY_UNKNOWN, Access, hashed, now_ms
+from landed.log.protocol.messages import ErrorResponse, Identified, Identify
+from landed.log.server.access import KEY_UNKNOWN, Access, hash_key, now_ms
 from landed.log.server.session import network_of
 from tests.support.certificates import Authority
 from tests.unit.log.server.harness import Scene, running, until
@@ -51,7 +51,7 @@ OTHER = UUID(int=99)
 
 def callers(folder: Path, **lines: str) -> Path:
     """A file with one caller, who has a key and by default may write as ``CLIENT``."""
-    entry = {"key": hashed(SECRET), "client_id": str(CLIENT), **lines}
+    entry = {"key": hash_key(SECRET), "client_id": str(CLIENT), **lines}
     text = "".join(f"{name} = '{value}'\n" for name, value in entry.items() if value)
     path = folder / "callers.toml"
     path.write_text(f"[till]\n{text}")
@@ -99,13 +99,13 @@ async def test_a_key_pair_caller_is_authenticated_only_with_the_matching_private
             async with await landed.log.connect(url, **proof) as log:
                 with pytest.raises(IdentityRejectedError):
                     await log.write(write(1, 2, client=pair.client_id))
-        assert access.by_key(Identify(api_key=public)) == Failure(KEY_UNKNOWN)
+        assert access.by_key(Identify(api_key=public)) == ErrorResponse(KEY_UNKNOWN)
 
 
 async def test_an_organisation_scoped_caller_gets_only_its_own_part_of_the_feed(tmp_path):
     path = callers(tmp_path, organisation=str(key(1).org))
     admin = bytes(32)
-    path.write_text(f"{path.read_text()}[admin]\nkey = '{hashed(admin)}'\nclient_id = 'any'\n")
+    path.write_text(f"{path.read_text()}[admin]\nkey = '{hash_key(admin)}'\nclient_id = 'any'\n")
     foreign = AggregateKey(OTHER, key(1).type, key(1).id)
     async with running(host=str(tmp_path / "log"), access=Access(path)) as scene:
         url = f"landed+unix://{scene.server.host}"
@@ -231,7 +231,7 @@ async def test_revoking_an_api_key_closes_the_connections_that_use_it(tmp_path):
         url = f"landed+unix://{scene.server.host}"
         async with await landed.log.connect(url, api_key=KEY) as log:
             await log.write(write(1, 1))
-            callers(tmp_path, key=hashed(b"another"))
+            callers(tmp_path, key=hash_key(b"another"))
             access.reload()
             scene.server.close_revoked()
             await until(lambda: not scene.server.connections)
@@ -350,7 +350,7 @@ def test_the_server_maps_a_client_ip_address_to_its_network_for_per_address_limi
         ({"certificate": "both"}, "needs either key"),
         ({"key": "the key itself"}, "needs either key"),
         ({"key": "sha256:cut off"}, "needs either key"),
-        ({"key": "", "certificate": hashed(SECRET)}, "needs either key"),
+        ({"key": "", "certificate": hash_key(SECRET)}, "needs either key"),
         ({"client_id": "seven"}, "must be a UUID"),
         ({"may": "everything"}, "may"),
         ({"rights": "all"}, "rights"),
@@ -480,9 +480,9 @@ async def test_with_both_credentials_the_api_key_sets_permissions_and_the_key_pa
             with pytest.raises(NotAllowedError, match="organi"):
                 await log.read(Read(AggregateKey(OTHER, OTHER, OTHER)))
     proof = pair.proof(now_ms())._replace(api_key=KEY)
-    assert access.by_key(proof._replace(signature=KEY)) == Failure(WRONG_SIGNATURE)
+    assert access.by_key(proof._replace(signature=KEY)) == ErrorResponse(WRONG_SIGNATURE)
     wrong_key = base64.b64encode(bytes(32)).decode()
-    assert access.by_key(proof._replace(api_key=wrong_key)) == Failure(KEY_UNKNOWN)
+    assert access.by_key(proof._replace(api_key=wrong_key)) == ErrorResponse(KEY_UNKNOWN)
     caller = access.by_key(proof)
     assert access.is_current(caller)
     callers(tmp_path, client_id="any", may="read")

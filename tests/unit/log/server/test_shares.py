@@ -13,7 +13,7 @@ from landed._internal.event_lines import PROVOKED
 from landed.log.limits import Limits
 from landed.log.model import Delete, DeletePart, Trim, Write
 from landed.log.protocol.messages import Identify, ListAggregates, Probe
-from landed.log.server.access import Access, hashed
+from landed.log.server.access import Access, hash_key
 from landed.log.server.pipeline import EVENT_S, REQUEST_S
 from tests.unit.log.server.harness import Scene, running, until
 from tests.unit.log.server.peer import CLIENT, Peer, dial, event, key, write
@@ -31,7 +31,7 @@ def access(folder: Path, **organisations: int) -> Access:
     path = folder / "callers.toml"
     path.write_text(
         "".join(
-            f"[{name}]\nkey = '{hashed(secret(name))}'\nclient_id = 'any'\nmay = 'delete'\n"
+            f"[{name}]\nkey = '{hash_key(secret(name))}'\nclient_id = 'any'\nmay = 'delete'\n"
             + (f"organisation = '{UUID(int=number)}'\n" if number else "")
             for name, number in organisations.items()
         )
