@@ -97,12 +97,12 @@ def delete_forgets_sequences(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def life_begins_anew(swap: Swap) -> None:
-    appended = swap.sound(validation_module, "_appended")
+    appended = swap.sound(validation_module, "_head_after_append")
 
     def anew(head: Any, *rest: Any) -> Any:
         return appended(replace(head, allow_continuation=False), *rest)
 
-    swap(validation_module, "_appended", anew)
+    swap(validation_module, "_head_after_append", anew)
 
 
 @_rule(

@@ -22,7 +22,7 @@ from landed.log.model import Batch, Event, Read, ReadFilters
 from landed.ops.aggregates import EventLine, History
 
 
-class ListedAggregate(NamedTuple):
+class AggregateSummary(NamedTuple):
     """An aggregate in a list."""
 
     subject: str
@@ -112,7 +112,7 @@ class Inspector:
         payload = fields.decode(errors="replace") if has_payload else None
         return EventLine(version, batch.server_ms * 1000, name, caller, payload)
 
-    async def list_aggregates(self, name: str | None, limit: int) -> list[ListedAggregate]:
+    async def list_aggregates(self, name: str | None, limit: int) -> list[AggregateSummary]:
         """Return up to ``limit`` aggregates of one kind or of all kinds, sorted by subject.
 
         Raises:
@@ -124,8 +124,8 @@ class Inspector:
                 f"The application has no aggregate {name!r}. It has: {', '.join(known_names) or 'none'}."
             )
 
-        async def find(executor: CommandExecutor) -> list[ListedAggregate]:
-            aggregates: list[ListedAggregate] = []
+        async def find(executor: CommandExecutor) -> list[AggregateSummary]:
+            aggregates: list[AggregateSummary] = []
             for kind in known_names if name is None else [name]:
                 keys = executor.log.aggregates(org=self._names.org, type=self._names.type_of(kind))
                 async for key, log_version in keys:
@@ -139,7 +139,7 @@ class Inspector:
 
     async def _read_latest(
         self, executor: CommandExecutor, name: str, key: AggregateKey, log_version: int
-    ) -> ListedAggregate | None:
+    ) -> AggregateSummary | None:
         """Describe an aggregate by its last event, which has its id. Return ``None`` if it is erased."""
         with suppress(AggregateMissingError, TrimmedError):
             for version in range(log_version, 0, -1):
@@ -151,7 +151,7 @@ class Inspector:
                 with suppress(UndecodableEventError):
                     envelope = open_event(self._names, name, key, event)
                     subject = format_subject(f"{name}/{envelope.id}", envelope.tenant)
-                    return ListedAggregate(subject, event.event_seq, batch.server_ms * 1000)
+                    return AggregateSummary(subject, event.event_seq, batch.server_ms * 1000)
         return None
 
 

@@ -34,7 +34,8 @@ def copy(
 
     from landed.log.postgres.dsn import SCHEME, parse_dsn
 
-    path, (scheme, _, address) = source.removeprefix("sqlite:///"), target.partition("://")
+    path = source.removeprefix("sqlite:///")
+    scheme, _, address = target.partition("://")
     if path in {source, ""} or "?" in path or scheme not in {"postgresql", "postgres"}:
         # The URLs are not quoted, because a password cannot be found in a malformed one.
         raise ConfigurationError(

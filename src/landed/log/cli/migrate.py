@@ -2,10 +2,9 @@
 
 from dataclasses import replace
 
+from landed.log.postgres import migrations
 from landed.log.postgres.connections import open_connection
 from landed.log.postgres.dsn import SCHEME, ConnectParameters, parse_dsn, without_password
-from landed.log.postgres.migrations import grant
-from landed.log.postgres.migrations import migrate as apply
 from landed.log.projections.postgres import store
 from landed.log.storage.postgres import schema
 from landed.log.storage.postgres.sessions import OPTIONS
@@ -16,6 +15,6 @@ def migrate(database: str, grants: list[str], parameters: ConnectParameters = di
     url, password = without_password(SCHEME + database.partition("://")[2])
     dsn = replace(parse_dsn(url, own=OPTIONS, password=password), parameters=parameters)
     with open_connection(dsn) as connection:
-        apply(connection, schema.PART, schema.STEPS)
-        apply(connection, store.PART, store.STEPS)
-        grant(connection, grants)
+        migrations.migrate(connection, schema.PART, schema.STEPS)
+        migrations.migrate(connection, store.PART, store.STEPS)
+        migrations.grant(connection, grants)

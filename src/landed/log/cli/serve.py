@@ -378,13 +378,12 @@ async def _watch_files(
     modified_ns = [_changed_ns(file) for file in files]
     while files:
         await asyncio.sleep(FILES_EVERY_S)
-        if (now := [_changed_ns(file) for file in files]) == modified_ns:
+        latest_ns = [_changed_ns(file) for file in files]
+        if latest_ns == modified_ns:
             continue
-        modified_ns = now
-        for reload in (
-            reload_callers,
-            reload_certificate,
-        ):  # an error in one must not block the other
+        modified_ns = latest_ns
+        # An error in one reload must not prevent the other.
+        for reload in (reload_callers, reload_certificate):
             try:
                 reload()
             except ConfigurationError as error:

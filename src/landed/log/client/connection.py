@@ -235,10 +235,10 @@ class PoolConnection(asyncio.BufferedProtocol):
             self._break("reset", "the connection was lost")
 
     def abandon(self, request: PendingRequest, reason: str) -> None:
-        """Stop using this connection, because the request ``exchange`` was cancelled or expired.
+        """Stop using this connection, because the request ``request`` was cancelled or expired.
 
         The connection accepts no new requests, and closes once its other requests have finished.
-        Nothing happens if the response to ``exchange`` has already arrived.
+        Nothing happens if the response to ``request`` has already arrived.
         """
         if request in self._queue:
             self._retire(reason)
@@ -446,7 +446,11 @@ class Dialler:
         frame = ClientConnection(self._limits, version).request(identify, None)
         ends_at = self._loop.time() + self._options.connect_timeout_s
         request = PendingRequest(
-            *(Operation.IDENTIFY, Sharing.ALONE, frame, None, future),
+            Operation.IDENTIFY,
+            Sharing.ALONE,
+            frame,
+            None,
+            future,
             wait_until=ends_at,
             response_timeout_s=self._options.connect_timeout_s,
             give_up_at=ends_at,
@@ -464,11 +468,9 @@ class Dialler:
         connection.abort("identity")
         if isinstance(result, ResponseReceived) and isinstance(result.response, ErrorResponse):
             raise self._identity_error(result.response, identify)
-        return (
-            result.detail
-            if isinstance(result, ResponseLost)
-            else "the node did not understand the request"
-        )
+        if isinstance(result, ResponseLost):
+            return result.detail
+        return "the node did not understand the request"
 
     def _identity_error(self, failure: ErrorResponse, request: Identify) -> IdentityRejectedError:
         has_no_key = request.api_key is None and request.public_key is None

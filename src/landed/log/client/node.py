@@ -144,7 +144,7 @@ def assign(
         dialling: The number of connections being opened. They count toward the connection limit.
         breaker: The state of the circuit breaker, which can suspend new connections.
         now: The current time in seconds on the event loop's clock.
-        terms: The pool's limits on connections and on requests per connection.
+        limits: The pool's limits on connections and on requests per connection.
     """
     closes = [
         connection
@@ -165,15 +165,14 @@ def assign(
         kind = waiter.kind
         # An earlier request of its kind waits for a dial.
         is_held = bool(dials.room) and kind in dials.room
-        candidate = (
-            None
-            if is_held
-            else _find_same_kind(kind, candidates, limits) or _find_last_used(candidates)
-        )
+        candidate = None
+        if not is_held:
+            candidate = _find_same_kind(kind, candidates, limits) or _find_last_used(candidates)
         if candidate is None:
             if dials.cover(kind):
                 continue
-            candidate = None if is_held else _find_least_busy(kind, candidates, limits)
+            if not is_held:
+                candidate = _find_least_busy(kind, candidates, limits)
         if candidate is None:
             is_blocked = True
             break
@@ -551,7 +550,7 @@ class Node:
             dialling=len(self._dials),
             breaker=self._breaker.state(now),
             now=now,
-            terms=self._pool_limits,
+            limits=self._pool_limits,
         )
         for connection in plan.closes:
             connection.close("expired")
@@ -657,8 +656,9 @@ class Node:
         del self._dials[dial]
         self._schedule()
         self._notify_if_closed()
-        if not dial.cancelled() and (bug := dial.exception()) is not None:
-            raise bug
+        error = None if dial.cancelled() else dial.exception()
+        if error is not None:
+            raise error  # a bug, because _dial handles every expected failure
 
     # --- Connections ---
 

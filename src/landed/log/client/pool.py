@@ -305,7 +305,7 @@ class Cluster:
         if node is None:
             assert self._loop is not None
             self._forget_dropped()
-            node = self._nodes[address] = Node(
+            node = Node(
                 address,
                 options=self.options,
                 limits=self._limits,
@@ -314,6 +314,7 @@ class Cluster:
                 on_event=self.on_event,
                 jitter=self.jitter,
             )
+            self._nodes[address] = node
         return node
 
     def _forget_dropped(self) -> None:
@@ -458,7 +459,7 @@ async def _try_nodes(
 ) -> MutationResponse | None:
     """Send a write, trim or delete to one server after another until the leader accepts it.
 
-    ``ended`` is the result from the first server, which was already tried. Return the success
+    ``result`` is the result from the first server, which was already tried. Return the success
     response, or ``None`` if no server accepted the request.
 
     See rule P18 in docs/development/rules.
@@ -505,7 +506,7 @@ async def _retry_while_busy(
 ) -> MutationResponse | LandedError:
     """Resend a request to the same server, with backoff, while that server reports it is busy.
 
-    ``ended`` is the result of the first attempt. Return the final response or error.
+    ``result`` is the result of the first attempt. Return the final response or error.
     """
     wait_s = BUSY_FIRST_S
     retries = call.policy.busy_retries

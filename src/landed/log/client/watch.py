@@ -153,7 +153,11 @@ class _AbsentError(AggregateMissingError):
 
 
 _TRANSIENT_ERRORS: Final = (
-    *(NotSentError, ReadFailedError, BusyError, NotLeaderError, NodeFailedError),
+    NotSentError,
+    ReadFailedError,
+    BusyError,
+    NotLeaderError,
+    NodeFailedError,
     _AbsentError,
 )
 """Errors that indicate a temporarily unreadable log."""

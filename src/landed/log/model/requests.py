@@ -268,8 +268,6 @@ Request = Mutation | Read | GetDetails | FeedRead
 
 def keys_of(change: Mutation | PlainWrite) -> list[AggregateKey]:
     """Return the keys of the aggregates in a request."""
-    return (
-        [change.key]
-        if isinstance(change, (Trim, PlainWrite))
-        else [part.key for part in change.parts]
-    )
+    if isinstance(change, (Trim, PlainWrite)):
+        return [change.key]
+    return [part.key for part in change.parts]

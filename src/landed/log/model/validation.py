@@ -141,7 +141,7 @@ def check_version_and_sequence(
         version: The aggregate's current version, or its last one if it was deleted.
         lowest: The lowest sequence number of the new events.
         highest: The highest sequence number of the new events.
-        taken: The highest sequence number that the client has committed to the aggregate, or 0.
+        committed_seq: The highest sequence number that the client has committed to the aggregate, or 0.
             Pass ``None`` to skip the sequence number checks.
         in_flight: The highest sequence number of the client's uncommitted writes, if any.
         seq_jump_max: How far a sequence number may exceed the client's highest so far, or 0 for
@@ -228,12 +228,13 @@ def _add_other_conflicts(
     """
     if not isinstance(rejection, VersionConflict) or len(parts) == 1:
         return rejection
-    others = [
-        (part.key, part.expected_version, state.head(part.key).version)
-        for part in parts
-        if part.expected_version is not None and part.key != rejection.key
-    ]
-    return rejection._replace(others=tuple(other for other in others if other[1] != other[2]))
+    others = []
+    for part in parts:
+        if part.expected_version is not None and part.key != rejection.key:
+            actual_version = state.head(part.key).version
+            if actual_version != part.expected_version:
+                others.append((part.key, part.expected_version, actual_version))
+    return rejection._replace(others=tuple(others))
 
 
 def _check_form(write: Write) -> Rejection | None:
@@ -291,7 +292,9 @@ def _head_after_append(head: Head, part: Part, write: Write, now_ms: int) -> Hea
     if head.lifecycle is not Lifecycle.LIVE:
         generation += 1
         if not head.allow_continuation:
-            version, event_seq = 1, len(part.events)  # rule D9
+            # The numbering restarts (rule D9).
+            version = 1
+            event_seq = len(part.events)
         first_version = version  # versions before the delete stay unreadable (rule D11)
     last = (now_ms, write.client_id, write.user_id)
     return Head(Lifecycle.LIVE, generation, version, event_seq, first_version, False, False, *last)
@@ -363,7 +366,10 @@ def check_epoch_guard(write: Write, log_id: UUID, restore_epoch: int) -> Write |
     ``VersionConflict`` if the check fails, and otherwise the write with that guard removed. See
     rule W23 in docs/development/rules.
     """
-    if len(write.parts) < 2 or (key := write.parts[-1].key).type != _GUARD_TYPE:
+    if len(write.parts) < 2:
+        return write
+    key = write.parts[-1].key
+    if key.type != _GUARD_TYPE:
         return write
     if key.id != _guard_id(log_id, restore_epoch):
         return VersionConflict(key, 0, WRONG_EPOCH)

@@ -132,7 +132,8 @@ def _check_events(body: bytes) -> None:
         parts = _PARTS(body)[3].values()
     except msgspec.DecodeError:
         return  # the fallback decoder has its own limit
-    if (count := sum(map(_count_events, parts))) > EVENTS_MAX:
+    count = sum(map(_count_events, parts))
+    if count > EVENTS_MAX:
         raise MalformedBodyError(
             f"The message is too large: it has {count} events in one request. "
             f"The limit is {EVENTS_MAX}."
@@ -141,9 +142,10 @@ def _check_events(body: bytes) -> None:
 
 def _count_events(part: msgspec.Raw) -> int:
     """Return the number of events for one aggregate in a write, without decoding them."""
-    start = bytes(memoryview(part)[1:6])
-    size = {0xDC: 2, 0xDD: 4}.get(start[0], 0)
-    return int.from_bytes(start[1 : 1 + size]) if size else start[0] & 0x0F
+    # The events are the part's first element. Read only the header of that MessagePack array.
+    header = bytes(memoryview(part)[1:6])
+    length_bytes = {0xDC: 2, 0xDD: 4}.get(header[0], 0)  # array 16, array 32, or else a fixarray
+    return int.from_bytes(header[1 : 1 + length_bytes]) if length_bytes else header[0] & 0x0F
 
 
 def _read_write(body: bytes) -> Decoded:

@@ -233,7 +233,11 @@ _FREE_TEXT: Final = frozenset({"detail", "parse_error", "validation_error", "com
 
 def _text_bytes_max(failure: ErrorResponse, body_max: int, *, has_correlation: bool) -> int:
     """Return how many bytes of an error frame are available for its message text."""
-    return body_max - 1 - (18 if has_correlation else 1) - (3 if failure.code < 2**16 else 5) - 3
+    array_header_bytes = 1
+    correlation_bytes = 18 if has_correlation else 1
+    code_bytes = 3 if failure.code < 2**16 else 5
+    text_header_bytes = 3
+    return body_max - array_header_bytes - correlation_bytes - code_bytes - text_header_bytes
 
 
 def text_for(failure: ErrorResponse, *, body_max: int, has_correlation: bool) -> str:
@@ -277,7 +281,8 @@ def _shorten(fields: dict[str, object], excess: int) -> None:
         # A character takes at most six bytes of JSON, so this never removes too much.
         fields[name] = texts[name][: -(excess // 6 + 1)]
         return
-    del fields[max(fields, key=lambda name: len(msgspec.json.encode(fields[name])) + len(name))]
+    longest = max(fields, key=lambda name: len(msgspec.json.encode(fields[name])) + len(name))
+    del fields[longest]
 
 
 def failure_from(code: int, text: str) -> ErrorResponse:
@@ -309,7 +314,7 @@ class CodeClass(Enum):
     READ_SIDE = "the request was a read"
 
 
-_MakeError = Callable[["Code", ErrorResponse, AggregateKey | None], LandedError]
+_MakeError = Callable[["ErrorCode", ErrorResponse, AggregateKey | None], LandedError]
 
 
 class ErrorCode(NamedTuple):
@@ -346,7 +351,8 @@ def error_of(
         return _unlisted_code_error(failure, is_change=is_change)
     if row.cls is CodeClass.UNKNOWN or (is_change and row.cls is CodeClass.READ_SIDE):
         # A read changes nothing, whatever the code is (rule A2).
-        return (_unknown_outcome_error if is_change else _node_failed)(row, failure, key)
+        build_error = _unknown_outcome_error if is_change else _node_failed
+        return build_error(row, failure, key)
     if row.error is _too_large and not is_change:
         # A write error in response to a read is still a rejection.
         return LogRejectedError(_describe(row, failure), code=row.code)
@@ -410,7 +416,8 @@ def _misrouted_error(
 
 
 def _too_large(row: ErrorCode, failure: ErrorResponse, _key: AggregateKey | None) -> LandedError:
-    size, allowed = (number_of(failure.fields, name) for name in ("size", "allowed"))
+    size = number_of(failure.fields, "size")
+    allowed = number_of(failure.fields, "allowed")
     unit = text_of(failure.fields, "detail") or "bytes"
     return RequestTooLargeError(
         f"The write has {size} {unit}, but the limit is {allowed}. Split it.", code=row.code

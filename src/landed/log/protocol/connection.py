@@ -349,7 +349,8 @@ class ServerConnection:
                     f"{operation.name} is not allowed in this connection state",
                     version.not_understood,
                 )
-            self._state, self._next = state, NEXT_STATE[state]
+            self._state = state
+            self._next = NEXT_STATE[state]
         try:
             request, correlation = read(body)
         except MalformedBodyError as error:
@@ -420,7 +421,8 @@ class ServerConnection:
     def _record_violation(
         self, reason: str, farewell: bytes | None, *, still_to_come: int = 0
     ) -> ProtocolViolation:
-        self._state, self._next = ConnectionState.BROKEN, NEXT_STATE[ConnectionState.BROKEN]
+        self._state = ConnectionState.BROKEN
+        self._next = NEXT_STATE[ConnectionState.BROKEN]
         self._buffer.clear()
         self._violation = ProtocolViolation(reason, farewell, still_to_come)
         return self._violation
@@ -498,7 +500,8 @@ class ClientConnection:
                 f"The {operation.name} request has {len(body)} bytes, but the limit is {body_max}."
             )
         if state is not self._state:
-            self._state, self._next = state, NEXT_STATE[state]
+            self._state = state
+            self._next = NEXT_STATE[state]
         return frame(operation, body, version=self._version)
 
     def receive(self, data: bytes | bytearray | memoryview) -> None:
@@ -529,8 +532,10 @@ class ClientConnection:
             or compression
             or length != plain_length
             or length > FIXED_BODY_MAX
-        ) and (flaw := self._flaw_of(header, operation)):
-            raise self._mark_broken(flaw)
+        ):
+            flaw = self._flaw_of(header, operation)
+            if flaw:
+                raise self._mark_broken(flaw)
         body = self._buffer.take(length)
         if body is None:
             return NEED_DATA
@@ -578,7 +583,8 @@ class ClientConnection:
         return header.flaw(body_max=body_max, may_compress=may_compress)
 
     def _mark_broken(self, flaw: str) -> RemoteProtocolError:
-        self._state, self._next = _BROKEN, NEXT_STATE[_BROKEN]
+        self._state = _BROKEN
+        self._next = NEXT_STATE[_BROKEN]
         self._flaw = flaw
         self._buffer.clear()
         return RemoteProtocolError(flaw)

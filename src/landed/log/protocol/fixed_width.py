@@ -236,7 +236,9 @@ def _reader(
     return lambda data: build(read(Body(data)))
 
 
-REQUEST_READERS: Final = {operation: _reader(*found) for operation, found in _REQUESTS.items()}
+REQUEST_READERS: Final = {
+    operation: _reader(form, build) for operation, (form, build) in _REQUESTS.items()
+}
 """The request decoder for each operation."""
 
 

@@ -102,9 +102,8 @@ def trim_request(raw: Any) -> Decoded:
 def delete_request(raw: Any) -> Decoded:
     """Convert the decoded fields of a DeleteRequest message to ``Delete``."""
     correlation, client_id, user_id, parts = raw
-    return Delete(
-        client_id, tuple([_delete_part(*part) for part in parts.items()]), user_id
-    ), correlation
+    delete_parts = tuple([_delete_part(key, fields) for key, fields in parts.items()])
+    return Delete(client_id, delete_parts, user_id), correlation
 
 
 def _delete_part(key: tuple[bytes, bytes, bytes], raw: Any) -> DeletePart:

@@ -189,9 +189,8 @@ class Access:
         except (binascii.Error, ValueError):
             return ErrorResponse(KEY_MISSING if identify.api_key is None else KEY_UNKNOWN)
         if identify.api_key is not None and len(key) != KEY_BYTES:
-            return ErrorResponse(
-                KEY_UNKNOWN
-            )  # a public key is no secret, so it must not pass as an API key
+            # A public key is no secret, so it must not pass as an API key.
+            return ErrorResponse(KEY_UNKNOWN)
         # The lookup is by hash, so its timing reveals nothing about the key.
         caller = self._callers.get(hash_key(key))
         if caller is None:  # checked first, because verifying a signature is expensive

@@ -339,7 +339,8 @@ class RequestPipeline:
             self.owed_s += REQUEST_S + cost_s
         elif cost_s > LIGHT_S:
             self.owed_s += cost_s
-        if early_response := self._admit(received.request):
+        early_response = self._admit(received.request)
+        if early_response:
             self._begin(received).done(early_response)
         elif isinstance(received.request, Write):
             exchange = self._begin(received)

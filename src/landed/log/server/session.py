@@ -453,7 +453,8 @@ class Session(asyncio.BufferedProtocol):
         pipeline.owed_s = 0.0
         share = pipeline.share
         if share is None:
-            share = pipeline.share = Share(asyncio.get_running_loop())
+            share = Share(asyncio.get_running_loop())
+            pipeline.share = share
         if cost_s:
             share.charge(cost_s)
         if cost_s >= TURN_S and pipeline.may_advance:

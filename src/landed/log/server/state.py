@@ -212,7 +212,8 @@ class Shares:
             key = caller.organisation or caller.name
             above = self._shares.get(key) or Share(self._loop, self._organisations)
             self._shares[key] = above
-            share = self._shares[caller.proof] = Share(self._loop, self._callers, above)
+            share = Share(self._loop, self._callers, above)
+            self._shares[caller.proof] = share
         return share
 
     def largest(self) -> Share | None:
@@ -397,7 +398,8 @@ class Watcher:
         """
         if not self._is_due:
             return None
-        self._is_due, self.notified_at = False, self._loop.time()
+        self._is_due = False
+        self.notified_at = self._loop.time()
         changes = Changes(tuple(self._pending.values()))
         if self._pending:
             self._pending.clear()
@@ -424,7 +426,9 @@ class Watcher:
             return
         self._pending.pop((change.key, change.kind), None)  # move the change to the end
         self._pending[change.key, change.kind] = change
-        wait_s = self._latency_s and self._changes_sent_at + self._latency_s - self._loop.time()
+        wait_s = 0.0
+        if self._latency_s:
+            wait_s = self._changes_sent_at + self._latency_s - self._loop.time()
         if wait_s <= 0:
             self.mark_due()
         elif self._timer is None:
@@ -531,7 +535,8 @@ class Watches:
         watcher = Watcher(watch, self._engine.position, self._loop, on_ready)
         owner = self._owners.get(owner_name)
         if owner is None:
-            owner = self._owners[owner_name] = _Owner(owner_name, share or Share(self._loop))
+            owner = _Owner(owner_name, share or Share(self._loop))
+            self._owners[owner_name] = owner
         owner.watchers[watcher] = None
         for id_ in _ids_of(watch):
             self._by_id[id_].setdefault(owner, {})[watcher] = None
@@ -600,7 +605,7 @@ def _names_in(watch: WatchChanges) -> int:
 
 
 def _ids_of(watch: WatchChanges) -> Iterable[bytes | None]:
-    """Return bytes, because a client can choose UUIDs with equal hashes."""
+    """Return the aggregate ids of a watch as bytes, because a client can choose UUIDs with equal hashes."""
     return (None,) if watch.ids is None else [id.bytes for id in watch.ids]
 
 
@@ -692,7 +697,8 @@ class Shared:
         """Register a new client connection."""
         if not self.sessions:
             self.on_first()
-        self.sessions[session] = self.silent[session] = None
+        self.sessions[session] = None
+        self.silent[session] = None
 
     def remove_session(self, session: Served) -> None:
         """Unregister a client connection that is closed and has no unfinished requests."""
