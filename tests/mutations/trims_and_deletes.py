@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from landed.log.model import Lifecycle, Trimmed
 from landed.log.model import validation as validation_module
 from landed.log.storage.group_commit import writer
-from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
+from landed.log.storage.group_commit.uncommitted import CommitGroup, UncommittedState
 from landed.log.storage.group_commit.writer import GroupCommitWriter
 from landed.log.storage.interface import Stored
 from landed.log.storage.memory import MemoryStore
@@ -149,13 +149,13 @@ def old_life_is_shown(swap: Swap) -> None:
     caught_by=_AT_ONCE,
 )
 def batch_cut_short(swap: Swap) -> None:
-    add = Group.add_write
+    add = CommitGroup.add_write
 
-    def cutting(self: Group, write: Any, *rest: Any) -> int:
+    def cutting(self: CommitGroup, write: Any, *rest: Any) -> int:
         short = [part._replace(events=part.events[:-1] or part.events) for part in write.parts]
         return add(self, write._replace(parts=tuple(short)), *rest)
 
-    swap(Group, "add_write", cutting)
+    swap(CommitGroup, "add_write", cutting)
 
 
 @_rule(

@@ -28,7 +28,7 @@ from landed.log.projections.base import (
     UNIDENTIFIED_LOG,
     Advance,
     Domain,
-    Folded,
+    FoldedPage,
     OwnWrites,
     Projection,
     VersionGap,
@@ -272,7 +272,7 @@ async def _fold_to_end(
             )
 
 
-async def _store_progress(reader: CatchUpReader[S], folded: Folded[S], base: int) -> bool:
+async def _store_progress(reader: CatchUpReader[S], folded: FoldedPage[S], base: int) -> bool:
     """Save an aggregate's updated state in the state cache.
 
     Return False if the aggregate was evicted from the cache and must be reloaded. If the current

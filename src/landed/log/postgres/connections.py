@@ -95,7 +95,7 @@ class FailureKind(Enum):
     """The transaction may have committed. Only a query can determine the outcome."""
 
 
-class Failure(NamedTuple):
+class ClassifiedError(NamedTuple):
     """A classified database error: whether it is safe to retry, its cause and how to fix it."""
 
     kind: FailureKind
@@ -105,32 +105,38 @@ class Failure(NamedTuple):
 
 
 BY_STATE: Final = {
-    "40001": Failure(FailureKind.BUSY, "serialization conflict with another transaction"),
-    "40P01": Failure(FailureKind.BUSY, "deadlock between two transactions"),
-    "55P03": Failure(FailureKind.BUSY, "a lock timed out"),
-    "55006": Failure(FailureKind.BUSY, "a required object is in use"),
-    "57014": Failure(FailureKind.BUSY, "a statement timed out (statement_timeout)"),
-    "25P03": Failure(FailureKind.NOT_SENT, "the session was closed after idling in a transaction"),
-    "57P03": Failure(FailureKind.NOT_SENT, "the server is starting or stopping"),
-    "57P05": Failure(FailureKind.NOT_SENT, "the session was closed after idling"),
-    "26000": Failure(FailureKind.BUSY, "the pooler does not support prepared statements"),
-    "42P05": Failure(FailureKind.BUSY, "the pooler does not support prepared statements"),
-    "53300": Failure(FailureKind.BUSY, "the server has too many connections"),
-    "53100": Failure(FailureKind.REJECTED, "the server's disk is full", "free some disk space"),
-    "25006": Failure(FailureKind.NOT_SENT, "the server is read-only, probably a standby"),
-    "0A000": Failure(
+    "40001": ClassifiedError(FailureKind.BUSY, "serialization conflict with another transaction"),
+    "40P01": ClassifiedError(FailureKind.BUSY, "deadlock between two transactions"),
+    "55P03": ClassifiedError(FailureKind.BUSY, "a lock timed out"),
+    "55006": ClassifiedError(FailureKind.BUSY, "a required object is in use"),
+    "57014": ClassifiedError(FailureKind.BUSY, "a statement timed out (statement_timeout)"),
+    "25P03": ClassifiedError(
+        FailureKind.NOT_SENT, "the session was closed after idling in a transaction"
+    ),
+    "57P03": ClassifiedError(FailureKind.NOT_SENT, "the server is starting or stopping"),
+    "57P05": ClassifiedError(FailureKind.NOT_SENT, "the session was closed after idling"),
+    "26000": ClassifiedError(FailureKind.BUSY, "the pooler does not support prepared statements"),
+    "42P05": ClassifiedError(FailureKind.BUSY, "the pooler does not support prepared statements"),
+    "53300": ClassifiedError(FailureKind.BUSY, "the server has too many connections"),
+    "53100": ClassifiedError(
+        FailureKind.REJECTED, "the server's disk is full", "free some disk space"
+    ),
+    "25006": ClassifiedError(FailureKind.NOT_SENT, "the server is read-only, probably a standby"),
+    "0A000": ClassifiedError(
         FailureKind.NOT_SENT, "the server does not support the operation and may be a standby"
     ),
-    "42501": Failure(
+    "42501": ClassifiedError(
         FailureKind.REJECTED,
         "the role lacks a privilege",
         "it needs CREATE on the database for the first start, or have the owner run "
         "`landed migrate --database URL --role ROLE`",
     ),
-    "28P01": Failure(FailureKind.REJECTED, "the password is wrong"),
-    "28000": Failure(FailureKind.REJECTED, "the role is not allowed to connect from this host"),
-    "3D000": Failure(FailureKind.REJECTED, "the database or role does not exist"),
-    "42P01": Failure(FailureKind.REJECTED, "a table is missing"),
+    "28P01": ClassifiedError(FailureKind.REJECTED, "the password is wrong"),
+    "28000": ClassifiedError(
+        FailureKind.REJECTED, "the role is not allowed to connect from this host"
+    ),
+    "3D000": ClassifiedError(FailureKind.REJECTED, "the database or role does not exist"),
+    "42P01": ClassifiedError(FailureKind.REJECTED, "a table is missing"),
 }
 """Classification by SQLSTATE. 25006 and 0A000 are retryable, because after a failover the next
 connection reaches the new primary.
@@ -150,9 +156,9 @@ Messages in languages other than English are treated as a generic connection fai
 """
 
 BY_CLASS: Final = {
-    "53": Failure(FailureKind.BUSY, "the server has insufficient resources"),
-    "55": Failure(FailureKind.BUSY, "a required object is not in the right state"),
-    "40": Failure(FailureKind.BUSY, "the transaction was rolled back"),
+    "53": ClassifiedError(FailureKind.BUSY, "the server has insufficient resources"),
+    "55": ClassifiedError(FailureKind.BUSY, "a required object is not in the right state"),
+    "40": ClassifiedError(FailureKind.BUSY, "the transaction was rolled back"),
 }
 """Classification by SQLSTATE class, for codes that are not in ``BY_STATE``."""
 
@@ -162,7 +168,7 @@ _IDLE: Final = frozenset({"25P03", "57P05"})
 """Codes that end an idle session, which cannot have started to commit."""
 
 
-def classify_error(error: BaseException, phase: TransactionPhase) -> Failure:
+def classify_error(error: BaseException, phase: TransactionPhase) -> ClassifiedError:
     """Classify a database error as not sent, transient, permanent or of unknown outcome.
 
     ``phase`` is how far the transaction had got. For example, a lost connection is safe to retry
@@ -170,14 +176,14 @@ def classify_error(error: BaseException, phase: TransactionPhase) -> Failure:
     """
     state = getattr(error, "sqlstate", None)
     if state is not None and not _may_have_committed(error, state, phase):
-        listed = BY_STATE.get(state) or BY_CLASS.get(state[:2])
-        if listed is not None:
-            return listed
+        classified = BY_STATE.get(state) or BY_CLASS.get(state[:2])
+        if classified is not None:
+            return classified
         if state.startswith(("08", "57P")):
-            return Failure(FailureKind.NOT_SENT, "the connection was closed")
-        return Failure(FailureKind.REJECTED, "the server rejected the statement")
+            return ClassifiedError(FailureKind.NOT_SENT, "the connection was closed")
+        return ClassifiedError(FailureKind.REJECTED, "the server rejected the statement")
     if phase is TransactionPhase.COMMITTING and not _is_local(error):
-        return Failure(
+        return ClassifiedError(
             FailureKind.UNKNOWN,
             "the connection was lost, and the transaction may have been committed",
         )
@@ -185,10 +191,10 @@ def classify_error(error: BaseException, phase: TransactionPhase) -> Failure:
         for text, known in BY_TEXT.items():
             if text in str(error):
                 return known
-        return Failure(FailureKind.NOT_SENT, "could not connect")
+        return ClassifiedError(FailureKind.NOT_SENT, "could not connect")
     if _is_local(error):
-        return Failure(FailureKind.REJECTED, "the driver rejected the statement")
-    return Failure(FailureKind.NOT_SENT, "the connection was lost before the commit")
+        return ClassifiedError(FailureKind.REJECTED, "the driver rejected the statement")
+    return ClassifiedError(FailureKind.NOT_SENT, "the connection was lost before the commit")
 
 
 def storage_error(
@@ -198,16 +204,16 @@ def storage_error(
 
     Its ``is_outcome_known`` is ``False`` if the transaction may have committed.
     """
-    why = classify_error(error, phase)
+    classified = classify_error(error, phase)
     text = str(error).strip().partition("\n")[0]
-    message = ": ".join(filter(None, (doing, why.reason, text)))
-    if why.remedy:
-        message += f"; {why.remedy}"
+    message = ": ".join(filter(None, (doing, classified.reason, text)))
+    if classified.remedy:
+        message += f"; {classified.remedy}"
     elif phase is TransactionPhase.CONNECTING:
         message += f". {connection_fix(text)}"
-    if why.kind is FailureKind.REJECTED:
+    if classified.kind is FailureKind.REJECTED:
         return StorageRejectedError(message)
-    return StorageError(message, is_outcome_known=why.kind is not FailureKind.UNKNOWN)
+    return StorageError(message, is_outcome_known=classified.kind is not FailureKind.UNKNOWN)
 
 
 def _may_have_committed(error: BaseException, state: str, phase: TransactionPhase) -> bool:
@@ -273,12 +279,16 @@ def open_connection(dsn: Dsn, *, is_autocommit: bool = True) -> psycopg.Connecti
         parameters: dict[str, Any] = dict(dsn.parameters())
     except ConfigurationError:
         raise
-    except Exception as e:  # the application's code, which may ask another service for a password
-        raise StorageError(f"{dsn.label}: the connection settings are unavailable: {e!r}") from e
+    except (
+        Exception
+    ) as error:  # the application's code, which may ask another service for a password
+        raise StorageError(
+            f"{dsn.label}: the connection settings are unavailable: {error!r}"
+        ) from error
     try:
         return psycopg.connect(dsn.conninfo, autocommit=is_autocommit, **parameters)
-    except psycopg.Error as e:
-        raise storage_error(e, TransactionPhase.CONNECTING, doing=dsn.label) from e
+    except psycopg.Error as error:
+        raise storage_error(error, TransactionPhase.CONNECTING, doing=dsn.label) from error
 
 
 def query_settings(connection: psycopg.Connection[Any]) -> ServerSettings:
@@ -296,8 +306,8 @@ def query_settings(connection: psycopg.Connection[Any]) -> ServerSettings:
                 " current_setting('synchronous_commit'),"
                 " current_setting('synchronous_standby_names')"
             ).fetchone()
-    except psycopg.Error as e:
-        raise storage_error(e, TransactionPhase.WORKING) from e
+    except psycopg.Error as error:
+        raise storage_error(error, TransactionPhase.WORKING) from error
     if row is None:
         raise StorageError("The query for the server's settings returned no row.")
     return ServerSettings(*row)
@@ -317,20 +327,24 @@ def check_privileges(
         ConfigurationError: Privileges are missing. The message includes the GRANT statements.
         StorageError: The query failed.
     """
-    needed = [(table, right) for table, every in rights.items() for right in every.split(", ")]
+    needed = [
+        (table, right)
+        for table, table_rights in rights.items()
+        for right in table_rights.split(", ")
+    ]
     try:
         with transaction(connection):
-            found = connection.execute(
+            rows = connection.execute(
                 "SELECT name, kind, has_table_privilege(name, kind), quote_ident(current_user)"
                 " FROM unnest(%s::text[], %s::text[]) AS needed (name, kind)",
                 tuple(map(list, zip(*needed, strict=True))),
             ).fetchall()
-    except psycopg.Error as e:
-        raise storage_error(e, TransactionPhase.WORKING, doing="checking privileges") from e
-    is_reader = not any(is_had for _, kind, is_had, _ in found if kind != "SELECT")
+    except psycopg.Error as error:
+        raise storage_error(error, TransactionPhase.WORKING, doing="checking privileges") from error
+    is_reader = not any(is_granted for _, kind, is_granted, _ in rows if kind != "SELECT")
     missing = [
         f"GRANT {kind} ON {name} TO {role}"
-        for name, kind, is_had, role in found
+        for name, kind, is_had, role in rows
         if not is_had and not (may_only_read and is_reader and kind != "SELECT")
     ]
     if missing:
@@ -380,7 +394,7 @@ class Connections(OwnedByProcess):
         self._prepare = prepare
         self._threads = ThreadPoolExecutor(size, thread_name_prefix="landed-postgres")
         self._idle: list[psycopg.Connection[Any]] = []
-        self._running: set[_Call] = set()
+        self._running: set[_AbortHandle] = set()
         self._lock = threading.Lock()
         self._is_closed = False
         self.own()
@@ -408,7 +422,7 @@ class Connections(OwnedByProcess):
                 work may have been committed.
         """
         self.raise_if_inherited("this connection to PostgreSQL")
-        call = _Call()
+        call = _AbortHandle()
         loop = asyncio.get_running_loop()
         future = loop.run_in_executor(self._threads, self._run, work, call, phase, is_repeatable)
         try:
@@ -418,12 +432,12 @@ class Connections(OwnedByProcess):
             # Let running work finish, but do not let it occupy its thread indefinitely.
             loop.call_later(timeout_s, call.abort)
             raise
-        except TimeoutError as e:
+        except TimeoutError as error:
             has_begun = call.abort()
             raise StorageError(
                 f"{self._dsn.label} did not respond within {timeout_s:g} s.",
                 is_outcome_known=not (has_begun and phase is TransactionPhase.COMMITTING),
-            ) from e
+            ) from error
 
     def close(self) -> None:
         """Abort running work and close all connections. Does nothing in a forked child."""
@@ -438,48 +452,58 @@ class Connections(OwnedByProcess):
         self._threads.shutdown(wait=False, cancel_futures=True)
 
     def _run(
-        self, work: ConnectionWork[T], call: _Call, phase: TransactionPhase, is_repeatable: bool
+        self,
+        work: ConnectionWork[T],
+        call: _AbortHandle,
+        phase: TransactionPhase,
+        is_repeatable: bool,
     ) -> T:
         self._running.add(call)
         try:
-            return self._try(work, call, phase, is_repeatable)
+            return self._run_with_retry(work, call, phase, is_repeatable)
         finally:
             self._running.discard(call)
 
-    def _try(
-        self, work: ConnectionWork[T], call: _Call, phase: TransactionPhase, is_repeatable: bool
+    def _run_with_retry(
+        self,
+        work: ConnectionWork[T],
+        call: _AbortHandle,
+        phase: TransactionPhase,
+        is_repeatable: bool,
     ) -> T:
         while True:
-            connection, is_fresh = self._take(call)
+            connection, is_fresh = self._acquire(call)
             try:
                 return work(connection)
-            except psycopg.Error as e:
+            except psycopg.Error as error:
                 if not connection.broken:
-                    raise storage_error(e, phase) from e
+                    raise storage_error(error, phase) from error
                 # The idle connections are probably broken too.
                 self._drop_idle()
                 if is_fresh or not is_repeatable or call.is_aborted:
-                    raise storage_error(e, phase) from e
+                    raise storage_error(error, phase) from error
             finally:
-                self._put_back(connection, call)
+                self._release(connection, call)
 
-    def _take(self, call: _Call) -> tuple[psycopg.Connection[Any], bool]:
+    def _acquire(self, call: _AbortHandle) -> tuple[psycopg.Connection[Any], bool]:
         with self._lock:
-            known = self._idle.pop() if self._idle else None
-        connection = known or open_connection(self._dsn)
+            idle_connection = self._idle.pop() if self._idle else None
+        connection = idle_connection or open_connection(self._dsn)
         call.hold(connection)
         if call.is_aborted:
-            self._put_back(connection, call)
+            self._release(connection, call)
             raise StorageError("The database call was aborted before it started.")
-        if known is None and self._prepare is not None:
+        if idle_connection is None and self._prepare is not None:
             try:
                 self._prepare(connection)
-            except psycopg.Error as e:
+            except psycopg.Error as error:
                 connection.close()
-                raise storage_error(e, TransactionPhase.CONNECTING, doing=self._dsn.label) from e
-        return connection, known is None
+                raise storage_error(
+                    error, TransactionPhase.CONNECTING, doing=self._dsn.label
+                ) from error
+        return connection, idle_connection is None
 
-    def _put_back(self, connection: psycopg.Connection[Any], call: _Call) -> None:
+    def _release(self, connection: psycopg.Connection[Any], call: _AbortHandle) -> None:
         """Return an idle, healthy connection to the pool, and close any other."""
         call.release()
         is_clean = connection.info.transaction_status is TransactionStatus.IDLE
@@ -497,7 +521,7 @@ class Connections(OwnedByProcess):
             connection.close()
 
 
-class _Call:
+class _AbortHandle:
     """A handle that lets another thread abort a database call by shutting down its socket."""
 
     __slots__ = ("_connection", "_lock", "is_aborted")
@@ -526,7 +550,7 @@ class _Call:
             if self._connection is None:
                 return False
             with suppress(OSError, psycopg.Error):
-                ours = socket.socket(fileno=os.dup(self._connection.fileno()))
-                ours.shutdown(socket.SHUT_RDWR)
-                ours.close()
+                duplicate = socket.socket(fileno=os.dup(self._connection.fileno()))
+                duplicate.shutdown(socket.SHUT_RDWR)
+                duplicate.close()
             return True

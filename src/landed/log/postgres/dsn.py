@@ -22,7 +22,7 @@ from landed._internal.config import redacted
 from landed._internal.errors import ConfigurationError, install_hint
 
 SCHEME: Final = "postgresql://"
-HOW: Final = "postgresql://user@host[:port][,host2[:port]]/database?option=value"
+URL_FORM: Final = "postgresql://user@host[:port][,host2[:port]]/database?option=value"
 
 ConnectParameters = Callable[[], Mapping[str, str]]
 """A function that returns libpq's parameters for a new connection, such as a password that rotates."""
@@ -115,40 +115,40 @@ def parse_dsn(url: str, *, own: Collection[str] = (), password: str | None = Non
     from psycopg.conninfo import conninfo_to_dict, make_conninfo  # noqa: PLC0415
 
     if not url.startswith(SCHEME):
-        raise ConfigurationError(f"Invalid database URL {redacted(url)!r}. Use {HOW}")
+        raise ConfigurationError(f"Invalid database URL {redacted(url)!r}. Use {URL_FORM}")
     address, _, query = url.partition("?")
     user, _, _ = address.removeprefix(SCHEME).rpartition("@")
-    theirs, ours = _options(query, list_parameters(), own)
-    if ":" in user or _SECRETS & theirs.keys():
+    libpq_options, landed_options = _split_options(query, list_parameters(), own)
+    if ":" in user or _SECRETS & libpq_options.keys():
         raise ConfigurationError(
             "The URL must not contain a password, because process lists would show it. Use "
             "PGPASSWORD, PGPASSFILE or ?passfile=FILE."
         )
     try:
-        params = {**conninfo_to_dict(address), **theirs}
+        params = {**conninfo_to_dict(address), **libpq_options}
         if password is not None:
             params["password"] = password
     except ProgrammingError:
-        raise ConfigurationError(f"The database URL could not be parsed. Use {HOW}") from None
+        raise ConfigurationError(f"The database URL could not be parsed. Use {URL_FORM}") from None
     if not re.fullmatch(r"[\d,]*", str(params.get("port") or "")):
-        raise ConfigurationError(f"The database URL has an invalid port. Use {HOW}")
+        raise ConfigurationError(f"The database URL has an invalid port. Use {URL_FORM}")
     hosts = str(params.get("host", "") or "")
     if "," in hosts:
         params.setdefault("target_session_attrs", "read-write")
     database = params.get("dbname") or params.get("service") or "the default database"
     return Dsn(
         make_conninfo("", **{**_DEFAULTS, **params}),
-        ours,
+        landed_options,
         redacted(f"{database} at {hosts or 'the local server'}"),
     )
 
 
-def _options(
-    query: str, known: Collection[str], own: Collection[str]
+def _split_options(
+    query: str, libpq_names: Collection[str], own: Collection[str]
 ) -> tuple[dict[str, str], dict[str, str]]:
     """Split a query string into libpq's options and Landed's options."""
-    theirs: dict[str, str] = {}
-    ours: dict[str, str] = {}
+    libpq_options: dict[str, str] = {}
+    landed_options: dict[str, str] = {}
     for pair in filter(None, query.split("&")):
         name, equals, value = pair.partition("=")
         name = unquote(name)
@@ -157,10 +157,10 @@ def _options(
                 "An option in the URL has no '='. URL options must have the form name=value&name=value."
             )
         if name in own:
-            ours[name] = unquote(value)
-        elif name in known:
-            theirs[name] = unquote(value)
+            landed_options[name] = unquote(value)
+        elif name in libpq_names:
+            libpq_options[name] = unquote(value)
         else:
-            also = f" Landed's options are {', '.join(sorted(own))}." if own else ""
-            raise ConfigurationError(f"Unknown connection option {name!r}.{also}")
-    return theirs, ours
+            hint = f" Landed's options are {', '.join(sorted(own))}." if own else ""
+            raise ConfigurationError(f"Unknown connection option {name!r}.{hint}")
+    return libpq_options, landed_options

@@ -84,8 +84,8 @@ def migrate(
                     (part, step.number, step.oldest_compatible),
                 )
             phase = TransactionPhase.COMMITTING
-    except psycopg.Error as e:
-        raise storage_error(e, phase, doing=f"migrating the {part} tables") from e
+    except psycopg.Error as error:
+        raise storage_error(error, phase, doing=f"migrating the {part} tables") from error
     return tuple(step.number for step in missing)
 
 
@@ -99,8 +99,8 @@ def grant(connection: psycopg.Connection[Any], statements: Sequence[str]) -> Non
         with transaction(connection):
             for statement in statements:
                 connection.execute(statement.encode())
-    except psycopg.Error as e:
-        raise storage_error(e, TransactionPhase.WORKING, doing="granting privileges") from e
+    except psycopg.Error as error:
+        raise storage_error(error, TransactionPhase.WORKING, doing="granting privileges") from error
 
 
 def _make_schema(connection: psycopg.Connection[Any]) -> None:

@@ -205,26 +205,26 @@ def life_left_ms(*, batch_ms: int, newest_ms: int, life_ms: float) -> float:
     return life_ms - max(0, newest_ms - batch_ms)
 
 
-def merge(known: ExpiringResult[S], fresh: ExpiringResult[S]) -> ExpiringResult[S]:
+def merge(stored: ExpiringResult[S], new: ExpiringResult[S]) -> ExpiringResult[S]:
     """Combine two cache entries for the same request into one.
 
     The new entry has the result that ``choose_result`` selects, and the later expiry time.
     """
-    expires_at_ms = max(known.expires_at_ms, fresh.expires_at_ms)
-    return ExpiringResult(choose_result(known.recorded, fresh.recorded), expires_at_ms)
+    expires_at_ms = max(stored.expires_at_ms, new.expires_at_ms)
+    return ExpiringResult(choose_result(stored.recorded, new.recorded), expires_at_ms)
 
 
-def choose_result(known: RecordedResult[S], fresh: RecordedResult[S]) -> RecordedResult[S]:
+def choose_result(stored: RecordedResult[S], new: RecordedResult[S]) -> RecordedResult[S]:
     """Choose which of two results of the same command to return when the command is retried.
 
     A result from this service's own write is preferred to one from another client's write.
     Otherwise, the result with the higher aggregate version is chosen.
     """
-    is_better = (fresh.other_writer is None, fresh.version) > (
-        known.other_writer is None,
-        known.version,
+    is_better = (new.other_writer is None, new.version) > (
+        stored.other_writer is None,
+        stored.version,
     )
-    return fresh if is_better else known
+    return new if is_better else stored
 
 
 # --- Pure functions that fold batches into a state, shared by all projections.
@@ -241,7 +241,7 @@ class OwnWrites(NamedTuple):
     """The retry window plus its margin, in milliseconds."""
 
 
-class Folded(NamedTuple, Generic[S]):
+class FoldedPage(NamedTuple, Generic[S]):
     """The aggregate state and command results obtained by applying one page of events."""
 
     step: Advance[S]
@@ -270,7 +270,7 @@ def fold_page(
     domain: Domain[S],
     own_writes: OwnWrites,
     event_id: EventId | None,
-) -> Folded[S] | VersionGap:
+) -> FoldedPage[S] | VersionGap:
     """Apply consecutive event batches to an aggregate's state, and return the result.
 
     If the batches skip a version, return a ``VersionGap`` instead.
@@ -290,7 +290,7 @@ def fold_page(
     client_seq = view.client_seq
     newest_ms = max([view.newest_ms, *(batch.server_ms for batch in batches)])
     entries: dict[EventId, ResultEntry[S]] = {}
-    found: RecordedResult[S] | None = None
+    request_result: RecordedResult[S] | None = None
     for batch in batches:
         if batch.version != version + 1:
             return VersionGap(version + 1, batch.version)
@@ -299,7 +299,7 @@ def fold_page(
             batch_ms=batch.server_ms, newest_ms=newest_ms, life_ms=own_writes.life_ms
         )
         is_own = batch.client_id in own_writes.all_ids
-        has_result = life_ms > 0 or (is_own and _has(batch, event_id))
+        has_result = life_ms > 0 or (is_own and _has_event(batch, event_id))
         states: dict[EventId, S] = {}
         for event in batch.events:
             state = domain.fold(state, event, view.key)
@@ -307,10 +307,10 @@ def fold_page(
                 states[event.event_id] = state
         if batch.client_id == own_writes.client_id:
             client_seq = max(client_seq, *(event.client_seq for event in batch.events))
-        for request_id, after in states.items():
+        for request_id, state_after in states.items():
             derived = fingerprint_in(batch.events, request_id, view.key, domain)
             recorded = RecordedResult(
-                after,
+                state_after,
                 version,
                 derived and bytes(derived),
                 other_writer=None if is_own else batch.client_id,
@@ -320,16 +320,20 @@ def fold_page(
             if life_ms > 0:
                 entries[request_id] = ResultEntry(request_id, recorded, life_ms)
             if request_id == event_id:
-                found = recorded if found is None else choose_result(found, recorded)
+                request_result = (
+                    recorded if request_result is None else choose_result(request_result, recorded)
+                )
     step = Advance(
         view.key, view.version, state, version, client_seq, newest_ms, tuple(entries.values())
     )
-    if found is None:
-        found = view.recorded
+    if request_result is None:
+        request_result = view.recorded
     elif view.recorded is not None:
-        found = choose_result(view.recorded, found)
-    after_page = View(view.key, state, version, client_seq, view.client_seq_floor, newest_ms, found)
-    return Folded(step, after_page)
+        request_result = choose_result(view.recorded, request_result)
+    after_page = View(
+        view.key, state, version, client_seq, view.client_seq_floor, newest_ms, request_result
+    )
+    return FoldedPage(step, after_page)
 
 
 def from_snapshot(view: View[S], batches: Sequence[Batch], *, domain: Domain[S]) -> View[S] | None:
@@ -362,5 +366,5 @@ def fingerprint_in(
     return None
 
 
-def _has(batch: Batch, event_id: EventId | None) -> bool:
+def _has_event(batch: Batch, event_id: EventId | None) -> bool:
     return event_id is not None and any(event.event_id == event_id for event in batch.events)

@@ -55,12 +55,14 @@ class _Aggregate(Generic[S]):
     def store_results(self, entries: Iterable[ResultEntry[S]], now_ms: float) -> None:
         """Add command results to this aggregate's cache, occasionally deleting the expired ones."""
         for event_id, recorded, life_ms in entries:
-            known = self.recorded_results.get(event_id.int)
+            stored = self.recorded_results.get(event_id.int)
             entry = _tuple_new(ExpiringResult, (recorded, now_ms + life_ms))
-            self.recorded_results[event_id.int] = entry if known is None else merge(known, entry)
+            self.recorded_results[event_id.int] = entry if stored is None else merge(stored, entry)
         if len(self.recorded_results) >= self.sweep_at:
             self.recorded_results = {
-                i: k for i, k in self.recorded_results.items() if k.expires_at_ms > now_ms
+                event_id: entry
+                for event_id, entry in self.recorded_results.items()
+                if entry.expires_at_ms > now_ms
             }
             self.sweep_at = max(_SWEEP_MIN, 2 * len(self.recorded_results))
 

@@ -296,15 +296,15 @@ def submit_all(engine: Engine, requests: Sequence[Request]) -> asyncio.Future[li
     responses: list[LogResponse | None] = [None] * len(requests)
     missing = len(requests)
 
-    def done(at: int, response: LogResponse) -> None:
+    def done(index: int, response: LogResponse) -> None:
         nonlocal missing
-        responses[at] = response
+        responses[index] = response
         missing -= 1
         if not missing and not future.done():
             future.set_result([response for response in responses if response is not None])
 
-    for at, request in enumerate(requests):
-        engine.submit(request, MethodType(done, at))  # cheaper than functools.partial
+    for index, request in enumerate(requests):
+        engine.submit(request, MethodType(done, index))  # cheaper than functools.partial
     if not requests:
         future.set_result([])
     return future

@@ -45,7 +45,7 @@ def list_page(
         done(Misrouted(True, num_shards, "there is no such shard"))
         return
 
-    def found(page: LogResponse) -> None:
+    def on_feed_page(page: LogResponse) -> None:
         if not isinstance(page, FeedPage):
             done(page)
             return
@@ -59,18 +59,18 @@ def list_page(
         else:
             newest = {entry.key: entry for entry in entries if entry.kind is not FeedKind.TRIMMED}
 
-            def looked_up(future: asyncio.Future[list[LogResponse]]) -> None:
+            def on_details(future: asyncio.Future[list[LogResponse]]) -> None:
                 responses = future.result()
-                rows = _current(list(newest.values()), responses, is_last=cursor is None)
+                rows = _build_rows(list(newest.values()), responses, is_last=cursor is None)
                 done(ListedAggregates(rows, cursor))
 
             details = submit_all(engine, [GetDetails(key) for key in newest])
-            details.add_done_callback(looked_up)
+            details.add_done_callback(on_details)
 
     if request.shard:
-        found(FeedPage((), 0, True))
+        on_feed_page(FeedPage((), 0, True))
     else:
-        engine.submit(FeedRead(request.cursor or 0), found)
+        engine.submit(FeedRead(request.cursor or 0), on_feed_page)
 
 
 def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
@@ -81,7 +81,7 @@ def _is_wanted(request: ListRequest, entry: FeedEntry) -> bool:
     return request.org in (None, entry.key.org)
 
 
-def _current(
+def _build_rows(
     entries: Sequence[FeedEntry], responses: Sequence[LogResponse], *, is_last: bool
 ) -> tuple[ListedAggregate, ...]:
     """Return the rows of an aggregate listing for one page of log entries.
@@ -93,15 +93,16 @@ def _current(
     return tuple(
         ListedAggregate(
             entry.key,
-            found.is_deleted,
-            found.first_version,
-            0 if found.is_deleted else found.version,
-            0 if found.is_deleted else found.last_server_ms,
+            details.is_deleted,
+            details.first_version,
+            0 if details.is_deleted else details.version,
+            0 if details.is_deleted else details.last_server_ms,
         )
-        for entry, found in zip(entries, responses, strict=True)
-        if isinstance(found, Details)
+        for entry, details in zip(entries, responses, strict=True)
+        if isinstance(details, Details)
         and (
             is_last
-            or (found.version, found.is_deleted) == (entry.version, entry.kind is FeedKind.DELETED)
+            or (details.version, details.is_deleted)
+            == (entry.version, entry.kind is FeedKind.DELETED)
         )
     )

@@ -52,7 +52,7 @@ async def open_memory(
     return writer
 
 
-class _Entry(NamedTuple):
+class _StoredEntry(NamedTuple):
     """A record of one append, trim or delete in the log. Its events are stored separately."""
 
     position: int
@@ -70,11 +70,11 @@ class MemoryStore:
 
     def __init__(self, limits: Limits, *, log_id: UUID) -> None:
         self._lock = threading.Lock()
-        self._frozen = (limits.num_shards, limits.routing_rule)
+        self._sharding = (limits.num_shards, limits.routing_rule)
         self._heads: dict[AggregateKey, Head] = {}
         self._sequences: dict[tuple[AggregateKey, ClientId], int] = {}
         self._generations: dict[tuple[AggregateKey, int], dict[int, Batch]] = {}
-        self._entries: list[_Entry] = []
+        self._entries: list[_StoredEntry] = []
         self._dead: deque[tuple[AggregateKey, int, int]] = deque()
         self._last_ms = 0
         self.identity = LogIdentity(log_id, 0)
@@ -88,10 +88,10 @@ class MemoryStore:
         Raises:
             IncompatibleStorageError: The shard count or routing rule differs.
         """
-        if self._frozen != (limits.num_shards, limits.routing_rule):
+        if self._sharding != (limits.num_shards, limits.routing_rule):
             raise IncompatibleStorageError(
-                f"The log was created with {self._frozen[0]} shards and routing rule "
-                f"{self._frozen[1]}. Open it with the same settings."
+                f"The log was created with {self._sharding[0]} shards and routing rule "
+                f"{self._sharding[1]}. Open it with the same settings."
             )
 
     def open(self) -> tuple[int, int]:
@@ -120,9 +120,9 @@ class MemoryStore:
         """Apply a list of validated appends, trims and deletes to the in-memory log atomically."""
         with self._lock:
             for staged in group:
-                self._take(staged)
+                self._apply(staged)
 
-    def _take(self, staged: Staged) -> None:
+    def _apply(self, staged: Staged) -> None:
         key = staged.key
         head = staged.head
         version = head.version
@@ -138,7 +138,9 @@ class MemoryStore:
             self._dead.append((key, head.generation, head.version + 1))
         self._heads[key] = head
         self._last_ms = max(self._last_ms, head.last_ms)
-        self._entries.append(_Entry(staged.position, key, staged.kind, head.generation, version))
+        self._entries.append(
+            _StoredEntry(staged.position, key, staged.kind, head.generation, version)
+        )
 
     def read(
         self, read: Read, head: Head, budget: int
@@ -179,11 +181,14 @@ class MemoryStore:
         The response is ``AggregateMissing`` after a delete, and ``BelowFirstVersion`` after a trim.
         If neither happened, raise ``StorageDamagedError``. See rule R11 in docs/development/rules.
         """
-        now = self._heads[read.key]
-        if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
+        current_head = self._heads[read.key]
+        if (
+            current_head.lifecycle is not Lifecycle.LIVE
+            or current_head.generation != head.generation
+        ):
             return AggregateMissing(read.key)
-        if read.filters.from_version < now.first_version:
-            return BelowFirstVersion(read.filters.from_version, now.first_version)
+        if read.filters.from_version < current_head.first_version:
+            return BelowFirstVersion(read.filters.from_version, current_head.first_version)
         raise StorageDamagedError(
             f"The in-memory log is corrupt. Version {version} of aggregate {read.key} is missing."
         )
@@ -199,18 +204,18 @@ class MemoryStore:
         next_after = read.after
         with self._lock:
             start = bisect_right(self._entries, read.after, key=lambda entry: entry.position)
-            for at in range(start, len(self._entries)):
-                made = self._feed_entry(self._entries[at])
-                if made is not None:
-                    size = _OVERHEAD if made.batch is None else _size(made.batch)
+            for index in range(start, len(self._entries)):
+                feed_entry = self._feed_entry(self._entries[index])
+                if feed_entry is not None:
+                    size = _OVERHEAD if feed_entry.batch is None else _size(feed_entry.batch)
                     if entries and (len(entries) >= read.limit or spent + size > budget):
                         return FeedPage(tuple(entries), next_after, False)
-                    entries.append(made)
+                    entries.append(feed_entry)
                     spent += size
-                next_after = self._entries[at].position
+                next_after = self._entries[index].position
         return FeedPage(tuple(entries), next_after, True)
 
-    def _feed_entry(self, entry: _Entry) -> FeedEntry | None:
+    def _feed_entry(self, entry: _StoredEntry) -> FeedEntry | None:
         """Return a log record with its events, or None if they were trimmed or deleted."""
         if entry.kind is not FeedKind.WRITTEN:
             return FeedEntry(entry.position, entry.key, entry.kind, None, entry.version)
@@ -236,12 +241,12 @@ class MemoryStore:
             while self._dead and dropped < _RECLAIM_SLICE:
                 key, generation, below = self._dead[0]
                 by_version = self._generations.get((key, generation), {})
-                gone = [version for version in by_version if version < below][
+                versions = [version for version in by_version if version < below][
                     : _RECLAIM_SLICE - dropped
                 ]
-                for version in gone:
+                for version in versions:
                     del by_version[version]
-                dropped += len(gone)
+                dropped += len(versions)
                 if not any(version < below for version in by_version):
                     self._dead.popleft()
                 if not by_version:

@@ -13,7 +13,7 @@ from landed.log.errors import UndecodableEventError
 from landed.log.ids import ClientId, EventId
 from landed.log.model import Batch, Event
 from landed.log.projections.base import (
-    Folded,
+    FoldedPage,
     OwnWrites,
     VersionGap,
     View,
@@ -47,9 +47,9 @@ def _batch(
 
 def _fold(
     batches: list[Batch], view: View[int] = FRESH, event_id: EventId | None = None
-) -> Folded[int]:
+) -> FoldedPage[int]:
     folded = fold_page(view, batches, domain=Accounts(), own_writes=OURS, event_id=event_id)
-    assert isinstance(folded, Folded)
+    assert isinstance(folded, FoldedPage)
     return folded
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from landed.log.model import ANY, NEVER, Event, Head, Lifecycle, Trim
 from landed.log.model.requests import PlainWrite
 from landed.log.model.validation import validate_trim, validate_write
-from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
+from landed.log.storage.group_commit.uncommitted import CommitGroup, UncommittedState
 from landed.log.storage.interface import Stored
 from tests.conformance.suite.trial import A, B, key
 
@@ -29,7 +29,7 @@ def known(head: Head) -> UncommittedState:
     uncommitted.finish_lookup(
         [key(1)], pairs, Stored({key(1): head}, {} if head is NEVER else {(key(1), A): 20})
     )
-    uncommitted.begin(Group())
+    uncommitted.begin(CommitGroup())
     return uncommitted
 
 

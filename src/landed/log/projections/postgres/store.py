@@ -374,12 +374,12 @@ class PostgresProjection(Generic[S]):
             await self._connections.run(
                 self._prepare, timeout_s=OPEN_TIMEOUT_S, phase=TransactionPhase.COMMITTING
             )
-        except StorageError as e:
-            if "startup parameter" in str(e):
+        except StorageError as error:
+            if "startup parameter" in str(error):
                 raise ConfigurationError(
                     "A connection pooler rejected the session settings. Add ?prepare=off to "
-                    f"the URL. ({e})"
-                ) from e
+                    f"the URL. ({error})"
+                ) from error
             raise
 
     async def load(
@@ -400,12 +400,12 @@ class PostgresProjection(Generic[S]):
 
     async def advance(self, step: Advance[S], /) -> bool:
         """Store an aggregate's new state and version. See ``Projection.advance``."""
-        ((is_taken, _),) = await self._execute(ADVANCE, self._steps([step]))
-        return bool(is_taken)
+        ((is_stored, _),) = await self._execute(ADVANCE, self._step_parameters([step]))
+        return bool(is_stored)
 
     async def record(self, steps: Sequence[Advance[S]], /) -> None:
         """Store the new states and command results after a write. See ``Projection.record``."""
-        await self._execute(RECORD, self._steps(steps))
+        await self._execute(RECORD, self._step_parameters(steps))
 
     async def raise_floor(self, key: AggregateKey, client_seq: int, /) -> None:
         """Record that this service has used sequence numbers up to ``client_seq`` on an aggregate.
@@ -416,7 +416,7 @@ class PostgresProjection(Generic[S]):
         await self._execute(
             RAISE_FLOOR,
             {
-                "fold": self._known_fold(),
+                "fold": self._require_fold(),
                 "org": key.org,
                 "type": key.type,
                 "id": key.id,
@@ -454,7 +454,7 @@ class PostgresProjection(Generic[S]):
         swept = 0
         for _ in range(SWEEPS_MAX):
             count = await self._connections.run(
-                lambda c: c.execute(SWEEP, {"limit": SWEEP_ROWS}).rowcount,
+                lambda connection: connection.execute(SWEEP, {"limit": SWEEP_ROWS}).rowcount,
                 timeout_s=self._timeout_s,
                 phase=TransactionPhase.COMMITTING,
                 is_repeatable=True,
@@ -472,19 +472,19 @@ class PostgresProjection(Generic[S]):
                 await self._find_fold()
                 await self.sweep()
                 await self._connections.run(
-                    lambda c: c.execute(SWEEP_FOLDS, {"limit": SWEEP_ROWS}),
+                    lambda connection: connection.execute(SWEEP_FOLDS, {"limit": SWEEP_ROWS}),
                     timeout_s=self._timeout_s,
                     phase=TransactionPhase.COMMITTING,
                 )
-            except StorageError as e:
-                self._on_event("projection.not_swept", {"error": str(e)})
+            except StorageError as error:
+                self._on_event("projection.not_swept", {"error": str(error)})
 
     async def _find_fold(self) -> None:
         """Look up and remember the database id under which the current log's states are cached."""
         log = self._log
         if log is None:
             return
-        ((fold,),) = await self._execute(BIND_LOG, self._place(*log))
+        ((fold,),) = await self._execute(BIND_LOG, self._fold_parameters(*log))
         if self._log == log:
             self._fold = fold
 
@@ -505,12 +505,12 @@ class PostgresProjection(Generic[S]):
             work, timeout_s=self._timeout_s, phase=phase, is_repeatable=True
         )
 
-    def _known_fold(self) -> int:
+    def _require_fold(self) -> int:
         if self._fold is None:
             raise StorageError("The projection is not bound to a log yet. Call `bind_log` first.")
         return self._fold
 
-    def _place(self, log_id: UUID, restore_epoch: int) -> dict[str, object]:
+    def _fold_parameters(self, log_id: UUID, restore_epoch: int) -> dict[str, object]:
         return {
             "projection": self._name,
             "client_id": self._client_id,
@@ -526,18 +526,20 @@ class PostgresProjection(Generic[S]):
             floor,
             newest_ms,
             state,
-            at,
+            result_version,
             is_exact,
             fingerprint,
             writer,
             result_state,
         ) = row
         recorded = None
-        if at is not None:
-            recorded = RecordedResult(self._state(result_state), at, fingerprint, is_exact, writer)
+        if result_version is not None:
+            recorded = RecordedResult(
+                self._decode_state(result_state), result_version, fingerprint, is_exact, writer
+            )
         return View(
             key,
-            self._state(state) if version else domain.initial(key),
+            self._decode_state(state) if version else domain.initial(key),
             version or 0,
             int(client_seq or 0),
             int(floor or 0),
@@ -545,22 +547,22 @@ class PostgresProjection(Generic[S]):
             recorded,
         )
 
-    def _state(self, data: bytes) -> S:
+    def _decode_state(self, data: bytes) -> S:
         try:
             return self._decode(data)
-        except msgspec.DecodeError as e:
+        except msgspec.DecodeError as error:
             raise IncompatibleStorageError(
                 f"Projection {self._name!r} contains states that cannot be decoded as "
                 f"{self._state_type}. Use another name, or run `landed log projection "
-                f"rebuild`. ({e})"
+                f"rebuild`. ({error})"
             ) from None
 
-    def _steps(self, steps: Sequence[Advance[S]]) -> dict[str, object]:
+    def _step_parameters(self, steps: Sequence[Advance[S]]) -> dict[str, object]:
         """Convert aggregate updates to SQL parameters, with one array per column."""
         entries = [(step.key, entry) for step in steps for entry in step.entries]
         return {
             **_keys([step.key for step in steps]),
-            "fold": self._known_fold(),
+            "fold": self._require_fold(),
             "bases": [Int8(step.base) for step in steps],
             "versions": [Int8(step.version) for step in steps],
             "client_seqs": [Decimal(step.client_seq) for step in steps],
@@ -635,22 +637,22 @@ def rebuild(url: str, name: str) -> int:
     """
     with checks.open_connection(parse_dsn(url, own=("prepare",))) as connection:
         try:
-            begun = connection.execute(REBUILD, {"projection": name}).rowcount
-            known = connection.execute(
+            reset_count = connection.execute(REBUILD, {"projection": name}).rowcount
+            rows = connection.execute(
                 "SELECT name FROM landed.landed_projections ORDER BY 1"
             ).fetchall()
         except psycopg.errors.UndefinedTable:
             raise ConfigurationError(
                 "There is no projection in this database. Check the URL."
             ) from None
-        except psycopg.Error as e:
-            raise storage_error(e, TransactionPhase.COMMITTING) from e
-    if (name,) not in known:
-        names = ", ".join(row[0] for row in known) or "none"
+        except psycopg.Error as error:
+            raise storage_error(error, TransactionPhase.COMMITTING) from error
+    if (name,) not in rows:
+        names = ", ".join(row[0] for row in rows) or "none"
         raise ConfigurationError(
             f"No projection is named {name!r}. Available projections: {names}."
         )
-    return begun
+    return reset_count
 
 
 def _prepare_nothing(connection: psycopg.Connection[Any]) -> None:
@@ -666,12 +668,12 @@ def _keys(keys: Iterable[AggregateKey]) -> dict[str, object]:
     }
 
 
-def _differences(found: Mapping[str, object], wanted: Mapping[str, object]) -> str:
-    names = sorted(found.keys() | wanted.keys())
+def _differences(stored: Mapping[str, object], configured: Mapping[str, object]) -> str:
+    names = sorted(stored.keys() | configured.keys())
     return ", ".join(
-        f"{name} is {wanted.get(name)!r} here and {found.get(name)!r} in the database"
+        f"{name} is {configured.get(name)!r} here and {stored.get(name)!r} in the database"
         for name in names
-        if found.get(name) != wanted.get(name)
+        if stored.get(name) != configured.get(name)
     )
 
 

@@ -33,7 +33,7 @@ from landed.log.model.requests import PlainWrite, build_details
 from landed.log.storage.group_commit.scheduling import CommitTiming, run_inline
 from landed.log.storage.group_commit.uncommitted import (
     CacheMiss,
-    Group,
+    CommitGroup,
     UncommittedState,
     WriterOfAggregate,
 )
@@ -78,7 +78,7 @@ class CacheLoader:
         self._store = store
         self._uncommitted = uncommitted
         self._executor = executor
-        self._loaded = loaded
+        self._on_loaded = loaded
         self._loop = asyncio.get_running_loop()
         # In order of arrival. The keys are built-in types, which hash faster.
         self._keys: dict[bytes, AggregateKey] = {}
@@ -95,9 +95,9 @@ class CacheLoader:
         Return False if everything is already cached.
         """
         keys, pairs = self._uncommitted.uncached_parts(change)
-        if is_cold := bool(keys or pairs):
+        if has_misses := bool(keys or pairs):
             self.request(keys, pairs)
-        return is_cold
+        return has_misses
 
     def request(self, keys: Iterable[AggregateKey], pairs: Iterable[_KeyAndClient]) -> None:
         """Schedule loading of aggregate versions and client sequence numbers into the cache.
@@ -121,11 +121,11 @@ class CacheLoader:
         self._busy_pairs = self._pairs
         self._pairs = {}
         self._uncommitted.begin_lookup()
-        wanted = list(self._busy_keys.values()), list(self._busy_pairs.values())
+        lookup = list(self._busy_keys.values()), list(self._busy_pairs.values())
         if self._pace.is_fast:
-            self._finish(run_inline(self._load, *wanted))
+            self._finish(run_inline(self._load, *lookup))
         else:
-            future = self._loop.run_in_executor(self._executor, self._load, *wanted)
+            future = self._loop.run_in_executor(self._executor, self._load, *lookup)
             future.add_done_callback(self._finish)
 
     def _load(self, keys: list[AggregateKey], pairs: list[_KeyAndClient]) -> tuple[Stored, Damaged]:
@@ -141,21 +141,21 @@ class CacheLoader:
             pass  # the loop below identifies the corrupt aggregates
         finally:
             self._pace.record(self._clock.monotonic_ms() - began_ms)
-        found = Stored({}, {})
+        stored = Stored({}, {})
         damaged = {}
-        wanted = set(keys)
+        requested_keys = set(keys)
         pairs_of = defaultdict(list)
         for pair in pairs:
             pairs_of[pair[0]].append(pair)
         for key in dict.fromkeys([*keys, *pairs_of]):
             try:
-                part = self._store.load([key] if key in wanted else [], pairs_of[key])
+                part = self._store.load([key] if key in requested_keys else [], pairs_of[key])
             except StorageDamagedError as error:
                 damaged[key] = error
             else:
-                found.heads.update(part.heads)
-                found.sequences.update(part.sequences)
-        return found, damaged
+                stored.heads.update(part.heads)
+                stored.sequences.update(part.sequences)
+        return stored, damaged
 
     def _finish(self, future: asyncio.Future[tuple[Stored, Damaged]]) -> None:
         keys = list(self._busy_keys.values())
@@ -174,7 +174,7 @@ class CacheLoader:
             self._uncommitted.cancel_lookup()
         self._is_busy = False
         self.request((), ())
-        self._loaded(error, damaged)
+        self._on_loaded(error, damaged)
 
 
 # --- An in-memory buffer of the latest feed entries.
@@ -204,7 +204,7 @@ class RecentEntries:
         self._is_followed = False
         """Whether the feed has been read. Buffering slows writes, so it starts only then."""
 
-    def add(self, group: Group) -> None:
+    def add(self, group: CommitGroup) -> None:
         """Add a finished commit's log entries to the in-memory buffer of recent entries.
 
         The buffer is cleared instead if the commit removes events or no client has read the change
@@ -233,15 +233,22 @@ class RecentEntries:
             if staged[-1].position <= read.after:
                 break
             newer.append(staged)
-        found = [one for staged in reversed(newer) for one in staged if one.position > read.after]
+        changes = [
+            change
+            for staged in reversed(newer)
+            for change in staged
+            if change.position > read.after
+        ]
         entries = tuple(
             [
-                FeedEntry(one.position, one.key, one.kind, one.batch, one.head.version)
-                for one in found[: read.limit]
+                FeedEntry(
+                    change.position, change.key, change.kind, change.batch, change.head.version
+                )
+                for change in changes[: read.limit]
             ]
         )
         next_after = entries[-1].position if entries else read.after
-        return FeedPage(entries, next_after, len(entries) == len(found))
+        return FeedPage(entries, next_after, len(entries) == len(changes))
 
 
 # --- Reads of pages, aggregate details and the feed. They see only durable state.
@@ -255,7 +262,7 @@ class _PageRead(NamedTuple):
     done: ResponseCallback
 
 
-class _Waiter(NamedTuple):
+class _FeedWaiter(NamedTuple):
     """A long-poll request that is waiting for new log entries, with its callback and timeout."""
 
     read: FeedRead
@@ -291,9 +298,9 @@ class LogReader:
         self._on_event = on_event
         self._on_finished = on_finished
         self._loop = asyncio.get_running_loop()
-        self._cold: list[tuple[Read | GetDetails, ResponseCallback]] = []
+        self._waiting_for_cache: list[tuple[Read | GetDetails, ResponseCallback]] = []
         self._queued: list[_PageRead] = []
-        self._waiters: dict[int, _Waiter] = {}
+        self._waiters: dict[int, _FeedWaiter] = {}
         self._waiter_id = 0
         self._running = 0
         self._overtaken: list[tuple[Read, ResponseCallback, LogResponse]] = []
@@ -306,7 +313,7 @@ class LogReader:
     @property
     def is_idle(self) -> bool:
         """Whether no reads of the log are queued or running. Waits for new entries do not count."""
-        return not (self._cold or self._queued or self._running)
+        return not (self._waiting_for_cache or self._queued or self._running)
 
     def submit(self, request: Read | GetDetails | FeedRead, done: ResponseCallback) -> None:
         """Start a read request, and call ``done`` with its response.
@@ -319,7 +326,7 @@ class LogReader:
         try:
             response = self._decide(request, done)
         except CacheMiss:
-            self._cold.append((request, done))
+            self._waiting_for_cache.append((request, done))
             self._loader.request((request.key,), ())
             return
         if response is not None:
@@ -347,10 +354,10 @@ class LogReader:
         self._queued.append(_PageRead(request, head, done))
         return None
 
-    def loaded(self, error: BaseException | None, damaged: Damaged) -> None:
+    def on_loaded(self, error: BaseException | None, damaged: Damaged) -> None:
         """Resume the reads that were waiting for their aggregate to be loaded into the cache."""
-        cold = self._cold
-        self._cold = []
+        cold = self._waiting_for_cache
+        self._waiting_for_cache = []
         for request, done in cold:
             failure = error or damaged.get(request.key)
             if failure is None:
@@ -365,8 +372,8 @@ class LogReader:
         queued = self._queued
         self._queued = []
         share = -(-len(queued) // self._limits.readers_max)
-        for at in range(0, len(queued), share):
-            part = queued[at : at + share]
+        for start in range(0, len(queued), share):
+            part = queued[start : start + share]
             self._running += 1
             future = self._loop.run_in_executor(self._executor, self._read_part, part)
             future.add_done_callback(partial(self._finish_part, part))
@@ -409,13 +416,13 @@ class LogReader:
     def _is_outdated(self, read: Read, head: Head) -> bool:
         """Return whether a trim or delete during this read may have removed some of its events."""
         try:
-            now = self._uncommitted.visible(read.key)
+            current_head = self._uncommitted.visible(read.key)
         except CacheMiss:
             return True
         return (
-            now.lifecycle is not Lifecycle.LIVE
-            or now.generation != head.generation
-            or now.first_version > read.filters.from_version
+            current_head.lifecycle is not Lifecycle.LIVE
+            or current_head.generation != head.generation
+            or current_head.first_version > read.filters.from_version
         )
 
     # --- the feed
@@ -427,7 +434,7 @@ class LogReader:
             wait_s = min(read.wait_ms / 1000, self._limits.feed_wait_max_s)
             self._waiter_id += 1
             timer = self._loop.call_later(wait_s, self._expire, self._waiter_id)
-            self._waiters[self._waiter_id] = _Waiter(read, done, timer)
+            self._waiters[self._waiter_id] = _FeedWaiter(read, done, timer)
         else:
             done(FeedPage((), read.after, True))
 
@@ -436,7 +443,7 @@ class LogReader:
         waiter.timer.cancel()
         waiter.done(FeedPage((), waiter.read.after, True))
 
-    def published(self, group: Group) -> None:
+    def on_published(self, group: CommitGroup) -> None:
         """Make a finished commit available to readers of the change feed.
 
         Its entries are added to the in-memory buffer, and long polls that wait for them are woken.
@@ -447,13 +454,13 @@ class LogReader:
         self._overtaken = []
         for page_read, done, _ in overtaken:
             self.submit(page_read, done)
-        together: dict[FeedRead, list[ResponseCallback]] = {}
+        callbacks_by_read: dict[FeedRead, list[ResponseCallback]] = {}
         for waiter_id, waiter in list(self._waiters.items()):
             if waiter.read.after < position:
                 del self._waiters[waiter_id]
                 waiter.timer.cancel()
-                together.setdefault(waiter.read, []).append(waiter.done)
-        for read, callbacks in together.items():
+                callbacks_by_read.setdefault(waiter.read, []).append(waiter.done)
+        for read, callbacks in callbacks_by_read.items():
             self._fetch(read, callbacks)
 
     def end_waiting(self) -> None:

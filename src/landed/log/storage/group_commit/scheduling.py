@@ -18,7 +18,11 @@ from landed.log.ids import AggregateKey
 from landed.log.limits import Limits
 from landed.log.model import Mutation
 from landed.log.model.requests import PlainWrite, keys_of
-from landed.log.storage.group_commit.uncommitted import Group, WriterOfAggregate, size_of_change
+from landed.log.storage.group_commit.uncommitted import (
+    CommitGroup,
+    WriterOfAggregate,
+    size_of_change,
+)
 from landed.log.storage.interface import LogStore, ResponseCallback, Staged
 
 # --- Test hooks that pause, slow down or fail a flush. They are inactive in production.
@@ -55,10 +59,10 @@ class FlushGate:
     def release(self) -> None:
         """Allow commits again after ``hold``, and start the one that was waiting, if any."""
         self._is_held = False
-        held = self._held
+        held_flush = self._held
         self._held = None
-        if held is not None:
-            held()
+        if held_flush is not None:
+            held_flush()
 
     def enter(self, loop: asyncio.AbstractEventLoop, flush: Callable[[], None]) -> None:
         """Start a commit by calling ``flush``: now, or later if a test pauses or delays commits."""
@@ -184,7 +188,7 @@ class Committer:
         self.timing = CommitTiming(inline_ms)
         """Recent durations of commits."""
 
-    def begin(self, group: Group, *, is_store_free: bool) -> asyncio.Future[None]:
+    def begin(self, group: CommitGroup, *, is_store_free: bool) -> asyncio.Future[None]:
         """Start a commit and return a future for the result of ``LogStore.commit``.
 
         ``is_store_free`` means that the writer thread is idle, so the event loop may use the store.
@@ -361,13 +365,13 @@ class WaitingChanges(Generic[_W]):
 
         For each removed request, return its response callback and its first matching key.
         """
-        taken = []
+        removed = []
         for arrival in self.take_all():
-            if named := [key for key in keys_of(arrival.change) if key in keys]:
-                taken.append((arrival.done, named[0]))
+            if affected_keys := [key for key in keys_of(arrival.change) if key in keys]:
+                removed.append((arrival.done, affected_keys[0]))
             else:
                 self.wait(arrival)
-        return taken
+        return removed
 
     def needed(self) -> Iterator[WriterOfAggregate]:
         """Yield the (aggregate key, client id) pairs of all queued requests.
@@ -378,7 +382,7 @@ class WaitingChanges(Generic[_W]):
             for key in keys_of(arrival.change):
                 yield key.packed, arrival.change.client_id.int
 
-    def defer(self, change: Mutation, done: ResponseCallback, group: Group) -> None:
+    def defer(self, change: Mutation, done: ResponseCallback, group: CommitGroup) -> None:
         """Postpone a request whose result depends on the uncommitted changes in ``group``.
 
         The request is validated again once the commit of ``group`` has succeeded or failed.
@@ -386,7 +390,7 @@ class WaitingChanges(Generic[_W]):
         group.deferred.append((change, done))
         self._count(change)
 
-    def take_deferred(self, group: Group) -> list[WaitingChange]:
+    def take_deferred(self, group: CommitGroup) -> list[WaitingChange]:
         """Return the requests that were postponed until the commit of ``group`` finished.
 
         They no longer count toward the queue's size limits.

@@ -79,12 +79,12 @@ class ClientIdCache:
     def shared(self, write: Write) -> Write:
         """Return an equal write that reuses the cached client id object, to save memory."""
         client_id = write.client_id
-        known = self._known.setdefault(client_id.int, client_id)
-        if known is client_id:
+        cached_id = self._known.setdefault(client_id.int, client_id)
+        if cached_id is client_id:
             if len(self._known) > WRITERS_MAX:
                 self._known.clear()
             return write
-        return _new_tuple(Write, (known, write.parts, write.user_id))
+        return _new_tuple(Write, (cached_id, write.parts, write.user_id))
 
 
 # --- A group of accepted changes that share one flush, with their callbacks.
@@ -104,7 +104,7 @@ _KIND_WRITTEN: Final = FeedKind.WRITTEN  # enum member lookups are slow
 _new = tuple.__new__
 
 
-class Group:
+class CommitGroup:
     """A set of changes that are committed in one transaction, and succeed or fail together."""
 
     __slots__ = (
@@ -150,8 +150,8 @@ class Group:
         seqs = self._seqs
         for staged in self.staged[self._gathered :]:
             if staged.appended is not None:
-                one = (staged.key.packed, staged.client_id.int)
-                seqs[one] = max(seqs.get(one, 0), staged.highest_seq)
+                staged_pair = (staged.key.packed, staged.client_id.int)
+                seqs[staged_pair] = max(seqs.get(staged_pair, 0), staged.highest_seq)
         self._gathered = len(self.staged)
         return seqs.get(pair)
 
@@ -170,7 +170,7 @@ class Group:
             _, head, highest_seq = step
             position += 1
             events = part.events
-            numbered = _numbered(events, head.event_seq - len(events))
+            numbered = _number_events(events, head.event_seq - len(events))
             self.staged.append(
                 Staged(state.key, _KIND_WRITTEN, position, head, numbered, highest_seq, state)
             )
@@ -195,7 +195,7 @@ class Group:
 
 
 @lru_cache(4096)
-def appended(version: int) -> Appended:
+def appended_response(version: int) -> Appended:
     """Return the success response for a write that brought one aggregate to ``version``.
 
     The objects are cached, because most versions are small numbers.
@@ -210,7 +210,7 @@ def size_of(events: Sequence[Event]) -> int:
     return sum([len(event.value) for event in events]) + EVENT_OVERHEAD * len(events)
 
 
-def _numbered(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
+def _number_events(events: tuple[Event, ...], event_seq: int) -> tuple[Event, ...]:
     """Return copies of the events with consecutive sequence numbers, from ``event_seq + 1``.
 
     The server assigns these numbers, so any ``event_seq`` that the client sent is overwritten.
@@ -228,7 +228,7 @@ def largest_value(limits: Limits) -> int:
     return limits.max_request_size // 3 - EVENT_OVERHEAD
 
 
-def too_large(change: Mutation, limits: Limits) -> TooLarge | None:
+def check_size(change: Mutation, limits: Limits) -> TooLarge | None:
     """Return ``TooLarge`` for a write that exceeds the server's limits, otherwise None.
 
     Without this check, an in-process caller could store a batch that a server cannot return.
@@ -237,7 +237,7 @@ def too_large(change: Mutation, limits: Limits) -> TooLarge | None:
     if not isinstance(change, Write):
         return None
     # The encoded size is under three times the estimate, so few writes need encoding here.
-    if 3 * (about := size_of_change(change)) <= allowed and about < _MANY_EVENTS:
+    if 3 * (estimate := size_of_change(change)) <= allowed and estimate < _MANY_EVENTS:
         return None
     if (events := sum(len(part.events) for part in change.parts)) > EVENTS_MAX:
         return TooLarge(events, EVENTS_MAX, "events")
@@ -285,12 +285,12 @@ class UncommittedState:
         # Dicts in order of use. An OrderedDict would need 100 more bytes per aggregate.
         self._states: dict[bytes, AggregateState] = {}
         self._sequences: dict[WriterOfAggregate, int] = {}
-        self._pending: deque[Group] = deque()
+        self._pending: deque[CommitGroup] = deque()
         """Groups of accepted changes that are not yet visible, in order."""
         self._lookups = 0
         self._heads_max = heads_max
         self._sequences_max = sequences_max
-        self._published: list[Group] | None = None
+        self._published: list[CommitGroup] | None = None
 
     # --- state for validation
 
@@ -332,8 +332,8 @@ class UncommittedState:
         if state.pending_client == client_id.int:
             return state.pending_seq
         pair = (key.packed, client_id.int)
-        found = [group.highest_seq(pair) for group in self._pending]
-        return max([seq for seq in found if seq is not None], default=None)
+        seqs = [group.highest_seq(pair) for group in self._pending]
+        return max([seq for seq in seqs if seq is not None], default=None)
 
     # --- state for readers
 
@@ -364,7 +364,7 @@ class UncommittedState:
 
     # --- changes
 
-    def begin(self, group: Group) -> None:
+    def begin(self, group: CommitGroup) -> None:
         """Start tracking ``group``, a set of log changes that will be committed together."""
         self._pending.append(group)
 
@@ -405,9 +405,9 @@ class UncommittedState:
         if type_major == 0:
             return None
         key = state.key
-        taken = state.highest_seq
+        committed_seq = state.highest_seq
         rejection = check_version_and_sequence(
-            key, write.expected_version, version, seq, seq, taken, in_flight, seq_jump_max
+            key, write.expected_version, version, seq, seq, committed_seq, in_flight, seq_jump_max
         )
         if rejection is not None:
             return None
@@ -442,7 +442,7 @@ class UncommittedState:
         ``client_id`` is None for a trim or delete. The caller adds the changes to the next commit.
         """
         client = None if client_id is None else client_id.int
-        found = []
+        states = []
         for key, head, highest_seq in steps:
             state = self._states[key.packed]
             self._use(state)
@@ -452,10 +452,10 @@ class UncommittedState:
                 state.pending_client = None
             state.pending_seq = highest_seq
             state.accepted = head
-            found.append(state)
-        return found
+            states.append(state)
+        return states
 
-    def publish(self, group: Group) -> None:
+    def publish(self, group: CommitGroup) -> None:
         """Make all changes in ``group``, the oldest pending commit, visible to readers at once.
 
         Call this only after the commit is durable, so that readers never see data that a crash

@@ -60,11 +60,11 @@ from landed.log.storage.group_commit.uncommitted import (
     VALUE,
     CacheMiss,
     ClientIdCache,
-    Group,
+    CommitGroup,
     UncommittedState,
-    appended,
+    appended_response,
+    check_size,
     largest_value,
-    too_large,
 )
 from landed.log.storage.interface import LogIdentity, LogStore, ResponseCallback
 
@@ -108,8 +108,8 @@ class GroupCommitWriter:
         self._lookups = ThreadPoolExecutor(1, "landed-load")
         self._arrivals: WaitingChanges[Waiting] = WaitingChanges(limits)
         self._writers = ClientIdCache()
-        self._groups: deque[Group] = deque()
-        self._forming: Group | None = None
+        self._groups: deque[CommitGroup] = deque()
+        self._forming: CommitGroup | None = None
         self._is_flushing = False
         self._stopped: Unknown | None = None
         self._drained: asyncio.Future[None] | None = None
@@ -135,7 +135,7 @@ class GroupCommitWriter:
             self._store,
             self._uncommitted,
             self._lookups,
-            self._loaded,
+            self._on_loaded,
             clock=self._clock,
             inline_ms=self._limits.inline_lookup_ms,
         )
@@ -268,7 +268,7 @@ class GroupCommitWriter:
         if not isinstance(change, Trim) and len(change.parts) != 1:
             rejection = check_routing(change, self._limits)
         if rejection is None:
-            rejection = too_large(change, self._limits)
+            rejection = check_size(change, self._limits)
         if rejection is None and arrivals.is_full():
             rejection = Busy()
         if rejection is not None:
@@ -336,15 +336,15 @@ class GroupCommitWriter:
         else:
             self._arrivals.defer(trim, done, self._groups[-1])
 
-    def _revalidate(self, groups: Iterable[Group]) -> None:
+    def _revalidate(self, groups: Iterable[CommitGroup]) -> None:
         for group in groups:
             for arrival in self._arrivals.take_deferred(group):
                 self._wait(arrival)
         self._validate_waiting()
 
-    def _loaded(self, error: BaseException | None, damaged: Damaged) -> None:
+    def _on_loaded(self, error: BaseException | None, damaged: Damaged) -> None:
         """Resume the requests that were waiting for their state to be loaded into the cache."""
-        self._reads.loaded(error, damaged)
+        self._reads.on_loaded(error, damaged)
         if error is None:
             if damaged:
                 self._reject_damaged(damaged)
@@ -357,10 +357,10 @@ class GroupCommitWriter:
 
     def _reject_damaged(self, damaged: Damaged) -> None:
         """Fail the queued requests that involve an aggregate whose stored data is corrupt."""
-        refused = self._arrivals.take_affecting(damaged)
+        rejected = self._arrivals.take_affecting(damaged)
         message = "; ".join(map(str, damaged.values()))
-        self._on_event("writer.load_failed", {"error": message, "changes": len(refused)})
-        self._respond([(done, NotLoaded(str(damaged[key]))) for done, key in refused])
+        self._on_event("writer.load_failed", {"error": message, "changes": len(rejected)})
+        self._respond([(done, NotLoaded(str(damaged[key]))) for done, key in rejected])
 
     def _validate_waiting(self) -> None:
         """Validate queued changes in order, stopping at the first whose state is not cached."""
@@ -391,7 +391,7 @@ class GroupCommitWriter:
         group = self._open_group()
         arrivals = self._arrivals
         group.staged.append(staged)
-        group.responses.append(appended(staged.head.version))
+        group.responses.append(appended_response(staged.head.version))
         group.callbacks.append(done)
         group.bytes += size
         arrivals.count += 1
@@ -420,11 +420,11 @@ class GroupCommitWriter:
         if not self._is_flushing:
             self._begin_flushing()
 
-    def _open_group(self) -> Group:
+    def _open_group(self) -> CommitGroup:
         """Return the group of changes that will be committed next, creating it if needed."""
         group = self._forming
         if group is None or len(group.staged) >= self._writes_max or group.bytes >= self._bytes_max:
-            group = self._forming = Group()
+            group = self._forming = CommitGroup()
             self._groups.append(group)
             self._uncommitted.begin(group)
         return group
@@ -449,9 +449,9 @@ class GroupCommitWriter:
         if group is self._forming:
             self._forming = None
         future = self._committer.begin(group, is_store_free=self._reclaimer.is_idle)
-        future.add_done_callback(self._settle)
+        future.add_done_callback(self._on_commit_done)
 
-    def _settle(self, future: asyncio.Future[None]) -> None:
+    def _on_commit_done(self, future: asyncio.Future[None]) -> None:
         error = future.exception()
         if error is None:
             self._publish()
@@ -479,7 +479,7 @@ class GroupCommitWriter:
             self.gate.enter(self._loop, self._flush)
         try:
             self._on_event("writer.committed", {"changes": count, "bytes": group.bytes})
-            self._reads.published(group)
+            self._reads.on_published(group)
             self._respond(zip(group.callbacks, group.responses, strict=True))
             self._revalidate([group])
         finally:  # an exception in a callback must not stop flushing
@@ -521,7 +521,7 @@ class GroupCommitWriter:
         self._reclaimer.close()
         self._respond([(done, self._stopped) for done in callbacks])
 
-    def _take_groups(self) -> Iterable[Group]:
+    def _take_groups(self) -> Iterable[CommitGroup]:
         groups = self._groups
         self._groups = deque()
         self._forming = None
@@ -529,7 +529,7 @@ class GroupCommitWriter:
             self._on_finished(group)
         return groups
 
-    def _on_finished(self, group: Group) -> None:
+    def _on_finished(self, group: CommitGroup) -> None:
         self._arrivals.count -= len(group.staged)
         self._arrivals.bytes -= group.bytes
 

@@ -51,7 +51,7 @@ from landed.log.postgres.connections import (
     transaction,
 )
 from landed.log.storage.group_commit.scheduling import FlushGate, WaitingChange
-from landed.log.storage.group_commit.uncommitted import Group, UncommittedState
+from landed.log.storage.group_commit.uncommitted import CommitGroup, UncommittedState
 from landed.log.storage.interface import LogIdentity, Stored
 from landed.log.storage.postgres.reads import NEWEST
 from landed.log.storage.postgres.schema import (
@@ -110,7 +110,7 @@ class ValidatedGroup(NamedTuple):
     results: list[ChangeResult]
     uncommitted: UncommittedState
     """The state including all accepted changes."""
-    group: Group
+    group: CommitGroup
     """The accepted changes to write. May be empty."""
 
 
@@ -154,7 +154,7 @@ def validate_group(
     uncommitted = UncommittedState(heads_max=len(keys), sequences_max=len(pairs))
     uncommitted.begin_lookup()
     uncommitted.finish_lookup(keys, pairs, stored)
-    group = Group()
+    group = CommitGroup()
     uncommitted.begin(group)
     results: list[ChangeResult] = []
     stamp = time.stamp()
@@ -213,7 +213,7 @@ def _columns(first: int, kinds: Sequence[str]) -> str:
 
     Parameters are numbered from ``first``. ``unnest`` is faster in the select list than in FROM.
     """
-    return ", ".join(f"unnest(${at}::{kind}[])" for at, kind in enumerate(kinds, first))
+    return ", ".join(f"unnest(${number}::{kind}[])" for number, kind in enumerate(kinds, first))
 
 
 _ENTRY_KINDS: Final = (*["bigint"] * 13, "uuid", "uuid", "bytea")
@@ -320,7 +320,7 @@ class _LockTimeoutError(Exception):
     """Another session held a lock for too long."""
 
 
-class Committer:
+class PostgresCommitter:
     """A writer that validates requests and commits them to PostgreSQL, many per transaction.
 
     It uses one thread and one connection.
@@ -481,33 +481,41 @@ class Committer:
         pairs = collect_pairs([arrival.change for arrival in arrivals])
         is_exclusive = len(keys) > LOCKS_MAX
         locks = {key: _LOG_LOCK if is_exclusive else self._lock_of(key) for key in keys}
-        every = [_LOG_LOCK, *sorted(set(locks.values()) - {_LOG_LOCK})]
-        tried = every if tries_all else [lock for lock in every if lock in self._stuck]
-        waited = [] if tries_all else [lock for lock in every if lock not in self._stuck]
-        found, had = self._begin(keys, pairs, waited, tried, is_exclusive=is_exclusive)
+        all_locks = [_LOG_LOCK, *sorted(set(locks.values()) - {_LOG_LOCK})]
+        tried = all_locks if tries_all else [lock for lock in all_locks if lock in self._stuck]
+        waited = [] if tries_all else [lock for lock in all_locks if lock not in self._stuck]
+        rows, acquired = self._begin(keys, pairs, waited, tried, is_exclusive=is_exclusive)
         if self._validated_in != self.identity:
             self._validated_in = self.identity
             raise EpochChangedError(
                 "The write was not applied, because the log was restored or failed over after "
                 "it was submitted. Send the write again."
             )
-        missed = {lock for lock, is_acquired in zip(tried, had, strict=True) if not is_acquired}
+        missed = {
+            lock for lock, is_acquired in zip(tried, acquired, strict=True) if not is_acquired
+        }
         self._stuck = (self._stuck - set(tried)) | missed
         if len(self._stuck) > _STUCK_MAX:
             self._stuck.clear()
         if _LOG_LOCK in missed:
-            missed = set(every)
-        position, stored = self._decode_loaded(found, pairs)
-        left = [
+            missed = set(all_locks)
+        position, stored = self._decode_loaded(rows, pairs)
+        locked_arrivals = [
             arrival
             for arrival in arrivals
             if not missed or not any(locks[key] in missed for key in keys_of(arrival.change))
         ]
         validated = validate_group(
-            left, keys, pairs, stored, time=self._time, limits=self._limits, position=position
+            locked_arrivals,
+            keys,
+            pairs,
+            stored,
+            time=self._time,
+            limits=self._limits,
+            position=position,
         )
-        if len(left) != len(arrivals):
-            self._on_event("engine.locks_missed", {"changes": len(arrivals) - len(left)})
+        if len(locked_arrivals) != len(arrivals):
+            self._on_event("engine.locks_missed", {"changes": len(arrivals) - len(locked_arrivals)})
             validated = validated._replace(results=_with_busy(arrivals, validated.results))
         if not validated.group.staged:
             self._roll_back()
@@ -537,10 +545,10 @@ class Committer:
             _ms(2 * limits.commit_wait_s),
             self._commits.encode(),
         )
-        named = {key for key, _ in pairs}
+        paired_keys = {key for key, _ in pairs}
         request: list[tuple[bytes, bytes | None]] = [
             *[(key.packed, client.bytes) for key, client in pairs],
-            *[(key.packed, None) for key in keys if key not in named],
+            *[(key.packed, None) for key in keys if key not in paired_keys],
         ]
         load = (blobs([key for key, _ in request]), uuids([client for _, client in request]))
         calls = [BoundStatement(BEGIN), BoundStatement(SETTINGS, settings)]
@@ -575,25 +583,25 @@ class Committer:
         heads: dict[AggregateKey, Head] = {}
         sequences: dict[tuple[AggregateKey, ClientId], int] = {}
         numbers: dict[bytes, int] = {}
-        for at, row in enumerate(rows):
+        for index, row in enumerate(rows):
             if row[3] is None:
                 continue
-            found = decode_head(row[3 : 3 + HEAD_WIDTH])
-            if at < len(pairs):
-                key, client = pairs[at]
+            head_row = decode_head(row[3 : 3 + HEAD_WIDTH])
+            if index < len(pairs):
+                key, client = pairs[index]
                 highest_seq, row_check = row[3 + HEAD_WIDTH :]
                 if highest_seq is not None:
-                    sequences[pairs[at]] = decode_sequence(
-                        found.number, client, highest_seq, row_check
+                    sequences[pairs[index]] = decode_sequence(
+                        head_row.number, client, highest_seq, row_check
                     )
             else:
-                key = found.key
-            if found.key != key:
+                key = head_row.key
+            if head_row.key != key:
                 raise StorageDamagedError(
                     f"The log is corrupt: the index entry of aggregate {key} points to another aggregate."
                 )
-            heads[key] = found.head
-            numbers[key.packed] = found.number
+            heads[key] = head_row.head
+            numbers[key.packed] = head_row.number
         self._numbers = numbers
         self._sequences = sequences
         return transaction_number << ORDINAL_BITS, Stored(heads, sequences)
@@ -699,15 +707,15 @@ def _with_busy(
     A request is missing from ``results`` if its aggregate could not be locked.
     """
     validated = iter(results)
-    following = next(validated, None)
-    every = []
+    next_result = next(validated, None)
+    all_results = []
     for arrival in arrivals:
-        if following is not None and following.arrival is arrival:
-            every.append(following)
-            following = next(validated, None)
+        if next_result is not None and next_result.arrival is arrival:
+            all_results.append(next_result)
+            next_result = next(validated, None)
         else:
-            every.append(ChangeResult(arrival, Busy(), ResponseTiming.IMMEDIATE))
-    return every
+            all_results.append(ChangeResult(arrival, Busy(), ResponseTiming.IMMEDIATE))
+    return all_results
 
 
 # --- Incremental removal of trimmed and deleted batches.
@@ -747,8 +755,8 @@ def reclaim(connection: psycopg.Connection[Any]) -> int:
             row = connection.execute(_NEXT).fetchone()
             if row is None:
                 return 0
-            position, *which = row
-            dropped = connection.execute(_DROP, which).rowcount
+            position, *dead_range = row
+            dropped = connection.execute(_DROP, dead_range).rowcount
             if dropped < SLICE:
                 connection.execute(_DONE, (position,))
         if dropped:

@@ -49,16 +49,16 @@ from landed.log.storage.group_commit.scheduling import (
 from landed.log.storage.group_commit.uncommitted import (
     CacheMiss,
     UncommittedState,
+    check_size,
     size_of_change,
-    too_large,
 )
 from landed.log.storage.interface import LogIdentity, ResponseCallback
 from landed.log.storage.postgres.commit import (
     LOCKS_MAX,
     ChangeResult,
     CommitResult,
-    Committer,
     EpochChangedError,
+    PostgresCommitter,
     ResponseTiming,
     ValidatedGroup,
     reclaim,
@@ -137,9 +137,9 @@ class PostgresEngine:
             on_event=self._on_event,
             on_finished=self._check_drained,
             on_position=self._advance_position,
-            on_epoch=self._note_epoch,
+            on_epoch=self._record_epoch,
         )
-        self._committer = Committer(
+        self._committer = PostgresCommitter(
             self._sessions,
             limits=self._limits,
             clock=self._clock,
@@ -197,7 +197,7 @@ class PostgresEngine:
                     done(checked)
                     return
                 request = checked
-            rejection = self._rejection(request)
+            rejection = self._check_admission(request)
             if rejection is not None:
                 done(rejection)
                 return
@@ -227,9 +227,9 @@ class PostgresEngine:
         self.gate.release()
         if not self._is_idle():
             self._drained = self._loop.create_future()
-            leaving = self._loop.call_later(self._limits.shutdown_grace_s, self._abandon)
+            grace_timer = self._loop.call_later(self._limits.shutdown_grace_s, self._abandon)
             await self._drained
-            leaving.cancel()
+            grace_timer.cancel()
         try:
             await self._loop.run_in_executor(self._writer, self._committer.close)
         finally:
@@ -245,7 +245,7 @@ class PostgresEngine:
 
     # --- queuing changes
 
-    def _rejection(self, change: Mutation) -> Rejection | None:
+    def _check_admission(self, change: Mutation) -> Rejection | None:
         """Return an error response if a write, trim or delete cannot be queued, otherwise None.
 
         The reasons are: the request breaks the sharding rules, the request is too large, the queue
@@ -256,7 +256,7 @@ class PostgresEngine:
             rejection = check_routing(change, self._limits)
             if rejection is not None:
                 return rejection
-        if too := too_large(change, self._limits):
+        if too := check_size(change, self._limits):
             return too
         if self._is_stuck or self._arrivals.is_full():
             return Busy()
@@ -289,7 +289,7 @@ class PostgresEngine:
     # --- one group
 
     def _begin(self) -> None:
-        group = self._running = self._take()
+        group = self._running = self._take_group()
         if not group:
             self._is_running = False
             self._check_drained()
@@ -298,7 +298,7 @@ class PostgresEngine:
         future = self._loop.run_in_executor(self._writer, self._run, group)
         future.add_done_callback(self._on_run_finished)
 
-    def _take(self) -> list[WaitingChange]:
+    def _take_group(self) -> list[WaitingChange]:
         """Remove and return the oldest queued requests, as many as fit in one transaction."""
         arrivals = self._arrivals
         limits = self._limits
@@ -307,13 +307,13 @@ class PostgresEngine:
         keys: set[AggregateKey] = set()
         while arrivals.waiting and len(group) < limits.group_writes_max:
             change = arrivals.waiting[0].change
-            more = 1 if isinstance(change, Trim) else len(change.parts)
+            part_count = 1 if isinstance(change, Trim) else len(change.parts)
             keys.update(keys_of(change))
-            is_full = size >= limits.group_bytes_max or parts + more > PARTS_MAX
+            is_full = size >= limits.group_bytes_max or parts + part_count > PARTS_MAX
             if group and (is_full or len(keys) > LOCKS_MAX):
                 break
             size += size_of_change(change)
-            parts += more
+            parts += part_count
             group.append(arrivals.take())
         # The group counts as queued until it completes.
         arrivals.count += len(group)
@@ -341,7 +341,9 @@ class PostgresEngine:
         An example is a write that was rejected with a version conflict.
         """
         self._uncommitted = validated.uncommitted
-        self._respond(v for v in validated.results if v.timing is ResponseTiming.IMMEDIATE)
+        self._respond(
+            result for result in validated.results if result.timing is ResponseTiming.IMMEDIATE
+        )
 
     def _on_run_finished(
         self, future: asyncio.Future[tuple[ValidatedGroup, CommitResult | None]]
@@ -358,9 +360,11 @@ class PostgresEngine:
 
     def _commit(self, validated: ValidatedGroup) -> None:
         future = self._loop.run_in_executor(self._writer, self._committer.commit, validated)
-        future.add_done_callback(lambda future: self._committed(validated, future))
+        future.add_done_callback(lambda future: self._on_commit_done(validated, future))
 
-    def _committed(self, validated: ValidatedGroup, future: asyncio.Future[CommitResult]) -> None:
+    def _on_commit_done(
+        self, validated: ValidatedGroup, future: asyncio.Future[CommitResult]
+    ) -> None:
         error = future.exception()
         if error is None:
             self._complete(validated, future.result())
@@ -379,12 +383,14 @@ class PostgresEngine:
         results = validated.results
         if error is None:
             if validated.group.staged:
-                results = [v for v in results if v.timing is not ResponseTiming.IMMEDIATE]
-                self._note_committed(validated)
+                results = [
+                    result for result in results if result.timing is not ResponseTiming.IMMEDIATE
+                ]
+                self._report_commit(validated)
                 self._advance_position(outcome.position)
             self._end_group(len(results))
             self._respond(iter(results))
-            self._readers.published()
+            self._readers.on_published()
             return
         self._on_event(
             "writer.flush_failed", {"error": str(error), "changes": len(validated.group.staged)}
@@ -395,11 +401,15 @@ class PostgresEngine:
             else Unknown(f"the commit failed: {error}")
         )
         failed = [
-            v._replace(response=response) for v in results if v.timing is ResponseTiming.ACCEPTED
+            result._replace(response=response)
+            for result in results
+            if result.timing is ResponseTiming.ACCEPTED
         ]
         # Changes that depended on the failed commit are validated again, ahead of later ones.
-        again = [v.arrival for v in results if v.timing is ResponseTiming.DEPENDENT]
-        self._put_back(again)
+        dependent = [
+            result.arrival for result in results if result.timing is ResponseTiming.DEPENDENT
+        ]
+        self._put_back(dependent)
         self._end_group(0)
         self._respond(iter(failed))
 
@@ -414,10 +424,10 @@ class PostgresEngine:
             group = [*group, *self._arrivals.take_all()]
         self._end_group(0)
         self._respond(
-            iter([ChangeResult(one, response, ResponseTiming.IMMEDIATE) for one in group])
+            iter([ChangeResult(arrival, response, ResponseTiming.IMMEDIATE) for arrival in group])
         )
 
-    def _end_group(self, answered: int) -> None:
+    def _end_group(self, response_count: int) -> None:
         """Reset the state of the finished transaction and start the next one."""
         self._arrivals.count -= len(self._running)
         self._arrivals.bytes -= self._running_bytes
@@ -426,7 +436,7 @@ class PostgresEngine:
         self._uncommitted = None
         self._is_slow = self._is_stuck = False
         self._slow_timer.cancel()
-        if len(self._arrivals.waiting) >= max(answered, 1):
+        if len(self._arrivals.waiting) >= max(response_count, 1):
             self._begin()
         else:
             # Wait one iteration, so that clients acknowledged now can join the next group.
@@ -470,21 +480,21 @@ class PostgresEngine:
 
         If a callback raises, the remaining ones run in the next event loop iteration.
         """
-        left: Iterator[ChangeResult] = iter(results)
+        remaining: Iterator[ChangeResult] = iter(results)
         try:
-            for result in left:
+            for result in remaining:
                 result.arrival.done(result.response)
         finally:
-            if following := next(left, None):
-                self._loop.call_soon(self._respond, [following, *left])
+            if next_result := next(remaining, None):
+                self._loop.call_soon(self._respond, [next_result, *remaining])
 
-    def _note_committed(self, validated: ValidatedGroup) -> None:
+    def _report_commit(self, validated: ValidatedGroup) -> None:
         group = validated.group
         self._on_event("writer.committed", {"changes": len(group.staged), "bytes": group.bytes})
         if any(staged.batch is None for staged in group.staged):
             self._reclaimer.expect()
 
-    def _note_epoch(self, epoch: int) -> None:
+    def _record_epoch(self, epoch: int) -> None:
         if (known := self._committer.identity) is not None and epoch > self.identity.restore_epoch:
             self._newer = {known: LogIdentity(known.log_id, epoch)}
 

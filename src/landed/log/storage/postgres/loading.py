@@ -121,7 +121,7 @@ class LogLoader:
     def _insert(
         self, table: str, names: Sequence[str], types: Sequence[str], arrays: Sequence[bytes]
     ) -> None:
-        columns = ", ".join(f"unnest(${at}::{name}[])" for at, name in enumerate(types, 1))
+        columns = ", ".join(f"unnest(${number}::{name}[])" for number, name in enumerate(types, 1))
         statement = Statement(
             f"INSERT INTO landed.landed_log_{table} ({', '.join(names)}) SELECT {columns}"
         )

@@ -184,16 +184,16 @@ def decode_page(
     filters = read.filters
     if not rows:
         return AggregateMissing(read.key)
-    head = _head(read.key, rows[0])
+    head = _decode_checked_head(read.key, rows[0])
     if head.lifecycle is not Lifecycle.LIVE:
         return AggregateMissing(read.key)
     if filters.from_version < head.first_version:
         return BelowFirstVersion(filters.from_version, head.first_version)
     end = head.version if filters.to_version is None else min(filters.to_version, head.version)
     window = filters.from_version + VERSIONS_MAX - 1
-    following = window + 1 if window < end else None
+    next_version = window + 1 if window < end else None
     batches = []
-    found = 0
+    batch_count = 0
     for row in rows:
         if row[HEAD_WIDTH] is None:
             break
@@ -203,15 +203,15 @@ def decode_page(
                 f"The log is corrupt: version {entry.version} of aggregate {read.key} has no "
                 "events. Restore the log from a backup."
             )
-        found += 1
-        if found == len(rows) and (row[HEAD_WIDTH] > found or found == ROWS_MAX):
-            following = entry.version + 1 if entry.version < end else None
+        batch_count += 1
+        if batch_count == len(rows) and (row[HEAD_WIDTH] > batch_count or batch_count == ROWS_MAX):
+            next_version = entry.version + 1 if entry.version < end else None
         selected = select(filters, entry.batch)
         if selected is not None:
             batches.append(selected)
     if not any(bound is not None for bound in filters[3:]):
-        _check_contiguous(read, min(end, window), found, following)
-    return Page(tuple(batches), following)
+        _check_contiguous(read, min(end, window), batch_count, next_version)
+    return Page(tuple(batches), next_version)
 
 
 def decode_details(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details | AggregateMissing:
@@ -220,7 +220,7 @@ def decode_details(key: AggregateKey, rows: Sequence[Sequence[Any]]) -> Details 
     Raises:
         StorageDamagedError: The row is corrupt.
     """
-    return build_details(key, _head(key, rows[0]) if rows else NEVER)
+    return build_details(key, _decode_checked_head(key, rows[0]) if rows else NEVER)
 
 
 def feed_call(read: FeedRead, budget: int) -> BoundStatement:
@@ -243,14 +243,14 @@ def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
     limit = min(max(read.limit, 1), ROWS_MAX)
     entries: list[FeedEntry] = []
     next_after = read.after
-    for at, row in enumerate(rows):
-        if at == limit:
+    for index, row in enumerate(rows):
+        if index == limit:
             return FeedPage(tuple(entries), next_after, False)
         try:
             head = decode_head(row[1 : 1 + HEAD_WIDTH])
             entry = decode_entry(row[1 + HEAD_WIDTH :])
         except StorageDamagedError:
-            if at == 0:
+            if index == 0:
                 raise
             return FeedPage(tuple(entries), next_after, False)
         next_after = entry.position
@@ -264,14 +264,14 @@ def decode_feed_page(read: FeedRead, rows: Sequence[Sequence[Any]]) -> FeedPage:
     return FeedPage(tuple(entries), next_after, is_whole)
 
 
-def _head(key: AggregateKey, row: Sequence[Any]) -> Head:
-    found = decode_head(row[:HEAD_WIDTH])
-    if found.key != key:
+def _decode_checked_head(key: AggregateKey, row: Sequence[Any]) -> Head:
+    head_row = decode_head(row[:HEAD_WIDTH])
+    if head_row.key != key:
         raise StorageDamagedError(
             f"The log is corrupt: the index entry of aggregate {key} points to another aggregate. "
             "Restore the log from a backup."
         )
-    return found.head
+    return head_row.head
 
 
 def _is_readable(head: Head, generation: int, version: int) -> bool:
@@ -282,14 +282,14 @@ def _is_readable(head: Head, generation: int, version: int) -> bool:
     )
 
 
-def _check_contiguous(read: Read, end: int, found: int, following: int | None) -> None:
+def _check_contiguous(read: Read, end: int, batch_count: int, next_version: int | None) -> None:
     """Raise ``StorageDamagedError`` if a version is missing from a page of events."""
     low = read.filters.from_version
-    if following is not None and found:
-        end = min(end, following - 1)
-    if found != max(end - low + 1, 0):
+    if next_version is not None and batch_count:
+        end = min(end, next_version - 1)
+    if batch_count != max(end - low + 1, 0):
         raise StorageDamagedError(
-            f"Versions of aggregate {read.key} are missing: found {found} in the range {low} "
+            f"Versions of aggregate {read.key} are missing: found {batch_count} in the range {low} "
             f"to {end}. The log is corrupt, so restore it from a backup."
         )
 
@@ -302,7 +302,7 @@ _BEGIN: Final = Statement(f"SELECT {SET_LOCALLY}")
 ReadRequest = Read | GetDetails | FeedRead
 
 
-class _Waiter(NamedTuple):
+class _PollingWaiter(NamedTuple):
     """A long-poll request that is waiting for new log entries, with its callback and timeout."""
 
     read: FeedRead
@@ -348,7 +348,7 @@ class Readers:
         self._busy: set[StatementPipeline] = set()
         self._queued: list[tuple[ReadRequest, ResponseCallback]] = []
         self._running = 0
-        self._waiters: dict[int, _Waiter] = {}
+        self._waiters: dict[int, _PollingWaiter] = {}
         self._waiter_id = 0
         self._poll: asyncio.TimerHandle | None = None
         self._is_ending = False
@@ -370,7 +370,7 @@ class Readers:
                 done = partial(self._on_feed_response, request, done, self._loop.time() + wait_s)
         self._enqueue(request, done)
 
-    def published(self) -> None:
+    def on_published(self) -> None:
         """Query the log again for all waiting long polls, because a commit has just finished."""
         if self._waiters:
             self._poll_feed()
@@ -410,8 +410,8 @@ class Readers:
         queued = self._queued
         self._queued = []
         share = -(-len(queued) // self._limits.readers_max)
-        for at in range(0, len(queued), share):
-            part = queued[at : at + share]
+        for start in range(0, len(queued), share):
+            part = queued[start : start + share]
             self._running += 1
             future = self._loop.run_in_executor(
                 self._executor, self._read, [request for request, _ in part]
@@ -439,7 +439,7 @@ class Readers:
 
     # --- on a thread
 
-    def _read(self, request: Sequence[ReadRequest]) -> list[LogResponse]:
+    def _read(self, requests: Sequence[ReadRequest]) -> list[LogResponse]:
         """Run read requests in one round trip to PostgreSQL, and return their responses in order.
 
         The queries are retried once if the connection was lost, and once if a pooler has lost their
@@ -447,15 +447,15 @@ class Readers:
         """
         budget = self._limits.max_response_size
         within_s = 4 * self._limits.commit_wait_s
-        calls = [_call(each, budget) for each in request]
-        if needs_epoch := any(map(_needs_epoch, request)):
+        calls = [_build_query(request, budget) for request in requests]
+        if needs_epoch := any(map(_needs_epoch, requests)):
             calls.append(BoundStatement(_HIGHEST))
         has_reconnected = False
         for _ in range(3):
             exchange = self._borrow()
             self._busy.add(exchange)
             try:
-                found = exchange.run([BoundStatement(_BEGIN), *calls], within_s=within_s)[1:]
+                results = exchange.run([BoundStatement(_BEGIN), *calls], within_s=within_s)[1:]
             except psycopg.Error as error:
                 exchange.close()
                 if isinstance(error, LOST_STATEMENT):
@@ -472,10 +472,13 @@ class Readers:
             else:
                 self._idle.append((exchange, time.monotonic()))
                 if needs_epoch:
-                    ((position, epoch),) = found.pop()
+                    ((position, epoch),) = results.pop()
                     self._loop.call_soon_threadsafe(self._on_position, position)
                     self._loop.call_soon_threadsafe(self._on_epoch, epoch)
-                return [_respond(each, rows) for each, rows in zip(request, found, strict=True)]
+                return [
+                    _decode_response(request, rows)
+                    for request, rows in zip(requests, results, strict=True)
+                ]
             finally:
                 self._busy.discard(exchange)
         raise StorageError(
@@ -503,13 +506,13 @@ class Readers:
         The result goes to the callback ``done``, unless it is empty. In that case the request keeps
         waiting until shutdown or the deadline ``until``, a ``loop.time()`` value.
         """
-        left = until - self._loop.time()
-        if self._is_ending or not _is_nothing(read, response) or left <= 0:
+        left_s = until - self._loop.time()
+        if self._is_ending or not _is_empty_page(read, response) or left_s <= 0:
             done(response)
             return
         self._waiter_id += 1
-        timer = self._loop.call_later(left, self._expire, self._waiter_id)
-        self._waiters[self._waiter_id] = _Waiter(read, done, timer)
+        timer = self._loop.call_later(left_s, self._expire, self._waiter_id)
+        self._waiters[self._waiter_id] = _PollingWaiter(read, done, timer)
         if self._poll is None:
             self._poll = self._loop.call_later(self._limits.feed_poll_s, self._poll_feed)
 
@@ -521,15 +524,15 @@ class Readers:
         if self._poll is not None:
             self._poll.cancel()
             self._poll = None
-        together: dict[FeedRead, list[_Waiter]] = {}
+        waiters_by_read: dict[FeedRead, list[_PollingWaiter]] = {}
         for waiter in self._waiters.values():
             waiter.timer.cancel()
-            together.setdefault(waiter.read, []).append(waiter)
+            waiters_by_read.setdefault(waiter.read, []).append(waiter)
         self._waiters.clear()
-        for read, waiters in together.items():
+        for read, waiters in waiters_by_read.items():
             self._enqueue(read, partial(self._on_polled, waiters))
 
-    def _on_polled(self, waiters: Sequence[_Waiter], response: LogResponse) -> None:
+    def _on_polled(self, waiters: Sequence[_PollingWaiter], response: LogResponse) -> None:
         for read, done, timer in waiters:
             self._on_feed_response(read, done, timer.when(), response)
 
@@ -546,7 +549,7 @@ def _needs_epoch(request: ReadRequest) -> bool:
     return isinstance(request, FeedRead) and not request.wait_ms
 
 
-def _call(request: ReadRequest, budget: int) -> BoundStatement:
+def _build_query(request: ReadRequest, budget: int) -> BoundStatement:
     if isinstance(request, Read):
         return page_call(request, budget)
     if isinstance(request, GetDetails):
@@ -554,7 +557,7 @@ def _call(request: ReadRequest, budget: int) -> BoundStatement:
     return feed_call(request, budget)
 
 
-def _respond(request: ReadRequest, rows: Sequence[Sequence[Any]]) -> LogResponse:
+def _decode_response(request: ReadRequest, rows: Sequence[Sequence[Any]]) -> LogResponse:
     try:
         if isinstance(request, Read):
             return decode_page(request, rows)
@@ -565,7 +568,7 @@ def _respond(request: ReadRequest, rows: Sequence[Sequence[Any]]) -> LogResponse
         return Unknown(f"the log could not be read: {error}")
 
 
-def _is_nothing(read: FeedRead, response: LogResponse) -> bool:
+def _is_empty_page(read: FeedRead, response: LogResponse) -> bool:
     return (
         isinstance(response, FeedPage)
         and not response.entries

@@ -325,7 +325,9 @@ def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
         client = row[10].bytes
         user = None if row[11] is None else row[11].bytes
         if _head_check(row[0], row[1:9], client, user) != row[9]:
-            raise StorageDamagedError(_damaged(f"the version record of aggregate number {row[1]}"))
+            raise StorageDamagedError(
+                _describe_damage(f"the version record of aggregate number {row[1]}")
+            )
         head = Head(
             Lifecycle(row[2]),
             row[4],
@@ -341,7 +343,7 @@ def decode_head(row: Sequence[Any]) -> PostgresHeadRow:
         return PostgresHeadRow(row[1], AggregateKey.from_packed(bytes(row[0])), head)
     except _MALFORMED:
         raise StorageDamagedError(
-            _damaged(f"the version record of aggregate number {row[1]}")
+            _describe_damage(f"the version record of aggregate number {row[1]}")
         ) from None
 
 
@@ -353,7 +355,7 @@ def decode_sequence(number: int, client: UUID, column: int, row_check: int) -> i
     """
     if _sequence_check(number, client.bytes, column) != row_check:
         raise StorageDamagedError(
-            _damaged(f"a client's sequence number for aggregate number {number}")
+            _describe_damage(f"a client's sequence number for aggregate number {number}")
         )
     return column + HALF
 
@@ -369,7 +371,7 @@ def decode_entry(row: Sequence[Any]) -> EntryRow:
         user = None if row[14] is None else row[14].bytes
         body = row[15]
         if entry_check(row[:12], client, user, body) != row[12]:
-            raise StorageDamagedError(_damaged(f"the entry at position {row[0]}"))
+            raise StorageDamagedError(_describe_damage(f"the entry at position {row[0]}"))
         kind = FeedKind(row[2])
         batch = None
         if kind is FeedKind.WRITTEN:
@@ -382,7 +384,7 @@ def decode_entry(row: Sequence[Any]) -> EntryRow:
             )
         return EntryRow(row[0], kind, row[5], row[11], batch)
     except _MALFORMED:
-        raise StorageDamagedError(_damaged(f"the entry at position {row[0]}")) from None
+        raise StorageDamagedError(_describe_damage(f"the entry at position {row[0]}")) from None
 
 
 def _flags(head: Head) -> int:
@@ -414,5 +416,5 @@ def _sequence_check(number: int, client: bytes, column: int) -> int:
     return crc32(_SEQUENCE.pack(number, client, column)) - _CRC_HALF
 
 
-def _damaged(what: str) -> str:
+def _describe_damage(what: str) -> str:
     return f"{what} is corrupt. Find out what modified it, and restore the log from a backup."

@@ -131,16 +131,16 @@ class StatementPipeline:
             raise
         pgconn.exit_pipeline_mode()
         rows: list[list[tuple[Any, ...]]] = []
-        at = 0
+        index = 0
         for call, count in zip(calls, expected, strict=True):
-            if count == 2 and results[at].status == ExecStatus.COMMAND_OK:
+            if count == 2 and results[index].status == ExecStatus.COMMAND_OK:
                 self._prepared.add(call.statement.name)
-            at += count
+            index += count
         self._raise_first(results)
-        at = -1
+        index = -1
         for count in expected:
-            at += count
-            rows.append(self._rows(results[at]))
+            index += count
+            rows.append(self._rows(results[index]))
         return rows
 
     def close(self) -> None:
@@ -256,7 +256,7 @@ TIMELINE: Final = "left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)"
 
 IDENTITY_LOCK: Final = 0x6C64_6C6F_6770_6C61
 """The advisory lock that serializes ``sync_identity``."""
-_FOUND: Final = (
+_STORED_IDENTITY: Final = (
     "SELECT log_id, restore_epoch, num_shards, routing_rule, cluster, table_oid, timeline, shift "
     "FROM landed.landed_log"
 )
@@ -266,7 +266,7 @@ _NOW: Final = (
 )
 
 
-class _Found(NamedTuple):
+class _StoredIdentity(NamedTuple):
     log_id: Any
     restore_epoch: int
     num_shards: int
@@ -295,20 +295,20 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
             # safe: later commits follow this one in the WAL and do wait.
             connection.execute("SET LOCAL synchronous_commit = local")
             connection.execute("SELECT pg_advisory_xact_lock(%s)", (IDENTITY_LOCK,))
-            cluster = _cluster(connection)
-            row = connection.execute(_FOUND).fetchone()
-            found = None if row is None else _Found._make(row)
-            if found is not None:
-                _check_sharding(found, limits)
+            cluster = _read_cluster_id(connection)
+            row = connection.execute(_STORED_IDENTITY).fetchone()
+            stored = None if row is None else _StoredIdentity._make(row)
+            if stored is not None:
+                _check_sharding(stored, limits)
             now = connection.execute(_NOW).fetchone()
             assert now is not None
             timeline, table_oid, xid, highest = now
-            if found is None:
-                return _make(connection, limits, cluster, table_oid, timeline)
-            is_copy = (found.cluster, found.table_oid) != (cluster, table_oid)
-            identity = LogIdentity(found.log_id, found.restore_epoch + is_copy)
-            if is_copy or found.timeline != timeline:
-                shift = max(highest >> ORDINAL_BITS, xid + found.shift) + MARGIN - xid
+            if stored is None:
+                return _create_identity(connection, limits, cluster, table_oid, timeline)
+            is_copy = (stored.cluster, stored.table_oid) != (cluster, table_oid)
+            identity = LogIdentity(stored.log_id, stored.restore_epoch + is_copy)
+            if is_copy or stored.timeline != timeline:
+                shift = max(highest >> ORDINAL_BITS, xid + stored.shift) + MARGIN - xid
                 if xid + shift + MARGIN > TRANSACTIONS_MAX:
                     raise IncompatibleStorageError(
                         "This log cannot accept more writes, because it has exhausted its feed "
@@ -321,11 +321,11 @@ def sync_identity(connection: psycopg.Connection[Any], limits: Limits) -> LogIde
                     (identity.restore_epoch, cluster, table_oid, timeline, shift),
                 )
             return identity
-    except psycopg.Error as e:
-        raise storage_error(e, TransactionPhase.WORKING, doing="opening the log") from e
+    except psycopg.Error as error:
+        raise storage_error(error, TransactionPhase.WORKING, doing="opening the log") from error
 
 
-def _make(
+def _create_identity(
     connection: psycopg.Connection[Any], limits: Limits, cluster: str, table_oid: int, timeline: str
 ) -> LogIdentity:
     identity = LogIdentity(uuid4(), 0)
@@ -337,7 +337,7 @@ def _make(
     return identity
 
 
-def _cluster(connection: psycopg.Connection[Any]) -> str:
+def _read_cluster_id(connection: psycopg.Connection[Any]) -> str:
     """Return the PostgreSQL cluster's id, or an empty string if the role may not read it.
 
     Without the id, a restore is detected by a change in the table's OID.
@@ -356,14 +356,14 @@ def _cluster(connection: psycopg.Connection[Any]) -> str:
     return str(row[0])
 
 
-def _check_sharding(found: _Found, limits: Limits) -> None:
+def _check_sharding(stored: _StoredIdentity, limits: Limits) -> None:
     for name in ("num_shards", "routing_rule"):
-        had = getattr(found, name)
-        wanted = getattr(limits, name)
-        if had != wanted:
+        stored_value = getattr(stored, name)
+        configured_value = getattr(limits, name)
+        if stored_value != configured_value:
             raise IncompatibleStorageError(
-                f"This log was created with {name}={had}, not {wanted}, and this setting "
-                f"cannot change. Start with --set {name}={had}"
+                f"This log was created with {name}={stored_value}, not {configured_value}, and this setting "
+                f"cannot change. Start with --set {name}={stored_value}"
             )
 
 
@@ -391,8 +391,10 @@ class Sessions:
         self._limits = limits
         self._on_event = on_event
         default = environment_flag("LANDED_ACCEPT_DATA_LOSS")
-        self._accepts_loss = accept_data_loss or _switch(dsn, "accept_data_loss", default=default)
-        self.prepares = _switch(dsn, "prepare", default=True)
+        self._accepts_loss = accept_data_loss or _parse_flag(
+            dsn, "accept_data_loss", default=default
+        )
+        self.prepares = _parse_flag(dsn, "prepare", default=True)
         """Whether statements are prepared."""
         self._is_first = True
 
@@ -414,7 +416,7 @@ class Sessions:
             check_server(server)
             commits = self._commits_of(server)
             if self._is_first:
-                may_migrate = _switch(self.dsn, "migrate", default=True)
+                may_migrate = _parse_flag(self.dsn, "migrate", default=True)
                 migrate(connection, PART, STEPS, is_allowed=may_migrate)
                 check_privileges(connection, RIGHTS, may_only_read=True)
             identity = sync_identity(connection, self._limits)
@@ -488,7 +490,7 @@ def describe_durability(server: ServerSettings) -> str:
     )
 
 
-def _switch(dsn: Dsn, name: str, *, default: bool) -> bool:
+def _parse_flag(dsn: Dsn, name: str, *, default: bool) -> bool:
     text = dsn.options.get(name)
     if text is None:
         return default

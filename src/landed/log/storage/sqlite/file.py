@@ -302,24 +302,24 @@ def resolve(path: str | os.PathLike[str]) -> Path:
     """
     try:
         resolved = Path(path).expanduser().resolve()
-        found = resolved.stat() if resolved.exists() else None
+        status = resolved.stat() if resolved.exists() else None
     except (OSError, ValueError) as error:
         raise ConfigurationError(f"Invalid log path {os.fspath(path)!r}: {error}") from None
     if not resolved.parent.is_dir():
         raise ConfigurationError(f"Directory {resolved.parent} does not exist. Create it first.")
-    if found is None:
+    if status is None:
         return resolved
-    if stat.S_ISDIR(found.st_mode):
+    if stat.S_ISDIR(status.st_mode):
         raise ConfigurationError(
             f"{resolved} is a directory. Specify a file in it, such as log.db."
         )
-    if not stat.S_ISREG(found.st_mode):
+    if not stat.S_ISREG(status.st_mode):
         # A new log is renamed into place, which would replace even a device file.
         raise ConfigurationError(f"{resolved} is not a regular file. Specify another path.")
-    if found.st_nlink > 1:
+    if status.st_nlink > 1:
         # Each link would get its own lock and write-ahead log for the same pages.
         raise ConfigurationError(
-            f"{resolved} has {found.st_nlink} hard links, but a log must have only one. "
+            f"{resolved} has {status.st_nlink} hard links, but a log must have only one. "
             "Remove the other links or copy the file."
         )
     return resolved

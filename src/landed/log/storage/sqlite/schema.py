@@ -90,8 +90,8 @@ def verify_entry(key: bytes | None, row: Sequence[Any], path: object) -> None:
     """
     position, kind, version, client, user, server_ms, checksum, body = row
     with suppress(TypeError, struct.error):  # damage can change the type of a value
-        found = entry_checksum(key or b"", position, kind, version, client, user, server_ms, body)
-        if found == checksum:
+        actual = entry_checksum(key or b"", position, kind, version, client, user, server_ms, body)
+        if actual == checksum:
             return
     has_key = isinstance(key, bytes) and len(key) == _KEY_BYTES
     owner = (

@@ -102,9 +102,9 @@ class SqliteStore:
 
     def _check_sharding(self, sharding: dict[str, Any]) -> None:
         for name, value in sharding.items():
-            if value != (wanted := getattr(self._limits, name)):
+            if value != (configured := getattr(self._limits, name)):
                 raise IncompatibleStorageError(
-                    f"{self._file.path} was created with {name}={value}, not {wanted}, and this "
+                    f"{self._file.path} was created with {name}={value}, not {configured}, and this "
                     f"setting cannot change. Start with --set {name}={value}"
                 )
 
@@ -148,16 +148,19 @@ class SqliteStore:
         spent = skipped = 0
         with self._file.reading() as db:
             row = _find_head(db, read.key)
-            now = decode_head(row)
-            if now.lifecycle is not Lifecycle.LIVE or now.generation != head.generation:
+            current_head = decode_head(row)
+            if (
+                current_head.lifecycle is not Lifecycle.LIVE
+                or current_head.generation != head.generation
+            ):
                 return AggregateMissing(read.key)
-            if version < now.first_version:
-                return BelowFirstVersion(filters.from_version, now.first_version)
+            if version < current_head.first_version:
+                return BelowFirstVersion(filters.from_version, current_head.first_version)
             with closing(db.execute(_BATCHES, (row[0], version, end))) as rows:
                 for entry in rows:
                     verify_entry(read.key.packed, entry, self._file.path)
-                    _, _, found, client, user, server_ms, _, body = entry
-                    if found != version:
+                    _, _, entry_version, client, user, server_ms, _, body = entry
+                    if entry_version != version:
                         break
                     size = ENTRY_BYTES + len(body)
                     selected = None
@@ -298,12 +301,12 @@ def _insert(db: sqlite3.Connection, statement: str, rows: Sequence[tuple[Any, ..
 
     ``executemany`` releases the GIL for each row, and then waits for a busy event loop to return it.
     """
-    at = 0
+    start = 0
     for count in (64, 16, 4, 1):  # few sizes, so that the prepared statements stay cached
-        while len(rows) - at >= count:
-            values = list(chain.from_iterable(rows[at : at + count]))
+        while len(rows) - start >= count:
+            values = list(chain.from_iterable(rows[start : start + count]))
             db.execute(_with_values(statement, len(rows[0]), count), values)
-            at += count
+            start += count
 
 
 @cache

@@ -30,7 +30,7 @@ from landed.log.model import (
     Write,
 )
 from landed.log.model.validation import validate_delete, validate_trim, validate_write
-from landed.log.storage.group_commit.uncommitted import Group
+from landed.log.storage.group_commit.uncommitted import CommitGroup
 from landed.log.storage.interface import AggregateState
 from landed.log.storage.sqlite import SqliteStore
 
@@ -79,7 +79,7 @@ class LogFile:
 
     # --- changes, a group each
 
-    def stage(self, group: Group, change: Mutation) -> None:
+    def stage(self, group: CommitGroup, change: Mutation) -> None:
         self.now_ms += 1
         now_ms = self.now_ms
         if isinstance(change, Write):
@@ -106,7 +106,7 @@ class LogFile:
             self._sequences[pair] = max(self.highest_seq(*pair), step.highest_seq)
 
     def commit(self, *changes: Mutation) -> None:
-        group = Group()
+        group = CommitGroup()
         for change in changes:
             self.stage(group, change)
         self.store.commit(group.staged)
